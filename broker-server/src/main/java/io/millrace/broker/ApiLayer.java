@@ -63,6 +63,7 @@ final class ApiLayer {
             context.executors,
             raft.network.faults(),
             context.credentials.tls());
+    server.requireTls(context.tls);
     status =
         new StatusReport(
             raft.metadataGroup,

@@ -58,6 +58,7 @@ public final class Broker implements AutoCloseable {
   private static final long TRANSFER_TIMEOUT_MILLIS = 5000;
   private static final long DRAIN_TIMEOUT_MILLIS = 3000;
   private static final long RECOVERY_CHECK_MILLIS = 500;
+  private static final long TLS_CHECK_MILLIS = 1000;
   private static final long DISK_CHECK_MILLIS = 1000;
   private static final long LOW_DISK_CHECK_MILLIS = 100;
 
@@ -157,6 +158,7 @@ public final class Broker implements AutoCloseable {
             kafkaAddress()));
     context.scheduler.schedule(RECOVERY_CHECK_MILLIS, this::checkRecovered);
     context.scheduler.schedule(DISK_CHECK_MILLIS, this::checkDisk);
+    checkCertificate();
   }
 
   private static MeterRegistry newMeterRegistry(List<Listener> listeners) {
@@ -180,6 +182,13 @@ public final class Broker implements AutoCloseable {
       }
     }
     throw new ConfigException(setting.name() + " is set, but its module is not on the class path");
+  }
+
+  private void checkCertificate() {
+    if (context.tls != null && !stopped) {
+      context.adminPool.execute(context.tls::reload);
+      context.scheduler.schedule(TLS_CHECK_MILLIS, this::checkCertificate);
+    }
   }
 
   private void checkDisk() {

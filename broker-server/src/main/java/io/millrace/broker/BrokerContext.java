@@ -11,6 +11,7 @@ import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.security.PeerCredentials;
+import io.millrace.broker.security.ServerTls;
 import io.netty.util.HashedWheelTimer;
 import java.io.IOException;
 import java.util.concurrent.ExecutorService;
@@ -27,6 +28,10 @@ final class BrokerContext {
 
   final BrokerConfig config;
   final PeerCredentials credentials;
+
+  /** Null unless clients use TLS. */
+  final ServerTls tls;
+
   final Disk disk;
   final DataDirectory directory;
   final LocalBroker self;
@@ -64,6 +69,7 @@ final class BrokerContext {
       throws IOException {
     this.config = config;
     this.credentials = credentials;
+    this.tls = ServerTls.load(config);
     this.disk = disk;
     this.directory = directory;
     this.meters = meters;

@@ -18,6 +18,7 @@ import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.peer.PeerClient;
+import io.millrace.broker.security.ServerTls;
 import io.netty.util.Timer;
 import java.net.InetSocketAddress;
 import java.util.concurrent.Executor;
@@ -62,6 +63,11 @@ public final class BrokerServices {
   /** Returns the advertised address of the native listener. */
   public InetSocketAddress address() {
     return address;
+  }
+
+  /** Returns the TLS that clients must use, or null for plaintext. */
+  public ServerTls tls() {
+    return context.tls;
   }
 
   public Sampler sampler() {

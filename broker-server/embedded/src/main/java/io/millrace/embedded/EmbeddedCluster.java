@@ -361,7 +361,8 @@ public final class EmbeddedCluster implements AutoCloseable {
     if (address == null) {
       throw new IllegalStateException("HTTP is disabled; call http() on the builder");
     }
-    return "http://" + HOST + ":" + address.getPort();
+    String scheme = overrides.containsKey(BrokerConfig.TLS_KEY.name()) ? "https://" : "http://";
+    return scheme + HOST + ":" + address.getPort();
   }
 
   /** Shuts a broker down cleanly, after transferring its leaderships. */

@@ -3,9 +3,9 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.broker.TestCertificates;
-import io.millrace.broker.config.PeerTlsFiles;
+import io.millrace.broker.config.TlsFiles;
 import io.millrace.broker.net.RawClient;
+import io.millrace.broker.security.CertificateAuthority;
 import io.millrace.broker.security.ClusterSecret;
 import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.client.ClientConfig;
@@ -129,7 +129,7 @@ class PeerAuthenticationIT {
     }
     try (RawClient stranger = connect(1)) {
       stranger.write(new byte[] {22, 3, 1, 2, 0});
-      assertThat(stranger.isClosed()).isTrue();
+      assertThat(stranger.readToEnd()).contains("does not use TLS");
     }
     assertThat(gauge(1, "millrace.raft.messages")).isZero();
     assertThat(gauge(1, "millrace.connections.closed,reason=UNAUTHENTICATED")).isEqualTo(2);
@@ -177,11 +177,11 @@ class PeerAuthenticationIT {
   @Test
   @Tag("faults")
   void requiresTlsBetweenBrokers() throws Exception {
-    TestCertificates own = new TestCertificates(dir.resolve("own"));
-    Map<Integer, PeerTlsFiles> files = new ConcurrentHashMap<>();
-    files.put(1, own.withDnsName("broker-1"));
-    files.put(2, own.withDnsName("broker-2"));
-    files.put(3, own.withCommonName("broker-3"));
+    CertificateAuthority own = new CertificateAuthority(dir.resolve("own"));
+    Map<Integer, TlsFiles> files = new ConcurrentHashMap<>();
+    files.put(1, own.issue("host-of-broker-1", "broker-1"));
+    files.put(2, own.issue("host-of-broker-2", "broker-2"));
+    files.put(3, own.issue("broker-3"));
     start(
         EmbeddedCluster.builder()
             .brokers(3)
@@ -216,7 +216,8 @@ class PeerAuthenticationIT {
 
     // A certificate from another CA is rejected.
     cluster.stop(3);
-    files.put(3, new TestCertificates(dir.resolve("foreign")).withDnsName("broker-3"));
+    files.put(
+        3, new CertificateAuthority(dir.resolve("foreign")).issue("host-of-broker-3", "broker-3"));
     cluster.start(3);
     await()
         .atMost(WAIT_MILLIS, TimeUnit.MILLISECONDS)

@@ -49,6 +49,7 @@ public final class HttpListener implements Listener {
             "/health/ready", request -> readiness(broker.readiness().problems()));
     console = new WebConsole(broker);
     server = new HttpServer(broker.executors(), monitoring, console, allowedHosts(broker.config()));
+    server.requireTls(broker.tls());
     return server.start(broker.config().get(setting()));
   }
 

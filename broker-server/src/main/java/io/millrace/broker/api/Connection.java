@@ -23,8 +23,11 @@ public interface Connection {
   /** Completes a client's handshake. */
   void acceptClient();
 
-  /** Returns the names in the remote certificate, or null if the connection does not use TLS. */
+  /** Returns the names in the remote certificate, or null unless the connection uses peer TLS. */
   Set<String> certificateNames();
+
+  /** Returns the user that the client's verified certificate names, or null without one. */
+  String certificatePrincipal();
 
   /** Stores the challenge for a PEER_HELLO. Only PEER_PROOF is allowed next. */
   void challengePeer(PeerTranscript challenge);

@@ -158,6 +158,37 @@ public final class BrokerConfig {
           config -> null,
           "PEM certificates of the authorities that sign broker certificates.");
 
+  public static final ConfigKey<Path> TLS_CERTIFICATE =
+      define(
+          "tls.certificate",
+          ConfigKey::parsePath,
+          config -> null,
+          "PEM certificate chain for the advertised hosts. If set, native, Kafka and HTTP clients"
+              + " must use TLS. It is reloaded when it changes.");
+
+  public static final ConfigKey<Path> TLS_KEY =
+      define(
+          "tls.key",
+          ConfigKey::parsePath,
+          config -> null,
+          "Unencrypted PKCS #8 key of tls.certificate in PEM format, readable only by its owner.");
+
+  public static final ConfigKey<Path> TLS_TRUST =
+      define(
+          "tls.trust",
+          ConfigKey::parsePath,
+          config -> null,
+          "PEM certificates of the authorities that sign tls.certificate. The console verifies the"
+              + " brokers with them. Default: the JVM's trust store.");
+
+  public static final ConfigKey<Path> TLS_CLIENT_TRUST =
+      define(
+          "tls.client.trust",
+          ConfigKey::parsePath,
+          config -> null,
+          "PEM certificates of the authorities that sign client certificates. The common name is"
+              + " the user name. Default: client certificates are not accepted.");
+
   public static final ConfigKey<Integer> NETWORK_CLIENT_THREADS =
       define(
           "network.client.threads",
@@ -406,10 +437,10 @@ public final class BrokerConfig {
   }
 
   /** Returns the files for TLS between brokers, or null if TLS is disabled. */
-  public PeerTlsFiles peerTls() {
+  public TlsFiles peerTls() {
     return get(PEER_TLS_KEY) == null
         ? null
-        : new PeerTlsFiles(get(PEER_TLS_CERTIFICATE), get(PEER_TLS_KEY), get(PEER_TLS_TRUST));
+        : new TlsFiles(get(PEER_TLS_CERTIFICATE), get(PEER_TLS_KEY), get(PEER_TLS_TRUST));
   }
 
   /** Returns one line per key: {@code key = value (origin)}. */
@@ -472,6 +503,15 @@ public final class BrokerConfig {
     }
     if (get(DISK_LOW_BYTES) != 0 && get(DISK_LOW_BYTES) < MIB) {
       throw invalid(DISK_LOW_BYTES, "must be at least " + MIB);
+    }
+    checkTls();
+  }
+
+  private void checkTls() {
+    for (var key : List.of(TLS_CERTIFICATE, TLS_KEY, TLS_TRUST, TLS_CLIENT_TRUST)) {
+      if (get(key) != null && (get(TLS_CERTIFICATE) == null || get(TLS_KEY) == null)) {
+        throw invalid(key, "TLS needs tls.certificate and tls.key");
+      }
     }
     List<ConfigKey<Path>> tls = List.of(PEER_TLS_CERTIFICATE, PEER_TLS_KEY, PEER_TLS_TRUST);
     List<ConfigKey<Path>> set = tls.stream().filter(key -> get(key) != null).toList();

@@ -5,6 +5,8 @@ import io.netty.buffer.ByteBuf;
 import io.netty.channel.ChannelDuplexHandler;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.util.ReferenceCountUtil;
+import java.util.ArrayDeque;
+import java.util.Queue;
 import java.util.function.IntSupplier;
 
 /**
@@ -24,6 +26,9 @@ final class InboundGate extends ChannelDuplexHandler {
   private final NetworkMetrics metrics;
   private FrameBudget.Grant grant;
 
+  /** TLS turns one socket read into several buffers, so some can arrive after the pause. */
+  private final Queue<ByteBuf> held = new ArrayDeque<>();
+
   InboundGate(
       NettyConnection connection,
       IntSupplier pendingFrameBytes,
@@ -39,7 +44,22 @@ final class InboundGate extends ChannelDuplexHandler {
 
   @Override
   public void channelRead(ChannelHandlerContext ctx, Object message) {
-    int bytes = ((ByteBuf) message).readableBytes();
+    held.add((ByteBuf) message);
+    passHeld(ctx);
+  }
+
+  private void passHeld(ChannelHandlerContext ctx) {
+    while (!held.isEmpty() && (!isWaiting() || connection.isClosing())) {
+      pass(ctx, held.remove());
+    }
+  }
+
+  private boolean isWaiting() {
+    return grant != null && !grant.isGranted();
+  }
+
+  private void pass(ChannelHandlerContext ctx, ByteBuf message) {
+    int bytes = message.readableBytes();
     metrics.bytesIn.increment(bytes);
     if (connection.isClosing()) {
       ReferenceCountUtil.release(message);
@@ -53,7 +73,7 @@ final class InboundGate extends ChannelDuplexHandler {
       releaseGrant(); // The reserved frame is complete.
     }
     if (grant == null && pending > SMALL_FRAME_BYTES) {
-      reserve(pending);
+      reserve(ctx, pending);
     }
   }
 
@@ -65,22 +85,31 @@ final class InboundGate extends ChannelDuplexHandler {
     }
   }
 
-  private void reserve(int bytes) {
+  private void reserve(ChannelHandlerContext ctx, int bytes) {
     FrameBudget budget = connection.role() == Role.PEER ? peerBudget : clientBudget;
-    grant = budget.reserve(bytes, connection::frameGranted);
+    grant = budget.reserve(bytes, () -> connection.runOnEventLoop(() -> granted(ctx)));
     if (!grant.isGranted()) {
       connection.pause(NettyConnection.FRAME_BUDGET);
     }
   }
 
+  private void granted(ChannelHandlerContext ctx) {
+    if (!isWaiting()) {
+      connection.resume(NettyConnection.FRAME_BUDGET);
+      passHeld(ctx);
+    }
+  }
+
   @Override
   public void channelInactive(ChannelHandlerContext ctx) {
-    releaseGrant();
+    handlerRemoved(ctx);
     ctx.fireChannelInactive();
   }
 
   @Override
   public void handlerRemoved(ChannelHandlerContext ctx) {
+    held.forEach(ByteBuf::release);
+    held.clear();
     releaseGrant();
   }
 

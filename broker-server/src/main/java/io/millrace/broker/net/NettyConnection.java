@@ -6,6 +6,7 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.security.PeerTls;
 import io.millrace.broker.security.PeerTranscript;
+import io.millrace.broker.security.ServerTls;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFuture;
 import io.netty.channel.EventLoopGroup;
@@ -63,6 +64,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private volatile boolean receiving;
   private volatile int inFlightRequests;
   private Set<Runnable> closeActions = new HashSet<>();
+  private Transport transport = Transport.PLAINTEXT;
   private PeerTranscript challenge;
   private long throttleMillis;
 
@@ -122,7 +124,20 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   @Override
   public Set<String> certificateNames() {
     SslHandler tls = channel.pipeline().get(SslHandler.class);
-    return tls == null ? null : PeerTls.peerNames(tls);
+    return transport == Transport.PEER_TLS ? PeerTls.peerNames(tls) : null;
+  }
+
+  @Override
+  public String certificatePrincipal() {
+    return transport == Transport.CLIENT_TLS ? ServerTls.principalOf(channel) : null;
+  }
+
+  Transport transport() {
+    return transport;
+  }
+
+  void setTransport(Transport transport) {
+    this.transport = transport;
   }
 
   @Override
@@ -323,11 +338,6 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     }
   }
 
-  /** Resumes reading after a frame's memory was granted. Thread-safe. */
-  void frameGranted() {
-    runOnEventLoop(() -> resume(FRAME_BUDGET));
-  }
-
   void runOnEventLoop(Runnable task) {
     try {
       channel.eventLoop().execute(task);
@@ -408,6 +418,14 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
       closeLater(LINGER_MILLIS);
     } else {
       channel.close();
+    }
+  }
+
+  void closeTls(String reason) {
+    if (!closing) {
+      metrics.errors.recordEvent(
+          "close " + CloseReason.TLS, "TLS with " + remote + " failed: " + reason);
+      close(CloseReason.TLS);
     }
   }
 

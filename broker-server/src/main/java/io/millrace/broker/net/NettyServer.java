@@ -8,6 +8,7 @@ import io.millrace.broker.common.Meters;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.PeerFaultHandler;
 import io.millrace.broker.security.PeerTls;
+import io.millrace.broker.security.ServerTls;
 import io.millrace.protocol.frame.FrameDecoder;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.buffer.ByteBufAllocator;
@@ -28,6 +29,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BiConsumer;
@@ -50,6 +52,7 @@ public final class NettyServer implements AutoCloseable {
   private static final int FIRST_READ_BYTES = 2 * 1024;
   private static final int MAX_READ_BYTES = 64 * 1024;
   private static final int CLOSE_SECONDS = 5;
+  private static final int TLS_READ_THREADS = 4;
   private static final long DRAIN_POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(5);
 
   /** TCP keepalive is tuned to detect a dead client in 90 seconds instead of hours. */
@@ -80,6 +83,8 @@ public final class NettyServer implements AutoCloseable {
   private final EventLoopGroup peerLoops;
   private final Set<NettyConnection> connections = ConcurrentHashMap.newKeySet();
   private final List<Channel> listening = new CopyOnWriteArrayList<>();
+  private final ExecutorService tlsReadPool;
+  private volatile ServerTls clientTls;
   private volatile boolean shuttingDown;
 
   /**
@@ -117,7 +122,15 @@ public final class NettyServer implements AutoCloseable {
     this.acceptLoop = executors.newEventLoops("net-accept", 1);
     this.clientLoops = executors.newEventLoops("net-client", config.clientThreads());
     this.peerLoops = executors.newEventLoops("net-peer", config.peerThreads());
+    this.tlsReadPool = executors.newPool("net-read", TLS_READ_THREADS);
     registerGauges(metrics.registry);
+  }
+
+  /**
+   * Requires TLS of the clients on all ports, unless {@code tls} is null. Call it before starting.
+   */
+  public void requireTls(ServerTls tls) {
+    clientTls = tls;
   }
 
   /** Starts listening and returns the bound address. */
@@ -232,6 +245,7 @@ public final class NettyServer implements AutoCloseable {
     groups.forEach(group -> group.shutdownGracefully(0, CLOSE_SECONDS, TimeUnit.SECONDS));
     groups.forEach(
         group -> group.terminationFuture().awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS));
+    tlsReadPool.shutdown();
   }
 
   private void checkTimeouts() {
@@ -276,9 +290,7 @@ public final class NettyServer implements AutoCloseable {
 
   void addHandlers(Channel channel, NettyConnection connection) {
     FrameDecoder decoder = new FrameDecoder(connection::maxFrameBytes);
-    if (peerTls != null) {
-      channel.pipeline().addLast(new TlsDetector(peerTls));
-    }
+    channel.pipeline().addLast(new TlsDetector(connection, peerTls, clientTls, tlsReadPool));
     channel
         .pipeline()
         .addLast(gate(connection, decoder::pendingFrameBytes))
@@ -302,6 +314,9 @@ public final class NettyServer implements AutoCloseable {
         .addLast(decoder)
         .addLast(new FlowControlHandler())
         .addLast(new OrderedDispatcher(connection, protocol));
+    if (clientTls != null) {
+      channel.pipeline().addFirst(new TlsDetector(connection, null, clientTls, tlsReadPool));
+    }
   }
 
   private InboundGate gate(NettyConnection connection, IntSupplier pendingFrameBytes) {

@@ -44,7 +44,10 @@ final class OrderedDispatcher extends ChannelInboundHandlerAdapter {
   public void channelRead(ChannelHandlerContext ctx, Object message) {
     ByteBuf frame = (ByteBuf) message;
     try {
-      if (!connection.isClosing() && ctx.channel().isActive()) {
+      if (connection.transport() == Transport.MISSING_TLS) {
+        connection.closeTls(
+            "the client sent plaintext. Set its security.protocol to SASL_SSL or SSL");
+      } else if (!connection.isClosing() && ctx.channel().isActive()) {
         connection.requestStarted();
         add(new Slot(protocol.handle(connection, frame.nioBuffer()), frame.readableBytes()));
       }

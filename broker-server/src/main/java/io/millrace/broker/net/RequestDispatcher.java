@@ -5,7 +5,6 @@ import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.common.FatalErrorHandler;
-import io.millrace.broker.security.PeerTls;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
@@ -13,10 +12,8 @@ import io.millrace.protocol.frame.Frames;
 import io.millrace.protocol.frame.MalformedFrameException;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInboundHandlerAdapter;
-import io.netty.handler.ssl.SslHandshakeCompletionEvent;
 import java.io.IOException;
 import java.util.function.BooleanSupplier;
-import javax.net.ssl.SSLException;
 
 /**
  * Checks that a connection may send a request, and calls the request's handler on the event loop.
@@ -28,7 +25,6 @@ import javax.net.ssl.SSLException;
 final class RequestDispatcher extends ChannelInboundHandlerAdapter {
 
   private static final int FIRST_PEER_CODE = ApiKind.PEER_HELLO.code();
-  private static final int MAX_REASON_CHARS = 120;
 
   private final NettyConnection connection;
   private final Routes routes;
@@ -106,6 +102,9 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
               + connection.remote()
               + " has not authenticated as a broker");
     }
+    if (role != Role.PEER && connection.transport() == Transport.MISSING_TLS) {
+      return reject(responder, "This port requires TLS. Enable TLS in the client");
+    }
     if (kind == ApiKind.HELLO) {
       if (role == Role.NEW && connection.isOverLimit()) {
         responder.failAndClose(
@@ -161,37 +160,13 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     FatalErrorHandler.reportIfError(cause);
     if (cause instanceof MalformedFrameException malformed) {
       malformed(malformed);
-    } else if (cause.getCause() instanceof SSLException broken) {
-      closeTls(broken);
+
     } else if (cause instanceof IOException) {
       connection.close(CloseReason.IO_ERROR); // Typically a connection reset.
     } else {
       metrics.errors.record("Connection handling", cause);
       connection.close(CloseReason.IO_ERROR);
     }
-  }
-
-  @Override
-  public void userEventTriggered(ChannelHandlerContext ctx, Object event) {
-    if (event instanceof SslHandshakeCompletionEvent ended && !ended.isSuccess()) {
-      closeTls(ended.cause());
-    }
-    ctx.fireUserEventTriggered(event);
-  }
-
-  private void closeTls(Throwable cause) {
-    if (!connection.isClosing()) {
-      metrics.errors.recordEvent(
-          "close " + CloseReason.TLS,
-          "TLS with " + connection.remote() + " failed: " + reason(cause));
-      connection.close(CloseReason.TLS);
-    }
-  }
-
-  /** Truncates the message, because Netty includes a hex dump of all non-TLS input. */
-  private static String reason(Throwable cause) {
-    String text = PeerTls.rootCause(cause);
-    return text.length() <= MAX_REASON_CHARS ? text : text.substring(0, MAX_REASON_CHARS) + "...";
   }
 
   private void malformed(MalformedFrameException malformed) {

@@ -3,13 +3,15 @@ package io.millrace.broker.net;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.FileRange;
-import io.millrace.broker.log.FetchSlice;
 import io.netty.buffer.ByteBuf;
+import io.netty.buffer.ByteBufAllocator;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFuture;
-import io.netty.handler.ssl.SslHandler;
 import java.io.EOFException;
 import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.RejectedExecutionException;
@@ -132,8 +134,8 @@ final class ResponseWriter {
     long sliceBytes = OutboundResponse.bytesOf(response.slices());
     if (sliceBytes > 0) {
       try {
-        last = canTransfer(response, sliceBytes) ? transfer(response) : copy(response, sliceBytes);
-      } catch (IOException | RuntimeException unreadable) {
+        last = writeSlices(response, sliceBytes);
+      } catch (RuntimeException unreadable) {
         // The frame length is already written, so the connection has to be closed.
         finished(response, unreadable);
         return;
@@ -142,48 +144,40 @@ final class ResponseWriter {
     last.addListener(written -> finished(response, written.cause()));
   }
 
-  private boolean canTransfer(OutboundResponse response, long sliceBytes) {
-    // TLS needs the bytes in memory to encrypt them.
-    if (sliceBytes <= COPY_BYTES || channel.pipeline().get(SslHandler.class) != null) {
-      return false;
+  private ChannelFuture writeSlices(OutboundResponse response, long sliceBytes) {
+    ChunkedSliceWriter tls = channel.pipeline().get(ChunkedSliceWriter.class);
+    if (tls != null) {
+      return channel.write(tls.chunksOf(response.slices(), this::transferred));
     }
-    for (FetchSlice slice : response.slices()) {
-      for (FileRange region : slice.regions()) {
-        if (region.file().channelOrNull() == null) {
-          return false;
-        }
-      }
+    List<FileRange> ranges = new ArrayList<>();
+    response.slices().forEach(slice -> ranges.addAll(slice.regions()));
+    if (sliceBytes <= COPY_BYTES
+        || ranges.stream().anyMatch(range -> range.file().channelOrNull() == null)) {
+      return channel.write(read(ranges, channel.alloc()));
     }
-    return true;
-  }
-
-  private ChannelFuture transfer(OutboundResponse response) {
     ChannelFuture last = null;
-    for (FetchSlice slice : response.slices()) {
-      for (FileRange region : slice.regions()) {
-        last =
-            channel.write(
-                new SliceRegion(
-                    region.file(), region.position(), region.length(), this::transferred));
-      }
+    for (FileRange range : ranges) {
+      last =
+          channel.write(
+              new SliceRegion(range.file(), range.position(), range.length(), this::transferred));
     }
-    metrics.fileBytesOut.increment(OutboundResponse.bytesOf(response.slices()));
+    metrics.fileBytesOut.increment(sliceBytes);
     return last;
   }
 
-  private ChannelFuture copy(OutboundResponse response, long sliceBytes) throws IOException {
-    ByteBuf copy = channel.alloc().ioBuffer(Math.toIntExact(sliceBytes));
+  /** Copies file ranges into a new buffer. May be called from any thread. */
+  static ByteBuf read(List<FileRange> ranges, ByteBufAllocator allocator) {
+    ByteBuf copy = allocator.ioBuffer(ranges.stream().mapToInt(FileRange::length).sum());
     try {
-      for (FetchSlice slice : response.slices()) {
-        for (FileRange region : slice.regions()) {
-          readInto(copy, region.file(), region.position(), region.length());
-        }
+      for (FileRange range : ranges) {
+        readInto(copy, range.file(), range.position(), range.length());
       }
-    } catch (IOException | RuntimeException unreadable) {
+      return copy.retain();
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    } finally {
       copy.release();
-      throw unreadable;
     }
-    return channel.write(copy);
   }
 
   private static void readInto(ByteBuf target, DiskFile file, long position, int length)

@@ -2,7 +2,7 @@ package io.millrace.broker.security;
 
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
-import io.millrace.broker.config.PeerTlsFiles;
+import io.millrace.broker.config.TlsFiles;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.List;
@@ -28,7 +28,7 @@ public final class PeerSecurity {
     return credentials;
   }
 
-  private static PeerTls tls(PeerTlsFiles files, int brokerId) {
+  private static PeerTls tls(TlsFiles files, int brokerId) {
     if (files == null) {
       return null;
     }

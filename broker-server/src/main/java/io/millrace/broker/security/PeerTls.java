@@ -1,20 +1,16 @@
 package io.millrace.broker.security;
 
-import io.millrace.broker.config.PeerTlsFiles;
+import io.millrace.broker.config.TlsFiles;
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.handler.ssl.ClientAuth;
 import io.netty.handler.ssl.SslContext;
 import io.netty.handler.ssl.SslContextBuilder;
 import io.netty.handler.ssl.SslHandler;
 import io.netty.handler.ssl.SslProvider;
-import java.io.BufferedInputStream;
 import java.io.IOException;
-import java.io.InputStream;
-import java.nio.file.Files;
-import java.nio.file.Path;
+import java.security.PrivateKey;
 import java.security.cert.Certificate;
 import java.security.cert.CertificateException;
-import java.security.cert.CertificateFactory;
 import java.security.cert.X509Certificate;
 import java.util.Collection;
 import java.util.List;
@@ -22,7 +18,8 @@ import java.util.Set;
 import java.util.TreeSet;
 import javax.naming.InvalidNameException;
 import javax.naming.ldap.LdapName;
-import javax.naming.ldap.Rdn;
+import javax.net.ssl.SNIHostName;
+import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLPeerUnverifiedException;
 
 /**
@@ -35,7 +32,10 @@ public final class PeerTls {
   /** The first byte of a TLS handshake. No plaintext frame starts with it. */
   public static final int FIRST_BYTE = 22;
 
-  private static final String[] PROTOCOLS = {"TLSv1.3", "TLSv1.2"};
+  /** The server name (SNI) that distinguishes a broker from a client on their shared port. */
+  public static final String SERVER_NAME = "peer.millrace.invalid";
+
+  static final List<String> PROTOCOLS = List.of("TLSv1.3", "TLSv1.2");
 
   private static final int DNS_NAME = 2;
 
@@ -52,57 +52,41 @@ public final class PeerTls {
    *
    * @throws IOException if a file is invalid or the certificate does not identify this broker
    */
-  public static PeerTls load(PeerTlsFiles files, int brokerId) throws IOException {
-    List<X509Certificate> own = certificates(files.certificate());
+  public static PeerTls load(TlsFiles files, int brokerId) throws IOException {
+    List<X509Certificate> own = Pem.certificates(files.certificate());
     String error = checkName(namesIn(own.get(0)), brokerId);
     if (error != null) {
       throw new IOException(files.certificate() + ": " + error);
     }
-    X509Certificate[] trusted = certificates(files.trust()).toArray(X509Certificate[]::new);
-    try {
-      return new PeerTls(
-          SslContextBuilder.forClient()
-              .sslProvider(SslProvider.JDK)
-              .protocols(PROTOCOLS)
-              .keyManager(files.certificate().toFile(), files.key().toFile())
-              .trustManager(trusted)
-              // checkName verifies the broker id instead of the host name.
-              .endpointIdentificationAlgorithm(null)
-              .build(),
-          SslContextBuilder.forServer(files.certificate().toFile(), files.key().toFile())
-              .sslProvider(SslProvider.JDK)
-              .protocols(PROTOCOLS)
-              .trustManager(trusted)
-              .clientAuth(ClientAuth.REQUIRE)
-              .build());
-    } catch (IOException | IllegalArgumentException unusable) {
-      throw new IOException(
-          "%s is not a private key for %s (%s); it must be unencrypted PKCS #8 in PEM"
-              .formatted(files.key(), files.certificate(), rootCause(unusable)),
-          unusable);
-    }
-  }
-
-  private static List<X509Certificate> certificates(Path file) throws IOException {
-    try (InputStream in = new BufferedInputStream(Files.newInputStream(file))) {
-      Collection<? extends Certificate> read =
-          CertificateFactory.getInstance("X.509").generateCertificates(in);
-      if (read.isEmpty()) {
-        throw new IOException(file + " contains no PEM certificate");
-      }
-      return read.stream().map(X509Certificate.class::cast).toList();
-    } catch (CertificateException unreadable) {
-      throw new IOException(
-          file + " is not a PEM certificate file: " + unreadable.getMessage(), unreadable);
-    }
+    List<X509Certificate> trusted = Pem.certificates(files.trust());
+    PrivateKey key = Pem.privateKey(files, own.get(0));
+    return new PeerTls(
+        SslContextBuilder.forClient()
+            .sslProvider(SslProvider.JDK)
+            .protocols(PROTOCOLS)
+            .keyManager(key, own)
+            .trustManager(trusted)
+            // checkName verifies the broker id instead of the host name.
+            .endpointIdentificationAlgorithm(null)
+            .build(),
+        SslContextBuilder.forServer(key, own)
+            .sslProvider(SslProvider.JDK)
+            .protocols(PROTOCOLS)
+            .trustManager(trusted)
+            .clientAuth(ClientAuth.REQUIRE)
+            .build());
   }
 
   public SslHandler newClient(ByteBufAllocator allocator) {
-    return client.newHandler(allocator);
+    SslHandler handler = client.newHandler(allocator);
+    SSLParameters parameters = handler.engine().getSSLParameters();
+    parameters.setServerNames(List.of(new SNIHostName(SERVER_NAME)));
+    handler.engine().setSSLParameters(parameters);
+    return handler;
   }
 
-  public SslHandler newServer(ByteBufAllocator allocator) {
-    return server.newHandler(allocator);
+  public SslContext serverContext() {
+    return server;
   }
 
   /** Returns the names in the peer's certificate, after the handshake. */
@@ -135,16 +119,20 @@ public final class PeerTls {
         }
       }
       if (names.isEmpty()) {
-        for (Rdn rdn : new LdapName(certificate.getSubjectX500Principal().getName()).getRdns()) {
-          if (rdn.getType().equalsIgnoreCase("CN")) {
-            names.add(String.valueOf(rdn.getValue()));
-          }
-        }
+        names.addAll(commonNames(certificate));
       }
     } catch (CertificateException | InvalidNameException unreadable) {
       return Set.of(); // Matches no broker.
     }
     return names;
+  }
+
+  static List<String> commonNames(X509Certificate certificate) throws InvalidNameException {
+    var subject = new LdapName(certificate.getSubjectX500Principal().getName());
+    return subject.getRdns().stream()
+        .filter(rdn -> rdn.getType().equalsIgnoreCase("CN"))
+        .map(rdn -> String.valueOf(rdn.getValue()))
+        .toList();
   }
 
   /** Returns the message of the innermost cause, which is more specific than the TLS engine's. */

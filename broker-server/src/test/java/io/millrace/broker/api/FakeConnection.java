@@ -48,6 +48,11 @@ final class FakeConnection implements Connection {
   }
 
   @Override
+  public String certificatePrincipal() {
+    return null;
+  }
+
+  @Override
   public Set<String> certificateNames() {
     return certificateNames;
   }

@@ -78,7 +78,7 @@ class BrokerConfigTest {
     assertThat(config.get(BrokerConfig.CLUSTER_SECRET_FILE)).isEqualTo(dir.resolve("secret"));
     assertThat(config.peerTls())
         .isEqualTo(
-            new PeerTlsFiles(
+            new TlsFiles(
                 Path.of("/tls/b2.pem"), Path.of("/tls/b2.key"), Path.of("/tls/trust.pem")));
     assertThat(config.get(BrokerConfig.MAX_FRAME_BYTES)).isEqualTo(32 << 20);
     assertThat(RaftSettings.from(config))

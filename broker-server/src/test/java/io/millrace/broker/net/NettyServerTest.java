@@ -271,7 +271,7 @@ class NettyServerTest {
         RawClient http = new RawClient(address)) {
       tls.write(new byte[] {0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, (byte) 0xfc, 0x03});
       http.write("GET / HTTP/1.1\r\nHost: x\r\n\r\n".getBytes());
-      assertThat(tls.isClosed()).isTrue();
+      assertThat(tls.readToEnd()).contains("does not use TLS");
       assertThat(http.isClosed()).isTrue();
     }
     assertThat(metrics.closed(CloseReason.GARBAGE).count()).isEqualTo(2);

@@ -5,19 +5,20 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
-import io.millrace.broker.TestCertificates;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.api.TestRoutes;
 import io.millrace.broker.common.TestExecutors;
-import io.millrace.broker.config.PeerTlsFiles;
 import io.millrace.broker.config.TestConfigs;
+import io.millrace.broker.config.TlsFiles;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.TestSlices;
 import io.millrace.broker.peer.NetworkFaults;
+import io.millrace.broker.security.CertificateAuthority;
 import io.millrace.broker.security.ClusterSecret;
 import io.millrace.broker.security.PeerCredentials;
 import io.millrace.broker.security.PeerTls;
+import io.millrace.broker.security.TestTls;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.FetchRequest;
@@ -31,17 +32,13 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.security.SecureRandom;
-import java.security.cert.X509Certificate;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Random;
 import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
-import javax.net.ssl.KeyManager;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLSocket;
-import javax.net.ssl.TrustManager;
-import javax.net.ssl.X509TrustManager;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
@@ -57,9 +54,9 @@ class PeerTlsTest {
   private static final ClusterSecret SECRET = ClusterSecret.random();
 
   @TempDir static Path directory;
-  private static TestCertificates certificates;
-  private static TestCertificates foreign;
-  private static PeerTlsFiles own;
+  private static CertificateAuthority certificates;
+  private static CertificateAuthority foreign;
+  private static TlsFiles own;
 
   @TempDir Path dir;
   private final NetworkMetrics metrics = new NetworkMetrics(new SimpleMeterRegistry());
@@ -70,11 +67,11 @@ class PeerTlsTest {
 
   @BeforeAll
   static void certificates() throws Exception {
-    certificates = new TestCertificates(directory.resolve("own"));
-    own = certificates.withDnsName("broker-1");
-    certificates.withCommonName("broker-2");
-    foreign = new TestCertificates(directory.resolve("foreign"));
-    foreign.withDnsName("broker-2");
+    certificates = new CertificateAuthority(directory.resolve("own"));
+    own = certificates.issue("host-of-broker-1", "broker-1");
+    certificates.issue("broker-2");
+    foreign = new CertificateAuthority(directory.resolve("foreign"));
+    foreign.issue("broker-2");
   }
 
   @BeforeEach
@@ -116,23 +113,8 @@ class PeerTlsTest {
     await().untilAsserted(() -> assertThat(allocator.used()).isZero());
   }
 
-  /** Trusts any server, because these tests check what the broker accepts. */
-  private RawClient tlsClient(KeyManager[] keys) throws Exception {
-    TrustManager anybody =
-        new X509TrustManager() {
-          @Override
-          public void checkClientTrusted(X509Certificate[] chain, String kind) {}
-
-          @Override
-          public void checkServerTrusted(X509Certificate[] chain, String kind) {}
-
-          @Override
-          public X509Certificate[] getAcceptedIssuers() {
-            return new X509Certificate[0];
-          }
-        };
-    SSLContext context = SSLContext.getInstance("TLS");
-    context.init(keys, new TrustManager[] {anybody}, new SecureRandom());
+  private RawClient tlsClient(TlsFiles keys) throws Exception {
+    SSLContext context = TestTls.context(certificates.certificate(), keys);
     SSLSocket socket =
         (SSLSocket)
             context.getSocketFactory().createSocket(address.getAddress(), address.getPort());
@@ -150,7 +132,7 @@ class PeerTlsTest {
   void servesAnAuthenticatedPeerOnPeerThreads() throws Exception {
     byte[] payload = new byte[3 << 20];
     new Random(5).nextBytes(payload);
-    try (RawClient broker = tlsClient(certificates.keyManagers("broker-2"))) {
+    try (RawClient broker = tlsClient(certificates.filesOf("broker-2"))) {
       PeerHelloResponse hello =
           broker.peerHello("shop", 2, SECRET).header(PeerHelloResponse.parser());
       assertThat(hello.getBrokerId()).isEqualTo(1);
@@ -171,7 +153,7 @@ class PeerTlsTest {
 
   @Test
   void requiresTheSecretOverTls() throws Exception {
-    try (RawClient broker = tlsClient(certificates.keyManagers("broker-2"))) {
+    try (RawClient broker = tlsClient(certificates.filesOf("broker-2"))) {
       assertThat(broker.peerHello("shop", 2, ClusterSecret.random()).error().getText())
           .startsWith("Broker 2 has the wrong cluster secret");
       assertThat(broker.isClosed()).isTrue();
@@ -181,7 +163,7 @@ class PeerTlsTest {
 
   @Test
   void theCertificateMustNameTheBroker() throws Exception {
-    try (RawClient broker = tlsClient(certificates.keyManagers("broker-2"))) {
+    try (RawClient broker = tlsClient(certificates.filesOf("broker-2"))) {
       RawClient.Response rejected = broker.peerHello("shop", 3, SECRET);
       assertThat(rejected.error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
       assertThat(rejected.error().getText())
@@ -210,7 +192,7 @@ class PeerTlsTest {
 
   @Test
   void rejectsMissingOrUntrustedCertificate() throws Exception {
-    for (KeyManager[] keys : List.of(new KeyManager[0], foreign.keyManagers("broker-2"))) {
+    for (TlsFiles keys : Arrays.asList(null, foreign.filesOf("broker-2"))) {
       // In TLS 1.3, the rejection arrives after the client has finished its handshake.
       assertThatThrownBy(
               () -> {
@@ -253,13 +235,12 @@ class PeerTlsTest {
             own.certificate()
                 + ": the certificate names [broker-1], not broker-7; issue one with that name");
     Path text = Files.writeString(dir.resolve("text.pem"), "no certificate");
-    assertThatThrownBy(() -> PeerTls.load(new PeerTlsFiles(text, own.key(), own.trust()), 1))
+    assertThatThrownBy(() -> PeerTls.load(new TlsFiles(text, own.key(), own.trust()), 1))
         .isInstanceOf(IOException.class)
         .hasMessageStartingWith(text.toString());
-    assertThatThrownBy(() -> PeerTls.load(new PeerTlsFiles(own.certificate(), text, text), 1))
+    assertThatThrownBy(() -> PeerTls.load(new TlsFiles(own.certificate(), text, text), 1))
         .hasMessageStartingWith(text.toString());
-    assertThatThrownBy(
-            () -> PeerTls.load(new PeerTlsFiles(own.certificate(), text, own.trust()), 1))
+    assertThatThrownBy(() -> PeerTls.load(new TlsFiles(own.certificate(), text, own.trust()), 1))
         .hasMessageStartingWith(text + " is not a private key for " + own.certificate());
   }
 }

@@ -1,5 +1,7 @@
 package io.millrace.broker.net;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.InvalidProtocolBufferException;
@@ -170,6 +172,11 @@ public final class RawClient implements AutoCloseable {
       throw new IOException("the proof of broker " + response.getBrokerId() + " is wrong");
     }
     return challenge;
+  }
+
+  /** Reads text until the broker closes the connection. */
+  public String readToEnd() throws IOException {
+    return new String(in.readAllBytes(), UTF_8);
   }
 
   /** Returns whether the broker closes the connection within the read timeout. */

@@ -3,6 +3,7 @@ package io.millrace.http.server;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.HostPort;
+import io.millrace.broker.security.ServerTls;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.channel.ChannelFuture;
 import io.netty.channel.ChannelHandlerContext;
@@ -16,6 +17,8 @@ import io.netty.handler.codec.http.HttpMethod;
 import io.netty.handler.codec.http.HttpRequest;
 import io.netty.handler.codec.http.HttpRequestDecoder;
 import io.netty.handler.codec.http.HttpResponseEncoder;
+import io.netty.handler.ssl.OptionalSslHandler;
+import io.netty.handler.ssl.SslHandler;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.Map;
@@ -43,6 +46,7 @@ public final class HttpServer implements AutoCloseable {
   private final Workers monitoringWorkers;
   private final Workers consoleWorkers;
   private final EventLoopGroup loop;
+  private volatile ServerTls tls;
 
   // Used only by the single event loop.
   private int connections;
@@ -65,6 +69,11 @@ public final class HttpServer implements AutoCloseable {
     monitoringWorkers = new Workers(executors, "http-monitoring");
     consoleWorkers = new Workers(executors, "http-console");
     loop = executors.newEventLoops("http", 1);
+  }
+
+  /** Serves only HTTPS, unless {@code tls} is null. Call it before starting. */
+  public void requireTls(ServerTls tls) {
+    this.tls = tls;
   }
 
   /** Starts listening and returns the bound address. */
@@ -124,6 +133,10 @@ public final class HttpServer implements AutoCloseable {
                 connections--;
                 deadline.cancel(false);
               });
+      if (tls != null) {
+        // Plaintext is decoded too, but only to respond with an error.
+        channel.pipeline().addLast(new OptionalSslHandler(tls.context()));
+      }
       // The decoder limits the request line to 4 KiB and the headers to 8 KiB.
       channel
           .pipeline()
@@ -149,6 +162,9 @@ public final class HttpServer implements AutoCloseable {
       channel.config().setAutoRead(false);
       boolean withBody = !request.method().equals(HttpMethod.HEAD);
       try {
+        if (tls != null && channel.pipeline().get(SslHandler.class) == null) {
+          throw new HttpException(400, "This port requires TLS. Use https://");
+        }
         dispatch(request, response -> send(response, withBody));
       } catch (HttpException e) {
         send(e.toResponse(), withBody);
