@@ -44,6 +44,7 @@
     <picocli.version>4.7.7</picocli.version>
     <slf4j.version>2.0.17</slf4j.version>
     <logback.version>1.5.21</logback.version>
+    <scram.version>3.4</scram.version>
     <lz4.version>1.10.1</lz4.version>
     <zstd.version>1.5.7-20</zstd.version>
     <snappy.version>1.1.10.8</snappy.version>
@@ -161,6 +162,11 @@
         <groupId>ch.qos.logback</groupId>
         <artifactId>logback-classic</artifactId>
         <version>${logback.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>com.ongres.scram</groupId>
+        <artifactId>scram-common</artifactId>
+        <version>${scram.version}</version>
       </dependency>
       <dependency>
         <groupId>at.yawk.lz4</groupId>

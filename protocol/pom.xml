@@ -18,6 +18,10 @@
       <groupId>com.google.protobuf</groupId>
       <artifactId>protobuf-java</artifactId>
     </dependency>
+    <dependency>
+      <groupId>com.ongres.scram</groupId>
+      <artifactId>scram-common</artifactId>
+    </dependency>
     <!-- Compression codecs. An application adds the ones that its topics use. -->
     <dependency>
       <groupId>at.yawk.lz4</groupId>

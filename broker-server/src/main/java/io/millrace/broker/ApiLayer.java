@@ -31,6 +31,7 @@ import io.millrace.broker.queue.QueueApis;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BarrierProgressRequest;
+import java.io.IOException;
 import org.slf4j.LoggerFactory;
 
 /** Wires the request handlers and the server that calls them. */
@@ -43,6 +44,7 @@ final class ApiLayer {
   final DecompressionQueue decompression;
   final MetadataApis metadataApis;
   final GroupApis groupApis;
+  final AuthLayer auth;
 
   private final Routes routes = new Routes();
   private final BrokerContext context;
@@ -50,7 +52,8 @@ final class ApiLayer {
   private final ClusterLayer cluster;
   private final PartitionLayer partitions;
 
-  ApiLayer(BrokerContext context, RaftLayer raft, ClusterLayer cluster, PartitionLayer partitions) {
+  ApiLayer(BrokerContext context, RaftLayer raft, ClusterLayer cluster, PartitionLayer partitions)
+      throws IOException {
     this.context = context;
     this.raft = raft;
     this.cluster = cluster;
@@ -98,6 +101,7 @@ final class ApiLayer {
     addDataRoutes();
     addClusterRoutes();
     addAdminRoutes();
+    auth = new AuthLayer(context, raft, cluster, routes, server); // Last, to guard all routes.
   }
 
   private void addDataRoutes() {

@@ -83,6 +83,7 @@ public final class Broker implements AutoCloseable {
    */
   public static Broker start(BrokerConfig config, Disk disk, Consumer<String> onFatalError)
       throws IOException {
+    AuthLayer.checkListeners(config);
     int id = config.get(BrokerConfig.BROKER_ID);
     PeerCredentials credentials = PeerSecurity.load(config);
     List<Listener> listeners = loadListeners(config);
@@ -156,6 +157,7 @@ public final class Broker implements AutoCloseable {
             MetadataState.MAX_FEATURE_LEVEL,
             false,
             kafkaAddress()));
+    api.auth.users.commitAdminFile(context.scheduler, context.diskPool);
     context.scheduler.schedule(RECOVERY_CHECK_MILLIS, this::checkRecovered);
     context.scheduler.schedule(DISK_CHECK_MILLIS, this::checkDisk);
     checkCertificate();

@@ -4,6 +4,8 @@ import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.api.DecompressionQueue;
 import io.millrace.broker.api.GroupApis;
 import io.millrace.broker.api.MetadataApis;
+import io.millrace.broker.auth.Authenticator;
+import io.millrace.broker.auth.Authorizer;
 import io.millrace.broker.cluster.BrokerLiveness;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
@@ -92,6 +94,14 @@ public final class BrokerServices {
 
   public MetadataService metadata() {
     return cluster.metadata;
+  }
+
+  public Authenticator authenticator() {
+    return api.auth.authenticator;
+  }
+
+  public Authorizer authorizer() {
+    return api.auth.authorizer;
   }
 
   public NettyServer server() {

@@ -103,6 +103,9 @@ public enum ErrorCode {
   INVALID_FILTER(
       59, NOT_DONE, false, "Use words separated by dots. `*` and `#` must be whole words."),
   INVALID_DELAY(60, NOT_DONE, false, "Use a duration in the allowed range."),
+  NOT_AUTHORIZED(70, NOT_DONE, false, "Ask an administrator for access. See `acl list`."),
+  UNKNOWN_USER(71, NOT_DONE, false, "Check the name with `user list`."),
+  USER_EXISTS(72, NOT_DONE, false, "Choose another name, or change the user's password."),
 
   BUFFER_FULL(
       1000, NOT_DONE, true, "The producer's buffer is full. Send more slowly, or enlarge it."),

@@ -2,6 +2,7 @@ package io.millrace.embedded;
 
 import com.alipay.sofa.jraft.Node;
 import io.millrace.broker.Broker;
+import io.millrace.broker.auth.AdminFile;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.io.Disk;
@@ -77,6 +78,8 @@ public final class EmbeddedCluster implements AutoCloseable {
     private final Map<String, IntFunction<?>> settings = new TreeMap<>();
     private int brokers = 3;
     private Path directory;
+    private String adminUser;
+    private String adminPassword;
     private IntFunction<Disk> disks = id -> new LocalDisk();
 
     private Builder() {}
@@ -111,6 +114,13 @@ public final class EmbeddedCluster implements AutoCloseable {
       return setting("kafka.listen", HOST + ":0");
     }
 
+    /** Requires logins, and creates the first administrator if the cluster is new. */
+    public Builder admin(String user, String password) {
+      adminUser = user;
+      adminPassword = password;
+      return setting(BrokerConfig.AUTH_ENABLED.name(), true);
+    }
+
     /** Sets a key by broker id, each time the broker starts. A null value keeps the default. */
     Builder perBrokerSetting(String key, IntFunction<?> values) {
       settings.put(key, values);
@@ -133,11 +143,18 @@ public final class EmbeddedCluster implements AutoCloseable {
       boolean started = false;
       try {
         cluster.format();
+        if (adminUser != null) {
+          new AdminFile(disks.apply(1), cluster.dataDirectory(1))
+              .write(adminUser, adminPassword.toCharArray(), false);
+        }
         for (int id : cluster.members) {
           cluster.start(id);
         }
         cluster.awaitMetadataLeader(START_MILLIS);
         cluster.await("registration of all brokers", START_MILLIS, cluster::allRegistered);
+        if (adminUser != null) {
+          cluster.await("the first administrator", START_MILLIS, cluster::allHaveUsers);
+        }
         started = true;
         return cluster;
       } finally {
@@ -432,6 +449,11 @@ public final class EmbeddedCluster implements AutoCloseable {
         "leader of the metadata group",
         maxMillis,
         () -> brokers.values().stream().anyMatch(Broker::leadsMetadata));
+  }
+
+  private boolean allHaveUsers() {
+    return brokers.values().stream()
+        .noneMatch(b -> b.metadata().state().users().byName().isEmpty());
   }
 
   private boolean allRegistered() {

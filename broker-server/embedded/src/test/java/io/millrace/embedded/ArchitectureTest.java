@@ -24,7 +24,7 @@ class ArchitectureTest {
   /** The broker's layers, from top to bottom. */
   private static final List<String> LAYERS =
       Stream.of(
-              ("queue net api monitor admin growth replica.. cluster.controller group cluster cluster.metadata"
+              ("auth queue net api monitor admin growth replica.. cluster.controller group cluster cluster.metadata"
                       + " partition state raft.. peer security datadir log.. io config common")
                   .split(" "))
           .map(name -> "io.millrace.broker." + name)

@@ -1,6 +1,7 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.security.PeerTranscript;
+import java.net.InetAddress;
 import java.util.Set;
 
 /** The view of a connection that handlers get. Use it on the event loop unless noted otherwise. */
@@ -8,6 +9,15 @@ public interface Connection {
 
   /** Returns the remote address, for messages. */
   String remote();
+
+  /** Returns the remote IP address. Thread-safe. */
+  InetAddress address();
+
+  /** Returns whether a client must log in to complete its handshake. */
+  boolean requiresLogin();
+
+  /** Closes the connection for lack of a valid login. Thread-safe. */
+  void disconnect();
 
   /** Returns a positive number that is higher for connections opened later. Thread-safe. */
   long id();
@@ -54,7 +64,7 @@ public interface Connection {
 
   /** The handshake state. */
   enum Role {
-    /** Only HELLO and PEER_HELLO are allowed. */
+    /** Only HELLO, AUTHENTICATE and PEER_HELLO are allowed. */
     NEW,
     /** Only PEER_PROOF is allowed. */
     CHALLENGED,

@@ -232,7 +232,8 @@ public record GroupApis(
       responder.execute(readers, () -> responder.respond(offsetsOfGroup(header)));
     } else if (header.getPartitionsCount() == 1) {
       checkFeatureLevel();
-      responder.execute(readers, () -> responder.respond(offsetsOfPartition(header)));
+      responder.execute(
+          readers, () -> responder.respond(offsetsOfPartition(header, request.scope())));
     } else {
       throw RequestLimits.malformed(
           "A request without a group needs exactly one partition, not %d",
@@ -257,7 +258,7 @@ public record GroupApis(
     return response.build();
   }
 
-  private OffsetFetchResponse offsetsOfPartition(OffsetFetchRequest header) {
+  private OffsetFetchResponse offsetsOfPartition(OffsetFetchRequest header, Scope scope) {
     OffsetFetchResponse.Builder response = OffsetFetchResponse.newBuilder();
     OffsetFetchPartition item = header.getPartitions(0);
     var partition = PartitionMessages.find(partitions, item.getTopicId(), item.getPartition());
@@ -267,8 +268,10 @@ public record GroupApis(
     if (error != null) {
       return response.addResults(offsetError(item, error)).build();
     }
-    for (String group :
-        partition.groups().namesAfter(header.getAfterGroup(), GROUPS_PER_PAGE + 1)) {
+    for (String group : partition.groups().namesAfter(header.getAfterGroup(), Integer.MAX_VALUE)) {
+      if (!scope.canSeeGroup(group)) {
+        continue;
+      }
       if (response.getResultsCount() == GROUPS_PER_PAGE) {
         return response.setMore(true).build();
       }

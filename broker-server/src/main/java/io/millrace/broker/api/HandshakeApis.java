@@ -56,7 +56,10 @@ public record HandshakeApis(
               .formatted(hello.getClusterId(), self.clusterId()));
       return;
     }
-    request.connection().acceptClient();
+    boolean loginRequired = request.connection().requiresLogin();
+    if (!loginRequired) {
+      request.connection().acceptClient();
+    }
     responder.respond(
         HelloResponse.newBuilder()
             .setClusterId(self.clusterId())
@@ -66,6 +69,7 @@ public record HandshakeApis(
             .setMaxFrameBytes(maxFrameBytes)
             .setFeatureLevel(featureLevel)
             .setBrokerVersion(version)
+            .setLoginRequired(loginRequired)
             .build());
   }
 

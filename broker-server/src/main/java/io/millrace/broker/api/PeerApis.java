@@ -99,7 +99,7 @@ public record PeerApis(
       case REPLICAS_LEFT -> command.getReplicasLeft().getBroker();
       case PUBLISH_PARTITIONS -> 0;
       case CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC, UPDATE_GROUP, REMOVE_GROUP, SET_TARGETS -> 0;
-      case CREATE_QUEUE, DELETE_QUEUE -> 0;
+      case CREATE_QUEUE, DELETE_QUEUE, ALTER_USER -> 0;
       case SET_FEATURE_LEVEL, SET_DRAINING, FORGET_BROKER, LOSS_ACCEPTED, COMMAND_NOT_SET -> 0;
     };
   }

@@ -55,7 +55,7 @@ public final class ProduceHandler implements RequestHandler {
     ByteBuf payload = request.payload();
     check(header, payload.readableBytes());
     PartitionWrites<ProduceResult> writes =
-        new PartitionWrites<>(partitions, timer, header.getContext());
+        new PartitionWrites<>(request.scope().writable(partitions), timer, header.getContext());
     int position = payload.readerIndex();
     for (ProduceBatch batch : header.getBatchesList()) {
       byte[] bytes = new byte[batch.getSize()];

@@ -9,7 +9,11 @@ import io.netty.buffer.ByteBuf;
  * A received request. Its frame is released when {@link RequestHandler#handle} returns, so a
  * handler must copy or retain any bytes that it needs later.
  */
-public record RequestContext(Connection connection, Frame frame) {
+public record RequestContext(Connection connection, Frame frame, Scope scope) {
+
+  public RequestContext(Connection connection, Frame frame) {
+    this(connection, frame, Scope.ALL);
+  }
 
   /** Parses the header. A parse failure throws, which results in MALFORMED_REQUEST. */
   public <M extends Message> M header(Parser<M> parser) {

@@ -3,6 +3,7 @@ package io.millrace.broker.api;
 import io.millrace.protocol.frame.ApiKind;
 import java.util.EnumMap;
 import java.util.Map;
+import java.util.function.BiFunction;
 
 /** Maps each request kind to its handler. Filled before the server starts and read-only after. */
 public final class Routes {
@@ -19,6 +20,11 @@ public final class Routes {
       throw new IllegalArgumentException(kind + " already has a handler");
     }
     return this;
+  }
+
+  /** Replaces every handler with a wrapper around it. */
+  public void wrapAll(BiFunction<ApiKind, RequestHandler, RequestHandler> wrapper) {
+    handlers.replaceAll(wrapper);
   }
 
   /** Returns the handler for a request kind, or null. */

@@ -244,6 +244,11 @@ public final class ClusterMetadata implements MetadataService {
             });
   }
 
+  /** Completes with true once the local state has reached an index, or with false on timeout. */
+  public CompletableFuture<Boolean> awaitIndex(long index, long timeoutMillis) {
+    return await(() -> state().index() >= index, scheduler.nowMillis() + timeoutMillis);
+  }
+
   /** Completes with true once a condition on the metadata or leaders holds, or false on timeout. */
   private CompletableFuture<Boolean> await(BooleanSupplier condition, long deadline) {
     CompletableFuture<Boolean> future = new CompletableFuture<>();

@@ -52,6 +52,7 @@ final class CommandPreparer {
       case CREATE_TOPIC -> prepareCreate(prepared.getCreateTopicBuilder());
       case ALTER_TOPIC -> prepareAlter(prepared.getAlterTopicBuilder());
       case DELETE_TOPIC -> prepareDelete(prepared.getDeleteTopicBuilder());
+      case ALTER_USER -> requireFeatureLevel("a user", MetadataState.USERS_FEATURE_LEVEL);
       case REGISTER_BROKER -> checkRegister(command.getRegisterBroker());
       case FORGET_BROKER -> checkForget(command.getForgetBroker().getBroker());
       case UPDATE_GROUP, REMOVE_GROUP ->
@@ -104,7 +105,7 @@ final class CommandPreparer {
     TopicSettingsRules.checkName(create.getName());
     TopicSettingsRules.checkSettings(create.getSettings());
     if (TopicSettingsRules.isCompacted(create.getSettings())) {
-      requireFeatureLevel("compaction");
+      requireFeatureLevel("compaction", MetadataState.QUEUES_FEATURE_LEVEL);
     }
     UUID id = Uuids.of(create.getId());
     MetadataState state = group.state();
@@ -185,27 +186,27 @@ final class CommandPreparer {
     TopicSettingsRules.checkChanges(topic.settings(), changes);
     alter.setId(Uuids.toBytes(topic.id())).setChanges(changes);
     if (changes.getCleanupPolicy() != CleanupPolicy.CLEANUP_DELETE) {
-      requireFeatureLevel("compaction");
+      requireFeatureLevel("compaction", MetadataState.QUEUES_FEATURE_LEVEL);
     }
     if (changes.hasPartitions()) {
       prepareGrowth(topic, alter);
     }
   }
 
-  private void requireFeatureLevel(String feature) {
+  private void requireFeatureLevel(String feature, int level) {
     MetadataState state = group.state();
-    if (state.featureLevel() < MetadataState.QUEUES_FEATURE_LEVEL) {
+    if (state.featureLevel() < level) {
       throw new CommandRejectedException(
           ErrorCode.NOT_READY,
           "%s needs feature level %d, but the cluster is at %d; upgrade all brokers",
           feature,
-          MetadataState.QUEUES_FEATURE_LEVEL,
+          level,
           state.featureLevel());
     }
   }
 
   private void prepareGrowth(TopicEntry topic, AlterTopic.Builder alter) {
-    requireFeatureLevel("adding partitions");
+    requireFeatureLevel("adding partitions", MetadataState.QUEUES_FEATURE_LEVEL);
     MetadataState state = group.state();
     int added = alter.getChanges().getPartitions() - topic.partitions().size();
     if (added > 0) {

@@ -27,8 +27,10 @@ public final class EventLog {
     ELECTION,
     /** Another broker went up or down. */
     BROKER,
-    /** An administrative action took effect. Written to the audit log. */
+    /** An administrative action was requested or took effect. Written to the audit log. */
     ADMIN,
+    /** A login or a request was denied. Written to the audit log. */
+    DENIAL,
     /** The membership of a consumer group changed. Written to the audit log. */
     GROUP
   }
@@ -45,7 +47,7 @@ public final class EventLog {
   /** Adds an event. The message is built with {@link String#format}. */
   public void add(Kind kind, String format, Object... arguments) {
     String message = sanitize(format.formatted(arguments));
-    if (kind == Kind.ADMIN || kind == Kind.GROUP) {
+    if (kind == Kind.ADMIN || kind == Kind.GROUP || kind == Kind.DENIAL) {
       AUDIT.info(message);
     }
     synchronized (this) {

@@ -114,6 +114,41 @@ public final class BrokerConfig {
           config -> true,
           "Lets Kafka clients create a topic with default settings by using it. Default: true.");
 
+  /** All settings that make the broker bind a port. */
+  public static final List<ConfigKey<HostPort>> LISTENERS =
+      List.of(LISTEN, FORWARDED_LISTEN, HTTP_LISTEN, KAFKA_LISTEN, KAFKA_FORWARDED_LISTEN);
+
+  public static final ConfigKey<Boolean> AUTH_ENABLED =
+      define(
+          "auth.enabled",
+          ConfigKey::parseBoolean,
+          config -> false,
+          "Requires a login on all listeners, and enforces ACLs. Default: false.");
+
+  public static final ConfigKey<Boolean> AUTH_ALLOW_ANONYMOUS_REMOTE =
+      define(
+          "auth.allow.anonymous.remote",
+          ConfigKey::parseBoolean,
+          config -> false,
+          "Lets listeners bind beyond loopback without auth.enabled. Anyone who can reach them"
+              + " has full access. Default: false.");
+
+  public static final ConfigKey<Integer> AUTH_MAX_PENDING_CONNECTIONS =
+      define(
+          "auth.max.pending.connections",
+          integer(1, 10_000),
+          config -> 256,
+          "Maximum native and Kafka connections that have not logged in, 1 to 10000. Above it,"
+              + " the address with the most loses its oldest. Default: 256.");
+
+  public static final ConfigKey<Integer> AUTH_MAX_FAILED_LOGINS =
+      define(
+          "auth.max.failed.logins",
+          integer(1, 1_000_000),
+          config -> 10,
+          "Maximum failed logins per minute for one user from one address, 1 to 1000000. An"
+              + " address gets ten times as many for all users. Default: 10.");
+
   public static final ConfigKey<Path> DATA_DIR =
       define(
           "data.dir",

@@ -14,6 +14,7 @@ import java.util.regex.Pattern;
  * <pre>
  * broker.id, .copy           cluster id, broker id, incarnation and initial voters
  * lock, last-run, reserve    see DirectoryLock, LastRunFile and DiskSpace
+ * pending-admin              an administrator that is not in the metadata yet
  * raft/votes.a, votes.b      hard state of all Raft groups
  * raft/peers, .copy          known incarnations of the other brokers
  * raft/meta-replica, .copy   this broker's membership in the metadata group
@@ -26,6 +27,7 @@ public final class DataLayout {
 
   public static final String BROKER_ID = "broker.id";
   public static final String REPLICA_ID = "replica.id";
+  public static final String PENDING_ADMIN = "pending-admin";
   public static final String PEERS = "peers";
   public static final String METADATA_MEMBERSHIP = "meta-replica";
 

@@ -4,6 +4,7 @@ import com.google.protobuf.Message;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.message.AlterUser;
 import io.millrace.broker.cluster.message.LossAccepted;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
@@ -103,6 +104,7 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
       case REMOVE_GROUP -> admin("Deleted group %s", command.getRemoveGroup().getGroup());
       case CREATE_QUEUE -> reportQueues(after, before, "Created");
       case DELETE_QUEUE -> reportQueues(before, after, "Deleted");
+      case ALTER_USER -> userChanged(command.getAlterUser(), before, after);
       case SET_TARGETS -> reassigned(before, after);
       case SET_DRAINING ->
           admin(
@@ -112,6 +114,15 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
       case FORGET_BROKER -> admin("Removed broker %s", command.getForgetBroker().getBroker());
       case LOSS_ACCEPTED -> lossAccepted(command.getLossAccepted());
       default -> {} // Internal bookkeeping.
+    }
+  }
+
+  private void userChanged(AlterUser command, MetadataState before, MetadataState after) {
+    if (!before.users().equals(after.users())) {
+      var change = command.getChange();
+      admin(
+          "Changed user %s (%s, origin %s)",
+          change.getUser(), change.getChangeCase(), command.getOrigin());
     }
   }
 

@@ -8,7 +8,10 @@ public enum CloseReason {
   FRAME_TOO_LARGE,
   /** A frame has inconsistent fields or the response flag. */
   MALFORMED_FRAME,
-  /** The handshake was skipped or failed, or a client sent an inter-broker request. */
+  /**
+   * The handshake was skipped or failed, access was revoked, or a client sent an inter-broker
+   * request.
+   */
   UNAUTHENTICATED,
   /** A TLS handshake or record was invalid. */
   TLS,

@@ -12,6 +12,8 @@ import io.netty.channel.ChannelFuture;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.socket.SocketChannel;
 import io.netty.handler.ssl.SslHandler;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
 import java.util.HashSet;
 import java.util.Set;
 import java.util.concurrent.RejectedExecutionException;
@@ -53,6 +55,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private final ResponseWriter writer;
   private final StallDetector received = new StallDetector();
   private final String remote;
+  private final InetAddress address;
   private final NetworkFaults faults;
   private final boolean overLimit;
   private final long openedNanos = System.nanoTime();
@@ -67,6 +70,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private Transport transport = Transport.PLAINTEXT;
   private PeerTranscript challenge;
   private long throttleMillis;
+  private boolean requiresLogin;
 
   /** Creates a connection. If {@code overLimit} is set, only a broker may use it. */
   NettyConnection(
@@ -85,6 +89,10 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     this.faults = faults;
     this.overLimit = overLimit;
     this.remote = String.valueOf(channel.remoteAddress()).replaceFirst("^/", "");
+    this.address =
+        channel.remoteAddress() instanceof InetSocketAddress socket
+            ? socket.getAddress()
+            : InetAddress.getLoopbackAddress();
     this.writer = new ResponseWriter(channel, outBudget, metrics, this);
     channel.closeFuture().addListener(closed -> runCloseActions());
   }
@@ -97,6 +105,25 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   @Override
   public String remote() {
     return remote;
+  }
+
+  @Override
+  public InetAddress address() {
+    return address;
+  }
+
+  void requireLogin() {
+    requiresLogin = true;
+  }
+
+  @Override
+  public boolean requiresLogin() {
+    return requiresLogin;
+  }
+
+  @Override
+  public void disconnect() {
+    close(CloseReason.UNAUTHENTICATED);
   }
 
   @Override

@@ -1,6 +1,7 @@
 package io.millrace.broker.net;
 
 import io.micrometer.core.instrument.MeterRegistry;
+import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.ByteBudget;
@@ -33,6 +34,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 import java.util.function.IntSupplier;
 import jdk.net.ExtendedSocketOptions;
 
@@ -86,6 +88,7 @@ public final class NettyServer implements AutoCloseable {
   private final ExecutorService tlsReadPool;
   private volatile ServerTls clientTls;
   private volatile boolean shuttingDown;
+  private volatile Consumer<Connection> sessionStarter;
 
   /**
    * Creates a server that does not listen yet.
@@ -131,6 +134,15 @@ public final class NettyServer implements AutoCloseable {
    */
   public void requireTls(ServerTls tls) {
     clientTls = tls;
+  }
+
+  /**
+   * Makes a login part of the handshake on all ports. Call it before {@link #start}.
+   *
+   * @param starter receives each new connection on its event loop
+   */
+  public void requireLogin(Consumer<Connection> starter) {
+    sessionStarter = starter;
   }
 
   /** Starts listening and returns the bound address. */
@@ -284,6 +296,10 @@ public final class NettyServer implements AutoCloseable {
               open >= config.maxConnections());
       connections.add(connection);
       channel.closeFuture().addListener(closed -> connections.remove(connection));
+      if (sessionStarter != null) {
+        connection.requireLogin();
+        sessionStarter.accept(connection);
+      }
       handlers.accept(channel, connection);
     }
   }
@@ -306,8 +322,16 @@ public final class NettyServer implements AutoCloseable {
       connection.close(CloseReason.TOO_MANY_CONNECTIONS);
       return;
     }
-    connection.acceptClient(); // There is no handshake.
-    SizePrefixDecoder decoder = new SizePrefixDecoder(config.maxFrameBytes());
+    if (!connection.requiresLogin()) {
+      connection.acceptClient(); // There is no other handshake.
+    }
+    // A client with a certificate sends no login, so its first request may be large.
+    SizePrefixDecoder decoder =
+        new SizePrefixDecoder(
+            () ->
+                connection.role().isAdmitted() || connection.certificatePrincipal() != null
+                    ? config.maxFrameBytes()
+                    : NetworkConfig.HANDSHAKE_FRAME_BYTES);
     channel
         .pipeline()
         .addLast(gate(connection, decoder::pendingFrameBytes))

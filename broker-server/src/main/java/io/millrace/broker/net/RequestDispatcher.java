@@ -105,7 +105,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     if (role != Role.PEER && connection.transport() == Transport.MISSING_TLS) {
       return reject(responder, "This port requires TLS. Enable TLS in the client");
     }
-    if (kind == ApiKind.HELLO) {
+    if (kind == ApiKind.HELLO || kind == ApiKind.AUTHENTICATE) {
       if (role == Role.NEW && connection.isOverLimit()) {
         responder.failAndClose(
             ErrorCode.REJECTED,
@@ -116,7 +116,9 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
       return true;
     }
     if (role == Role.NEW) {
-      return reject(responder, kind + " is not allowed before HELLO");
+      return reject(
+          responder,
+          kind + " is not allowed before " + (connection.requiresLogin() ? "a login" : "HELLO"));
     }
     if (role == Role.CLIENT && shuttingDown.getAsBoolean()) {
       metrics.rejectedRequests.increment();

@@ -6,6 +6,7 @@ import io.netty.channel.ChannelInboundHandlerAdapter;
 import io.netty.handler.codec.TooLongFrameException;
 import io.netty.util.ReferenceCountUtil;
 import java.nio.ByteBuffer;
+import java.util.function.IntSupplier;
 
 /**
  * Splits a byte stream into frames with a 32-bit size prefix. Unlike Netty's decoder, it reports
@@ -13,11 +14,11 @@ import java.nio.ByteBuffer;
  */
 final class SizePrefixDecoder extends ChannelInboundHandlerAdapter {
 
-  private final int maxFrameBytes;
+  private final IntSupplier maxFrameBytes;
   private final ByteBuffer prefix = ByteBuffer.allocate(Integer.BYTES);
   private ByteBuf frame;
 
-  SizePrefixDecoder(int maxFrameBytes) {
+  SizePrefixDecoder(IntSupplier maxFrameBytes) {
     this.maxFrameBytes = maxFrameBytes;
   }
 
@@ -55,10 +56,11 @@ final class SizePrefixDecoder extends ChannelInboundHandlerAdapter {
       prefix.put(in.readByte());
     }
     long size = Integer.toUnsignedLong(prefix.clear().getInt(0));
-    if (size > maxFrameBytes) {
+    int limit = maxFrameBytes.getAsInt();
+    if (size > limit) {
       throw new TooLongFrameException(
-          "the frame has %d bytes and max.frame.bytes is %d. Check the port and the protocol"
-              .formatted(size, maxFrameBytes));
+          "the frame has %d bytes and the limit is %d. Check the port, login and max.frame.bytes"
+              .formatted(size, limit));
     }
     frame = ctx.alloc().buffer((int) Math.min(size, in.readableBytes()), (int) size);
     return true;

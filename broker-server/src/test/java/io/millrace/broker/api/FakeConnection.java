@@ -1,6 +1,7 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.security.PeerTranscript;
+import java.net.InetAddress;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -21,6 +22,19 @@ final class FakeConnection implements Connection {
 
   @Override
   public void throttle(int millis) {}
+
+  @Override
+  public InetAddress address() {
+    return InetAddress.getLoopbackAddress();
+  }
+
+  @Override
+  public boolean requiresLogin() {
+    return false;
+  }
+
+  @Override
+  public void disconnect() {}
 
   @Override
   public String remote() {

@@ -4,6 +4,8 @@ import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.AlterTopicResponse;
+import io.millrace.protocol.message.AuthenticateRequest;
+import io.millrace.protocol.message.AuthenticateResponse;
 import io.millrace.protocol.message.BarrierProgressRequest;
 import io.millrace.protocol.message.BarrierProgressResponse;
 import io.millrace.protocol.message.BrokerStatusRequest;
@@ -98,6 +100,10 @@ import io.millrace.protocol.message.ReplicaStateRequest;
 import io.millrace.protocol.message.ReplicaStateResponse;
 import io.millrace.protocol.message.TransferLeaderRequest;
 import io.millrace.protocol.message.TransferLeaderResponse;
+import io.millrace.protocol.message.UserAlterRequest;
+import io.millrace.protocol.message.UserAlterResponse;
+import io.millrace.protocol.message.UserListRequest;
+import io.millrace.protocol.message.UserListResponse;
 
 /**
  * The request kinds and their header types. Clients use codes below 100, and brokers use the rest.
@@ -140,6 +146,9 @@ public enum ApiKind {
   RECOVER_GROUP(43, RecoverGroupRequest.parser(), RecoverGroupResponse.parser()),
   PARTITION_DIGESTS(44, PartitionDigestsRequest.parser(), PartitionDigestsResponse.parser()),
   PARTITION_SALVAGE(45, PartitionSalvageRequest.parser(), PartitionSalvageResponse.parser()),
+  AUTHENTICATE(50, AuthenticateRequest.parser(), AuthenticateResponse.parser()),
+  USER_ALTER(51, UserAlterRequest.parser(), UserAlterResponse.parser()),
+  USER_LIST(52, UserListRequest.parser(), UserListResponse.parser()),
 
   PEER_HELLO(100, PeerHelloRequest.parser(), PeerHelloResponse.parser()),
   RAFT(101, RaftHeader.parser(), RaftResponseHeader.parser()),

@@ -3,6 +3,7 @@ package io.millrace.tools.log;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
+import io.millrace.broker.cluster.message.AlterUser;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.log.inspect.SegmentReader;
 import io.millrace.broker.log.segment.SegmentFooter;
@@ -17,6 +18,7 @@ import io.millrace.broker.state.message.ProducerExpireEntry;
 import io.millrace.broker.state.message.TimeEntry;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlRecord;
+import io.millrace.protocol.message.UserCredentials;
 import java.nio.ByteBuffer;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -86,6 +88,12 @@ record ControlContent(String type, Map<String, Object> fields) {
   private static Object plain(Object value) {
     if (value instanceof List<?> list) {
       return list.stream().map(ControlContent::plain).toList();
+    }
+    if (value instanceof UserCredentials) {
+      return "(hidden)";
+    }
+    if (value instanceof AlterUser command) {
+      return fields(command.toBuilder().clearNonce().build());
     }
     if (value instanceof Message message) {
       return fields(message);

@@ -11,9 +11,12 @@ import io.millrace.broker.cluster.message.ReplicaImage;
 import io.millrace.broker.cluster.message.ReplicaName;
 import io.millrace.broker.cluster.message.TargetRole;
 import io.millrace.broker.cluster.message.TopicImage;
+import io.millrace.broker.cluster.message.UserImage;
 import io.millrace.broker.cluster.metadata.ReplicaEntry.Role;
 import java.util.List;
 import java.util.Objects;
+import java.util.SortedMap;
+import java.util.TreeMap;
 
 /** Converts a {@link MetadataState} to and from its checkpoint image. Lists are sorted by key. */
 final class MetadataImages {
@@ -32,6 +35,7 @@ final class MetadataImages {
     state.deleted().forEach(topic -> image.addDeleted(toImage(topic)));
     state.groups().values().forEach(group -> image.addGroups(group.toImage()));
     image.addAllQueues(state.queues().values());
+    image.addAllUsers(state.users().byName().values()).addAllUserNonces(state.users().nonces());
     if (state.metadataGroup() != null) {
       image.setMetadataGroup(toImage(state.metadataGroup()));
     }
@@ -59,6 +63,9 @@ final class MetadataImages {
     image.getDeletedList().forEach(d -> draft.deleted.put(Uuids.of(d.getId()), of(d)));
     image.getGroupsList().forEach(g -> draft.groups.put(g.getGroup(), ConsumerGroupEntry.of(g)));
     image.getQueuesList().forEach(queue -> draft.queues.put(queue.getName(), queue));
+    SortedMap<String, UserImage> users = new TreeMap<>();
+    image.getUsersList().forEach(user -> users.put(user.getName(), user));
+    draft.users = new Users(users, image.getUserNoncesList());
     if (image.hasMetadataGroup()) {
       draft.metadataGroup = of(image.getMetadataGroup());
     }

@@ -19,7 +19,7 @@ import java.util.function.Predicate;
 
 /**
  * An immutable snapshot of the cluster metadata: brokers, topics, replica assignments, tombstones,
- * producer ids, consumer groups and the feature level.
+ * producer ids, consumer groups, users and the feature level.
  *
  * <p>{@link #apply} is deterministic. It uses no clock, configuration or randomness, so all
  * replicas reach the same state.
@@ -40,8 +40,11 @@ public final class MetadataState {
   /** Enables queue groups, compaction and adding partitions. */
   public static final int QUEUES_FEATURE_LEVEL = 4;
 
+  /** Enables users and ACLs. */
+  public static final int USERS_FEATURE_LEVEL = 5;
+
   /** The highest level that this version supports. */
-  public static final int MAX_FEATURE_LEVEL = QUEUES_FEATURE_LEVEL;
+  public static final int MAX_FEATURE_LEVEL = USERS_FEATURE_LEVEL;
 
   /** Producer id 0 means "absent" on the wire. */
   public static final long FIRST_PRODUCER_ID = 1;
@@ -58,6 +61,7 @@ public final class MetadataState {
   private final NavigableMap<UUID, DeletedTopic> deleted;
   private final NavigableMap<String, ConsumerGroupEntry> groups;
   private final NavigableMap<String, QueueInfo> queues;
+  private final Users users;
   private final PartitionEntry metadataGroup;
   private final List<AcceptedLoss> losses;
 
@@ -76,6 +80,7 @@ public final class MetadataState {
     NavigableMap<UUID, DeletedTopic> deleted = new TreeMap<>();
     NavigableMap<String, ConsumerGroupEntry> groups = new TreeMap<>();
     NavigableMap<String, QueueInfo> queues = new TreeMap<>();
+    Users users = Users.NONE;
     PartitionEntry metadataGroup;
     List<AcceptedLoss> losses = new ArrayList<>();
 
@@ -124,6 +129,7 @@ public final class MetadataState {
     deleted = Collections.unmodifiableNavigableMap(draft.deleted);
     groups = Collections.unmodifiableNavigableMap(draft.groups);
     queues = Collections.unmodifiableNavigableMap(draft.queues);
+    users = draft.users;
     metadataGroup = draft.metadataGroup;
     losses = List.copyOf(draft.losses);
   }
@@ -162,6 +168,7 @@ public final class MetadataState {
     draft.deleted = new TreeMap<>(deleted);
     draft.groups = new TreeMap<>(groups);
     draft.queues = new TreeMap<>(queues);
+    draft.users = users;
     draft.metadataGroup = metadataGroup;
     draft.losses = new ArrayList<>(losses);
     return draft;
@@ -184,6 +191,10 @@ public final class MetadataState {
 
   public int featureLevel() {
     return featureLevel;
+  }
+
+  public Users users() {
+    return users;
   }
 
   public long nextProducerId() {
@@ -276,10 +287,15 @@ public final class MetadataState {
     return keys;
   }
 
+  /** Returns the name of a topic or tombstone, or null. */
+  public String topicName(UUID id) {
+    DeletedTopic tombstone = deleted(id);
+    return tombstone != null ? tombstone.name() : namesById.get(id);
+  }
+
   /** Returns a name for messages, such as {@code orders-2}. Falls back to the Raft group name. */
   public String nameOf(RaftGroupId id) {
-    DeletedTopic tombstone = deleted(id.topicId());
-    String topic = tombstone != null ? tombstone.name() : namesById.get(id.topicId());
+    String topic = topicName(id.topicId());
     return topic == null ? id.groupName() : topic + "-" + id.partition();
   }
 
@@ -335,6 +351,7 @@ public final class MetadataState {
         && deleted.equals(that.deleted)
         && groups.equals(that.groups)
         && queues.equals(that.queues)
+        && users.equals(that.users)
         && Objects.equals(metadataGroup, that.metadataGroup)
         && losses.equals(that.losses);
   }

@@ -47,6 +47,7 @@ final class MetadataTransitions {
       case CREATE_QUEUE -> result.setQueue(createQueue(state, draft, command.getCreateQueue()));
       case DELETE_QUEUE ->
           draft.queues.values().removeIf(queue -> queue.getId() == command.getDeleteQueue());
+      case ALTER_USER -> draft.users = state.users().apply(command.getAlterUser());
       case REGISTER_BROKER ->
           result.setMetadataIdx(
               BrokerTransitions.register(state, draft, command.getRegisterBroker()));

@@ -1,0 +1,24 @@
+package io.millrace.broker.api;
+
+import io.millrace.broker.partition.PartitionLookup;
+
+/**
+ * Narrows a permitted request to the resources that its caller may use. Most requests are allowed
+ * or denied as a whole before they reach their handler, and do not need this. Thread-safe.
+ */
+public interface Scope {
+
+  /** The scope of brokers, and of all clients if authentication is disabled. */
+  Scope ALL = new Scope() {};
+
+  /**
+   * Returns a view in which unwritable partitions are missing, with NOT_AUTHORIZED as the cause.
+   */
+  default PartitionLookup writable(PartitionLookup partitions) {
+    return partitions;
+  }
+
+  default boolean canSeeGroup(String group) {
+    return true;
+  }
+}
