@@ -268,7 +268,7 @@ public record GroupApis(
     if (error != null) {
       return response.addResults(offsetError(item, error)).build();
     }
-    for (String group : partition.groups().namesAfter(header.getAfterGroup(), Integer.MAX_VALUE)) {
+    for (String group : partition.groups().namesAfter(header.getAfterGroup())) {
       if (!scope.canSeeGroup(group)) {
         continue;
       }

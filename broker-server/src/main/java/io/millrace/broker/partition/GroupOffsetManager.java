@@ -197,12 +197,8 @@ public final class GroupOffsetManager {
   }
 
   /** Returns one page of the sorted {@link #names}. An empty {@code after} selects the first. */
-  public List<String> namesAfter(String after, int maxNames) {
-    return names().stream()
-        .filter(name -> name.compareTo(after) > 0)
-        .sorted()
-        .limit(maxNames)
-        .toList();
+  public List<String> namesAfter(String after) {
+    return names().stream().filter(name -> name.compareTo(after) > 0).sorted().toList();
   }
 
   /** Returns true if the group has any state here, including the fence of a deleted group. */

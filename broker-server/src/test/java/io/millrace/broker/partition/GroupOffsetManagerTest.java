@@ -417,9 +417,9 @@ class GroupOffsetManagerTest {
       fixture.clock.millis += 1_000;
       fixture.raft.commitAll();
     }
-    assertThat(groups().namesAfter("", 3)).containsExactly("a", "b", "c");
-    assertThat(groups().namesAfter("c", 3)).containsExactly("d");
-    assertThat(groups().namesAfter("d", 3)).isEmpty();
+    assertThat(groups().namesAfter("")).containsExactly("a", "b", "c", "d");
+    assertThat(groups().namesAfter("c")).containsExactly("d");
+    assertThat(groups().namesAfter("d")).isEmpty();
   }
 
   @Test
