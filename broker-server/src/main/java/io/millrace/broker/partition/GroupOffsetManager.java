@@ -196,7 +196,7 @@ public final class GroupOffsetManager {
     return table.names();
   }
 
-  /** Returns one page of the sorted {@link #names}. An empty {@code after} selects the first. */
+  /** Returns the {@link #names} after the given one, sorted. */
   public List<String> namesAfter(String after) {
     return names().stream().filter(name -> name.compareTo(after) > 0).sorted().toList();
   }

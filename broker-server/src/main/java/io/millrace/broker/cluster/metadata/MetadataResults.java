@@ -32,12 +32,6 @@ public final class MetadataResults {
     return result.getErrorCode() == ErrorCode.NONE.number();
   }
 
-  /** Returns the response context that reports a result to a client. */
-  public static ResponseContext.Builder toContext(MetadataResult result) {
-    var context = ResponseContext.newBuilder().setMetadataIndex(result.getIndex());
-    return isDone(result) ? context : context.setError(errorInfo(result));
-  }
-
   public static ErrorInfo errorInfo(MetadataResult result) {
     return Errors.info(code(result), result.getErrorText());
   }
