@@ -39,7 +39,7 @@ public record AuthApis(
     Authorizer authorizer,
     PeerClient peers) {
 
-  /** Keeps the metadata and the list of users far below the frame size limit. */
+  /** Keeps the metadata and the list of users far below the default frame size limit. */
   private static final int MAX_USERS_BYTES = 4 << 20;
 
   /** How long a change waits for a lagging broker. */
