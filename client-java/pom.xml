@@ -23,6 +23,15 @@
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-api</artifactId>
     </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-handler</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>com.ongres.scram</groupId>
+      <artifactId>scram-client</artifactId>
+      <version>${scram.version}</version>
+    </dependency>
     <!-- Only for JsonSerde. -->
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>

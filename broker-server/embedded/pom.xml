@@ -84,6 +84,7 @@
               <include>io.netty:netty-codec-base</include>
               <include>io.netty:netty-handler</include>
               <include>com.google.protobuf:*</include>
+              <include>com.ongres.*:*</include>
               <include>com.lmax:*</include>
               <include>org.jctools:*</include>
               <include>io.dropwizard.metrics:*</include>
@@ -194,6 +195,10 @@
             <relocation>
               <pattern>META-INF.resources</pattern>
               <shadedPattern>io.millrace.embedded.shaded.resources</shadedPattern>
+            </relocation>
+            <relocation>
+              <pattern>com.ongres</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.com.ongres</shadedPattern>
             </relocation>
           </relocations>
         </configuration>

@@ -52,6 +52,7 @@
               <include>io.millrace:*</include>
               <include>io.netty:*</include>
               <include>com.google.protobuf:*</include>
+              <include>com.ongres.*:*</include>
             </includes>
           </artifactSet>
           <relocations>
@@ -66,6 +67,10 @@
             <relocation>
               <pattern>io.millrace.protocol</pattern>
               <shadedPattern>io.millrace.client.internal.shaded.protocol</shadedPattern>
+            </relocation>
+            <relocation>
+              <pattern>com.ongres</pattern>
+              <shadedPattern>io.millrace.client.internal.shaded.com.ongres</shadedPattern>
             </relocation>
           </relocations>
         </configuration>

@@ -1,5 +1,8 @@
 package io.millrace.client;
 
+import io.millrace.client.internal.network.Credentials;
+import io.millrace.client.internal.network.ClientTls;
+import java.nio.file.Path;
 import io.millrace.client.errors.ErrorListener;
 import io.millrace.client.internal.network.BrokerAddress;
 import io.millrace.client.internal.network.ClientSettings;
@@ -77,7 +80,11 @@ public final class ClientConfig {
         .millis("reconnect.backoff.max.ms", builder::reconnectBackoffMax)
         .millis("metadata.max.age.ms", builder::metadataMaxAge)
         .millis("unknown.topic.timeout.ms", builder::unknownTopicTimeout)
-        .integer("max.frame.bytes", builder::maxFrameBytes);
+        .integer("max.frame.bytes", builder::maxFrameBytes)
+.bool("tls.enabled", enabled -> builder.tls = enabled)
+.string("tls.trust", file -> builder.tls(Path.of(file)));
+if (values.has("tls.certificate") || values.has("tls.key")) { builder.clientCertificate(Path.of(values.required("tls.certificate")), Path.of(values.required("tls.key"))); }
+if (values.has("auth.user") || values.has("auth.password")) { builder.credentials(values.required("auth.user"), values.required("auth.password")); }
     return builder;
   }
 
@@ -97,6 +104,11 @@ public final class ClientConfig {
     private Duration unknownTopicTimeout = Duration.ofSeconds(1);
     private int maxFrameBytes = 128 << 20;
     private ErrorListener errorListener = error -> {};
+private boolean tls;
+private Path trust;
+private Path certificate;
+private Path key;
+private Credentials credentials;
 
     private Builder(List<String> addresses) {
       bootstrap =
@@ -177,16 +189,37 @@ public final class ClientConfig {
       return this;
     }
 
-    /** Sets the listener for background errors. By default they are only logged. */
+    /** Enables TLS with the JVM's trust store. Each broker's certificate must name the host by which the client reaches it. Default: plaintext. Property: {@code tls.enabled}. */
+public Builder tls() { this.tls = true; return this; }
+
+/** Like {@link #tls()}, but trusts only the CAs in a PEM file. Property: {@code tls.trust}. */
+public Builder tls(Path trust) { this.trust = Checks.notNull("trust", trust); return tls(); }
+
+/**
+ * Enables TLS and, without {@link #credentials}, logs in as the certificate's common name. Properties: {@code tls.certificate} and {@code tls.key}.
+ *
+ * @param certificate a PEM certificate chain
+ * @param key its unencrypted PKCS #8 key in PEM format
+ */
+public Builder clientCertificate(Path certificate, Path key) {
+this.certificate = Checks.notNull("certificate", certificate);
+this.key = Checks.notNull("key", key);
+return tls();
+}
+
+/** Logs in with SCRAM-SHA-256 at brokers that require a login. The password is never sent, but only TLS protects the connection afterwards. Properties: {@code auth.user} and {@code auth.password}. */
+public Builder credentials(String user, String password) { this.credentials = new Credentials(user, password); return this; }
+
+/** Sets the listener for background errors. By default they are only logged. */
     public Builder errorListener(ErrorListener errorListener) {
       this.errorListener = errorListener;
       return this;
     }
 
     /**
-     * Validates the settings.
+     * Validates the settings and reads the TLS files.
      *
-     * @throws IllegalArgumentException if a setting is out of range
+     * @throws IllegalArgumentException if a setting is out of range or a file is invalid
      */
     public ClientConfig build() {
       if (bootstrap.isEmpty()) {
@@ -207,7 +240,7 @@ public final class ClientConfig {
               millis("metadataMaxAge", metadataMaxAge, 100),
               millis("unknownTopicTimeout", unknownTopicTimeout, 0),
               maxFrameBytes,
-              Checks.notNull("errorListener", errorListener)));
+              Checks.notNull("errorListener", errorListener), tls ? new ClientTls(trust, certificate, key) : null, credentials));
     }
 
     private static int millis(String name, Duration value, int min) {

@@ -117,6 +117,7 @@ public final class MillraceClient implements AutoCloseable {
    * Waits until a broker has responded, and returns this client.
    *
    * @throws UnreachableException on timeout, with the error for each address
+   * @throws io.millrace.client.errors.AuthenticationException if TLS or the login fails
    */
   public MillraceClient awaitConnected(Duration timeout) {
     long timeoutMillis = Checks.millis("timeout", timeout, 0);

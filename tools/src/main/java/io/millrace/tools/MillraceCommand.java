@@ -1,5 +1,7 @@
 package io.millrace.tools;
 
+import io.millrace.tools.user.AclCommand;
+import io.millrace.tools.user.UserCommand;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.tools.bench.BenchCommand;
@@ -59,7 +61,7 @@ public final class MillraceCommand {
           BrokerCommand.class,
           TopicCommand.class,
           GroupCommand.class,
-          QueueCommand.class,
+          QueueCommand.class, UserCommand.class, AclCommand.class,
           PartitionCommand.class,
           ReplicaCommand.class,
           ProduceCommand.class,

@@ -95,7 +95,7 @@ public final class ClusterSecretFile {
   }
 
   /** Rejects a file that is accessible to other users. */
-  static void requireOwnerOnly(Path file) throws IOException {
+  public static void requireOwnerOnly(Path file) throws IOException {
     if (!hasModes(file)) {
       return;
     }

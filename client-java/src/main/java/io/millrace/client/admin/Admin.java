@@ -76,6 +76,9 @@ public interface Admin {
   /** Returns the operations on queues. */
   QueueAdmin queues();
 
+/** Returns the operations on users and ACLs. */
+SecurityAdmin security();
+
   /**
    * The result of an offset lookup.
    *

@@ -136,7 +136,7 @@ final class FailoverRun {
     cluster.awaitInSync(options.limit);
     // The workload gets a new client with default settings, as an application would have.
     try (var client =
-            MillraceClient.connect(ClientConfig.builder(cluster.file().addresses()).build());
+            MillraceClient.connect(cluster.clientConfig(cluster.file().addresses()).build());
         var readBack = ReadBack.open(control, topic, records, verifier);
         var workload = new Workload(client.producer(), records, verifier)) {
       workload.start(new Workload.Plan(1, options.rate, Long.MAX_VALUE, Duration.ZERO), staleCheck);

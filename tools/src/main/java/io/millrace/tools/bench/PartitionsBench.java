@@ -122,7 +122,7 @@ final class PartitionsBench implements Callable<Integer> {
     // The producer has its own client, so that it still has the old leaders cached after the kill.
     try (var control = cluster.connect(limit);
         var client =
-            MillraceClient.connect(ClientConfig.builder(cluster.file().addresses()).build());
+            MillraceClient.connect(cluster.clientConfig(cluster.file().addresses()).build());
         var producer = client.producer()) {
       measureCreation(control.admin(), producer);
       measureIdle(control.admin());
@@ -205,7 +205,7 @@ final class PartitionsBench implements Callable<Integer> {
     fields.put("affectedPartitions", affected.size());
     Stopwatch sinceRestart;
     try (var survivors =
-        ConnectOptions.connect(cluster.file().without(victim).addresses(), limit)) {
+        ConnectOptions.connect(cluster.clientConfig(cluster.file().without(victim).addresses()), limit)) {
       survivors.awaitConnected(limit);
       var sinceKill = Stopwatch.start();
       cluster.broker(victim).kill();

@@ -21,6 +21,7 @@ import java.util.Objects;
  * @param heap the brokers' maximum heap size, in the syntax of {@code -Xmx}
  * @param javaOptions additional JVM options for the brokers
  * @param allowFaults whether the brokers accept requests to inject network faults
+ * @param secure whether the brokers require TLS and a login
  */
 public record ClusterFile(
     int version,
@@ -28,7 +29,7 @@ public record ClusterFile(
     List<Member> brokers,
     String heap,
     List<String> javaOptions,
-    boolean allowFaults) {
+    boolean allowFaults, boolean secure) {
 
   public static final int VERSION = 1;
   public static final int MAX_PORT = 65_535;
@@ -134,12 +135,12 @@ public record ClusterFile(
     var members = new ArrayList<>(without(member.id()).brokers);
     members.add(member);
     members.sort(Comparator.comparingInt(Member::id));
-    return new ClusterFile(version, clusterId, members, heap, javaOptions, allowFaults);
+    return new ClusterFile(version, clusterId, members, heap, javaOptions, allowFaults, secure);
   }
 
   public ClusterFile without(int brokerId) {
     List<Member> members = brokers.stream().filter(member -> member.id() != brokerId).toList();
-    return new ClusterFile(version, clusterId, members, heap, javaOptions, allowFaults);
+    return new ClusterFile(version, clusterId, members, heap, javaOptions, allowFaults, secure);
   }
 
   /** Returns a copy with other settings. A null argument keeps the current value. */
@@ -150,7 +151,7 @@ public record ClusterFile(
         brokers,
         Objects.requireNonNullElse(heap, this.heap),
         Objects.requireNonNullElse(javaOptions, this.javaOptions),
-        Objects.requireNonNullElse(allowFaults, this.allowFaults));
+        Objects.requireNonNullElse(allowFaults, this.allowFaults), secure);
   }
 
   public List<Integer> initialVoters() {

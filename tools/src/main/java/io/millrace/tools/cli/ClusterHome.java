@@ -1,5 +1,6 @@
 package io.millrace.tools.cli;
 
+import java.util.Objects;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
@@ -11,6 +12,7 @@ import java.util.Map;
  * HOME/
  *   cluster.json             cluster id, broker addresses and JVM settings
  *   cluster.secret           shared secret that authenticates the brokers, mode 600
+ *   security/                certificates and credentials, if created with --secure
  *   broker-N/
  *     broker.properties      generated at each start
  *     pid                    process id and process start time
@@ -18,8 +20,12 @@ import java.util.Map;
  *     log/broker.log         rotated at 20 MB
  *     log/broker.out         standard output and error since the last start
  * </pre>
+ *
+ * @param credentialsOrNull the credentials file that the user specified
  */
-public record ClusterHome(Path directory) {
+public record ClusterHome(Path directory, Path credentialsOrNull) {
+public ClusterHome(Path directory) { this(directory, null); }
+
   /** Returns {@code option} unless it is null, else {@code $MILLRACE_HOME}, else {@code ./data}. */
   public static Path locate(Path option, Map<String, String> environment) {
     String variable = environment.getOrDefault("MILLRACE_HOME", "");
@@ -45,7 +51,14 @@ public record ClusterHome(Path directory) {
     return directory.resolve("cluster.secret");
   }
 
-  public Path brokerDirectory(int brokerId) {
+  public Path securityDirectory() { return directory.resolve("security"); }
+
+public Path adminCredentials() { return securityDirectory().resolve("admin.properties"); }
+
+/** Returns the credentials file for this cluster, or null if it needs none. */
+public Path credentialsFor(ClusterFile cluster) { return cluster.secure() ? Objects.requireNonNullElse(credentialsOrNull, adminCredentials()) : null; }
+
+public Path brokerDirectory(int brokerId) {
     return directory.resolve("broker-" + brokerId);
   }
 

@@ -16,6 +16,9 @@ public final class CommandContext {
       description = "Directory of the local cluster. Default: $MILLRACE_HOME or ./data")
   private Path home;
 
+@Option(names = "--credentials", paramLabel = "FILE", scope = ScopeType.INHERIT, description = "Properties file with tls.trust, auth.user and auth.password. Default:" + " $MILLRACE_CREDENTIALS, or the administrator of the cluster in --home")
+private Path credentials;
+
   @Option(
       names = "--output",
       paramLabel = "FORMAT",
@@ -49,7 +52,8 @@ public final class CommandContext {
     if (home != null && home.toString().isBlank()) {
       throw new UsageException("--home is empty; specify a directory or omit the option");
     }
-    return new ClusterHome(ClusterHome.locate(home, terminal.environment()));
+    String variable = terminal.environment().getOrDefault("MILLRACE_CREDENTIALS", "");
+return new ClusterHome(ClusterHome.locate(home, terminal.environment()), credentials != null || variable.isBlank() ? credentials : Path.of(variable));
   }
 
   /** Completes after the command has printed its last line. */

@@ -1,5 +1,8 @@
 package io.millrace.tools.local;
 
+import java.util.Map;
+import io.millrace.broker.auth.AdminFile;
+import picocli.CommandLine.Parameters;
 import io.millrace.broker.BrokerMain;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataDirectory;
@@ -29,7 +32,11 @@ import picocli.CommandLine.Option;
     description = "Format, run or decommission one broker of a multi-machine cluster.",
     subcommands = {BrokerCommand.Format.class, DecommissionCommand.class})
 public final class BrokerCommand {
-  static final class ConfigFile {
+  private final CommandContext context;
+
+BrokerCommand(CommandContext context) { this.context = context; }
+
+static final class ConfigFile {
     @Option(
         names = "--config",
         required = true,
@@ -50,7 +57,17 @@ public final class BrokerCommand {
     BrokerMain.main(new String[] {"--config", file.path.toString()});
   }
 
-  @Command(
+  @Command(name = "reset-admin", description = {"Create a cluster administrator, or replace a lost password, without logging in.", "Reads the password from standard input. Takes effect at this broker's next start."})
+void resetAdmin(@Mixin ConfigFile file, @Parameters(paramLabel = "USER", description = "User name.") String user) throws IOException {
+Path data = BrokerConfig.load(file.path).get(BrokerConfig.DATA_DIR);
+var disk = new LocalDisk();
+if (!DataDirectory.isFormatted(disk, data)) { throw new CommandException("%s is not formatted; use broker format --admin", data); }
+new AdminFile(disk, data).write(user, context.terminal().readNewPassword(user).toCharArray(), true);
+context.output().fields(Map.of("admin", user));
+context.progress().step("restart this broker to apply the change");
+}
+
+@Command(
       name = "format",
       description = {
         "Create a broker's data directory before its first start.",
@@ -75,6 +92,9 @@ public final class BrokerCommand {
                 + " Requires --cluster-id and the cluster's secret.")
     private boolean join;
 
+@Option(names = "--admin", paramLabel = "USER", description = "First administrator, for auth.enabled=true. Reads the password from standard input." + " Use the same on all initial brokers.")
+private String admin;
+
     Format(CommandContext context) {
       this.context = context;
     }
@@ -92,6 +112,7 @@ public final class BrokerCommand {
       BrokerConfig config = BrokerConfig.load(file.path);
       var disk = new LocalDisk();
       validate(config, disk);
+char[] password = admin == null ? null : readAdminPassword();
 
       Path secret = config.get(BrokerConfig.CLUSTER_SECRET_FILE);
       boolean secretCreated = secret != null && ClusterSecretFile.createIfMissing(secret);
@@ -99,6 +120,7 @@ public final class BrokerCommand {
           join ? List.of() : List.copyOf(config.get(BrokerConfig.CLUSTER_BROKERS).keySet());
       BrokerStorage.format(
           disk, config.get(BrokerConfig.DATA_DIR), id, config.get(BrokerConfig.BROKER_ID), voters);
+if (admin != null) { new AdminFile(disk, config.get(BrokerConfig.DATA_DIR)).write(admin, password, false); }
 
       var fields = new LinkedHashMap<String, Object>();
       fields.put("clusterId", id);
@@ -117,7 +139,16 @@ public final class BrokerCommand {
       return ExitCodes.OK;
     }
 
-    private void validate(BrokerConfig config, Disk disk) {
+    private char[] readAdminPassword() throws IOException {
+char[] password = context.terminal().readNewPassword(admin).toCharArray();
+AdminFile.validate(admin, password);
+return password;
+}
+
+private void validate(BrokerConfig config, Disk disk) {
+if ((admin != null) != (config.get(BrokerConfig.AUTH_ENABLED) && !join)) {
+throw new UsageException(admin == null ? "auth.enabled=true requires --admin USER" : "--admin requires auth.enabled=true and cannot be used with --join");
+}
       if (!config
           .get(BrokerConfig.CLUSTER_BROKERS)
           .containsKey(config.get(BrokerConfig.BROKER_ID))) {

@@ -1,5 +1,8 @@
 package io.millrace.tools.local;
 
+import java.net.InetAddress;
+import io.millrace.client.ClientConfig;
+import io.millrace.broker.auth.AdminFile;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.datadir.DirectoryLock;
@@ -59,10 +62,12 @@ public final class LocalCluster {
 
   /**
    * Settings from the command line. Null selects the stored value, or the default for a new
-   * cluster. The broker count, ports and host cannot be changed once the cluster exists.
+   * cluster. The broker count, ports, host and security cannot be changed once the cluster exists.
    */
   public record Settings(
-      Integer brokers, Integer basePort, String host, String heap, Boolean allowFaults) {
+      Integer brokers, Integer basePort, String host, String heap, Boolean allowFaults, Boolean secure) {
+public Settings(Integer brokers, Integer basePort, String host, String heap, Boolean allowFaults) { this(brokers, basePort, host, heap, allowFaults, null); }
+
     public Settings {
       if (brokers != null && !Set.of(1, 3, 5).contains(brokers)) {
         throw new UsageException("--brokers must be 1, 3 or 5, but is " + brokers);
@@ -102,7 +107,8 @@ public final class LocalCluster {
     requireUnchanged("--brokers", settings.brokers(), members.size());
     requireUnchanged("--base-port", settings.basePort(), members.get(0).port());
     requireUnchanged("--host", settings.host(), members.get(0).host());
-    cluster.update(file -> file.withSettings(settings.heap(), null, settings.allowFaults()));
+    requireUnchanged("--secure", settings.secure(), cluster.file.secure());
+cluster.update(file -> file.withSettings(settings.heap(), null, settings.allowFaults()));
     return cluster;
   }
 
@@ -117,11 +123,13 @@ public final class LocalCluster {
       members.add(new Member(i + 1, host, basePort + i, false, false));
       requireFreePorts(members.get(i), "choose another --base-port or --host");
     }
-    String clusterId = UUID.randomUUID().toString();
+    boolean secure = Boolean.TRUE.equals(settings.secure());
+if (!secure && !InetAddress.getByName(host).isLoopbackAddress()) { throw new UsageException("--host %s is reachable from other machines; add --secure", host); }
+String clusterId = UUID.randomUUID().toString();
     FileChannel lock = lock(home);
     try (lock) {
       if (!home.hasCluster()) {
-        new ClusterFile(ClusterFile.VERSION, clusterId, members, DEFAULT_HEAP, List.of(), false)
+        new ClusterFile(ClusterFile.VERSION, clusterId, members, DEFAULT_HEAP, List.of(), false, secure)
             .write(home.clusterFile());
       }
     }
@@ -154,8 +162,11 @@ public final class LocalCluster {
     if (addresses.isEmpty()) {
       throw new CommandException("no broker is running; start them with: bin/millrace cluster up");
     }
-    return ConnectOptions.connect(addresses, requestTimeout);
-  }
+    return ConnectOptions.connect(clientConfig(addresses), requestTimeout);
+}
+
+/** Returns the default client settings, with credentials if the cluster is secure. */
+public ClientConfig.Builder clientConfig(List<String> addresses) { return ConnectOptions.config(addresses, home.credentialsFor(file)); }
 
   /** Throws {@link CommandException} unless the cluster is large enough and all brokers run. */
   public void requireAllRunning(int minBrokers) throws IOException {
@@ -265,6 +276,7 @@ public final class LocalCluster {
         List<Integer> voters = member.joins() ? List.of() : file.initialVoters();
         BrokerStorage.format(disk, data, file.clusterId(), id, voters);
       }
+if (file.secure() && !member.joins()) { new LocalSecurity(home, file).addAdministrator(new AdminFile(disk, data)); }
       save(file.with(new Member(id, member.host(), member.port(), true, member.joins())));
     } else if (Files.isDirectory(data)) {
       releaseReserveIfFull(data);
@@ -306,12 +318,18 @@ public final class LocalCluster {
             "cluster.brokers=" + String.join(",", brokers),
             "cluster.secret.file=" + home.secretFile(),
             "faults.allowed=" + file.allowFaults(),
-            extraSettings);
+            securitySettings(file.member(id)), extraSettings);
     Path config = home.brokerDirectory(id).resolve("broker.properties");
     return Files.writeString(config, text.replace("\\", "\\\\"));
   }
 
-  /** Starts the broker if it is down, and resumes it if it is paused. */
+  private String securitySettings(Member member) throws IOException {
+if (file.secure()) { return new LocalSecurity(home, file).brokerSettings(member); }
+// Only a cluster from an earlier release can be insecure beyond loopback.
+return member.host().equals(DEFAULT_HOST) ? "" : "auth.allow.anonymous.remote=true";
+}
+
+/** Starts the broker if it is down, and resumes it if it is paused. */
   public void ensureRunning(int id, Duration timeout, Progress progress)
       throws IOException, InterruptedException {
     if (broker(id).isDown()) {

@@ -21,7 +21,14 @@ import picocli.CommandLine.Option;
           + " and apply to each broker from its next start."
     })
 final class UpCommand implements Callable<Integer> {
-  private final CommandContext context;
+  private static final String SECURE_USAGE = """
+
+      Commands for this cluster log in as admin. Other clients use the files above:
+        Java     load the credentials and call MillraceClient.connect(properties)
+        Kafka    use the kafka config as client properties, or run: kcat -F KCAT_CONFIG -L
+        browser  trust the CA certificate, and log in with the user and password in the credentials""";
+
+private final CommandContext context;
 
   @Option(
       names = "--brokers",
@@ -58,6 +65,9 @@ final class UpCommand implements Callable<Integer> {
       description = "Enable the isolate, split, one-way and slow commands. For testing only.")
   private Boolean allowFaults;
 
+@Option(names = "--secure", description = "Create the cluster with TLS, logins and ACLs, a private CA and an admin user.")
+private Boolean secure;
+
   @Mixin private ClusterCommand.StartTimeout timeout;
 
   UpCommand(CommandContext context) {
@@ -66,7 +76,7 @@ final class UpCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws IOException, InterruptedException {
-    var settings = new LocalCluster.Settings(brokers, basePort, host, heap, allowFaults);
+    var settings = new LocalCluster.Settings(brokers, basePort, host, heap, allowFaults, secure);
     if (javaOptions != null && !javaOptions.stream().allMatch(option -> option.startsWith("-"))) {
       throw new UsageException("each --java-option must start with '-': " + javaOptions);
     }
@@ -81,9 +91,12 @@ final class UpCommand implements Callable<Integer> {
     fields.put("brokers", cluster.file().brokers().size());
     fields.put("bootstrap", String.join(",", cluster.file().addresses()));
     fields.put("kafka", cluster.file().kafkaBootstrap());
-    fields.put("console", "http://" + cluster.file().brokers().get(0).httpAddress());
+    String scheme = cluster.file().secure() ? "https://" : "http://";
+fields.put("console", scheme + cluster.file().brokers().get(0).httpAddress());
     fields.put("home", context.home().directory().toString());
-    context.output().fields(fields);
+    if (cluster.file().secure()) { new LocalSecurity(context.home(), cluster.file()).describe(fields); }
+context.output().fields(fields);
+if (cluster.file().secure()) { context.output().message(SECURE_USAGE); }
     return ExitCodes.OK;
   }
 }

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.admin;
 
+import com.google.protobuf.Message;
+import io.millrace.client.admin.SecurityAdmin;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.CommittedOffset;
@@ -212,7 +214,23 @@ public final class AdminImpl implements Admin {
     return new QueueAdminImpl(this);
   }
 
-  <T> CompletableFuture<T> deliver(CompletableFuture<T> result) {
+  @Override
+public SecurityAdmin security() { return new SecurityAdminImpl(this); }
+
+  /** Later requests are served only by brokers whose metadata is as recent as this response. */
+  <R extends Message> CompletableFuture<R> toAnyBroker(
+      Api<R> api, Deadline deadline, RequestDriver.Request request) {
+    return requests.toAnyBroker(
+        api,
+        deadline,
+        request,
+        response -> {
+          context.metadata().advanceIndex(api.context().apply(response).getMetadataIndex());
+          return response;
+        });
+  }
+
+<T> CompletableFuture<T> deliver(CompletableFuture<T> result) {
     return context.callbacks().deliver(result);
   }
 }

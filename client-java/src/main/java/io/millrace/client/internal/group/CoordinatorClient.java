@@ -1,5 +1,6 @@
 package io.millrace.client.internal.group;
 
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.internal.group.Membership.Assigned;
 import io.millrace.client.internal.group.Membership.Heartbeat;
@@ -59,6 +60,7 @@ final class CoordinatorClient {
   private int idleResponses;
   private BrokerAddress coordinator;
   private String lastError = "";
+private long lastResponseNanos = Ticks.now();
 
   CoordinatorClient(GroupSession session) {
     this.session = session;
@@ -90,6 +92,11 @@ final class CoordinatorClient {
     ClusterView view = metadata.view();
     BrokerAddress address = view.broker(view.coordinator());
     if (address == null) {
+MillraceException rejection = metadata.rejectionSince(lastResponseNanos);
+if (rejection != null && GroupErrors.isFatal(rejection)) {
+session.fail(rejection);
+return;
+}
       backOff("no coordinator is known; brokers: " + metadata.failures(), BACKOFF.nanos(failures));
       return;
     }
@@ -140,6 +147,7 @@ final class CoordinatorClient {
   private void apply(long requestNumber, GroupHeartbeatResponse response) {
     failures = 0;
     lastError = "";
+lastResponseNanos = Ticks.now();
     List<Assigned> assigned = new ArrayList<>();
     // A closing member takes no partitions. It still applies the revision, or the coordinator would
     // resend it in a tight loop.

@@ -1,5 +1,7 @@
 package io.millrace.client.internal.group;
 
+import io.millrace.client.errors.AuthorizationException;
+import io.millrace.client.errors.AuthenticationException;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
@@ -454,7 +456,7 @@ public final class GroupSession {
     }
     if (GroupErrors.requiresNewClaim(error)) {
       reclaim(partition, error);
-    } else {
+    } else if (error instanceof AuthenticationException || error instanceof AuthorizationException) { fail(error); } else {
       partition.readError = error;
       partition.waitingSinceNanos = Ticks.now();
       LOG.error("Group {}: stopped consuming {}", config.group(), partition, error);

@@ -323,7 +323,7 @@ public final class RequestDriver {
   private void fail(Call<?> call, MillraceException error) {
     if (call.maybeApplied && error.outcome() != Outcome.UNKNOWN) {
       error =
-          new RequestFailedException(
+          BrokerErrorException.toPublic(
               error.code(), detail(error), Outcome.UNKNOWN, error.getCause());
     } else if (error instanceof BrokerErrorException e) {
       error = e.toPublic();

@@ -1,5 +1,8 @@
 package io.millrace.client.internal.network;
 
+import io.millrace.protocol.message.UserListResponse;
+import io.millrace.protocol.message.AuthenticateResponse;
+import io.millrace.protocol.message.UserAlterResponse;
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
 import io.millrace.protocol.frame.ApiKind;
@@ -159,7 +162,11 @@ public record Api<R extends Message>(
       new Api<>(
           ApiKind.QUEUE_RESOLVE, QueueResolveResponse.parser(), QueueResolveResponse::getContext);
 
-  /** How a request changes the cluster, which decides whether it is safe to retry. */
+  public static final Api<AuthenticateResponse> AUTHENTICATE = new Api<>(ApiKind.AUTHENTICATE, AuthenticateResponse.parser(), AuthenticateResponse::getContext);
+public static final Api<UserAlterResponse> USER_ALTER = new Api<>(ApiKind.USER_ALTER, UserAlterResponse.parser(), UserAlterResponse::getContext);
+public static final Api<UserListResponse> USER_LIST = new Api<>(ApiKind.USER_LIST, UserListResponse.parser(), UserListResponse::getContext);
+
+/** How a request changes the cluster, which decides whether it is safe to retry. */
   public enum Effect {
     NONE,
     IDEMPOTENT,
@@ -173,7 +180,9 @@ public record Api<R extends Message>(
       case CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC -> Effect.NON_IDEMPOTENT;
       case QUEUE_LIST, QUEUE_DESCRIBE, QUEUE_WHERE -> Effect.NONE;
       case QUEUE_CREATE, QUEUE_DELETE, QUEUE_PURGE, QUEUE_RESOLVE -> Effect.NON_IDEMPOTENT;
-      default -> Effect.IDEMPOTENT;
+      case USER_LIST -> Effect.NONE;
+case USER_ALTER -> Effect.NON_IDEMPOTENT;
+default -> Effect.IDEMPOTENT;
     };
   }
 }

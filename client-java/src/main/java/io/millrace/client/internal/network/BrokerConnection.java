@@ -1,5 +1,9 @@
 package io.millrace.client.internal.network;
 
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.frame.Errors;
+import com.ongres.scram.common.exception.ScramException;
+import io.millrace.protocol.message.AuthenticateRequest;
 import com.google.protobuf.Message;
 import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.client.internal.util.Ticks;
@@ -30,7 +34,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The connection to one broker address. It opens on demand, matches responses to requests by
- * correlation id, and reconnects with backoff. Requests fail as UNREACHABLE during the backoff.
+ * correlation id, and reconnects with backoff. During the backoff, requests fail as UNREACHABLE, or as UNAUTHENTICATED after a failed login.
  *
  * <p>The number of pending requests is bounded by the callers, for example by the producer's
  * memory.
@@ -74,6 +78,7 @@ final class BrokerConnection {
   private int nextCorrelation = 1;
   private int failures;
   private long notBeforeNanos;
+private boolean unauthenticated;
 
   private volatile State state = State.IDLE;
   private volatile int maxFrameBytes;
@@ -121,7 +126,7 @@ final class BrokerConnection {
   void send(PendingRequest<?> request) {
     open();
     if (state == State.IDLE || state == State.CLOSED) {
-      request.failConnection(address, lastFailure);
+      failDisconnected(request);
       return;
     }
     register(request);
@@ -134,6 +139,7 @@ final class BrokerConnection {
   void open() {
     if (state == State.IDLE && Ticks.now() >= notBeforeNanos) {
       state = State.CONNECTING;
+unauthenticated = false;
       Future<Channel> connecting = connector.connect(address, loop, new InboundHandler());
       connecting.addListener(done -> errors.run(() -> connected(connecting)));
     }
@@ -148,14 +154,42 @@ final class BrokerConnection {
       channel = connecting.getNow();
       state = State.HANDSHAKING;
       liveness.bytesRead();
-      int timeout = config.connectTimeoutMillis();
-      PendingRequest<HelloResponse> hello =
-          new PendingRequest<>(
-              Api.HELLO, handshake.request(config), null, timeout, 0, new HandshakeHandler());
-      register(hello);
-      write(hello);
-    }
-  }
+      sendHandshake(Api.HELLO, handshake.request(config), this::onHello);
+}
+}
+
+private <R extends Message> void sendHandshake(Api<R> api, Message header, HandshakeStep<R> next) {
+var request = new PendingRequest<>(api, header, null, config.connectTimeoutMillis(), 0, new HandshakeHandler<>(next));
+register(request);
+write(request);
+}
+
+private void onHello(HelloResponse hello) {
+String error = handshake.verify(hello);
+if (error != null) {
+disconnect(error);
+return;
+}
+brokerId = hello.getBrokerId();
+maxFrameBytes = hello.getMaxFrameBytes();
+if (hello.getLoginRequired()) {
+Login login = new Login(config.credentialsOrNull());
+logIn(login, login.first());
+} else { ready(); }
+}
+
+private void logIn(Login login, AuthenticateRequest nextOrNull) {
+if (nextOrNull == null) { ready(); } else {
+sendHandshake(Api.AUTHENTICATE, nextOrNull, response -> logIn(login, login.next(response)));
+}
+}
+
+private void ready() {
+state = State.READY;
+liveness.reset();
+LOG.debug("Connected to broker {} at {}", brokerId, address);
+for (PendingRequest<?> request : List.copyOf(pending.values())) { if (isReady()) { write(request); } }
+}
 
   private void register(PendingRequest<?> request) {
     request.correlation = nextCorrelation++;
@@ -184,7 +218,11 @@ final class BrokerConnection {
             request.header,
             request.takePayload());
     liveness.requestSent();
-    request.write = channel.writeAndFlush(frame);
+    // TLS merges writes, so a failed write does not prove that this frame is incomplete.
+if (config.tlsOrNull() == null) { request.write = channel.writeAndFlush(frame); } else {
+request.write = channel.newSucceededFuture();
+channel.writeAndFlush(frame);
+}
   }
 
   private void timedOut(PendingRequest<?> request) {
@@ -236,7 +274,7 @@ final class BrokerConnection {
     ResponseContext context = request.api.context().apply(response);
     pending.remove(request.correlation);
     liveness.responseRead(!pending.isEmpty());
-    if (request.api != Api.HELLO) {
+    if (isReady()) {
       failures = 0;
     }
     if (context.getError().getCode() == 0) {
@@ -251,8 +289,22 @@ final class BrokerConnection {
     if (cause instanceof Error) {
       errors.fatal(cause);
     }
-    disconnect(describe(cause));
-  }
+    boolean tlsHandshake = state == State.HANDSHAKING && config.tlsOrNull() != null;
+String rejection = tlsHandshake ? ClientTls.describeRejection(cause) : null;
+if (rejection != null) { authenticationFailed(rejection); } else { disconnect(describe(cause)); }
+}
+
+private void authenticationFailed(String reason) {
+unauthenticated = true;
+disconnect(reason);
+}
+
+private void failDisconnected(PendingRequest<?> request) {
+if (unauthenticated) {
+ErrorInfo error = Errors.info(ErrorCode.UNAUTHENTICATED, address + ": " + lastFailure);
+request.fail(new BrokerErrorException(error, 0));
+} else { request.failConnection(address, lastFailure); }
+}
 
   private static String describe(Throwable cause) {
     if (cause instanceof ConnectTimeoutException) {
@@ -285,7 +337,7 @@ final class BrokerConnection {
     }
     List<PendingRequest<?>> failed = List.copyOf(pending.values());
     pending.clear();
-    failed.forEach(request -> errors.run(() -> request.failConnection(address, reason)));
+    failed.forEach(request -> errors.run(() -> failDisconnected(request)));
     onWritable.run();
   }
 
@@ -295,32 +347,22 @@ final class BrokerConnection {
     disconnect(reason);
   }
 
-  private final class HandshakeHandler implements ResponseHandler<HelloResponse> {
+  private interface HandshakeStep<R> { void accept(R response) throws ScramException; }
 
-    @Override
-    public void onResponse(HelloResponse hello, ByteBuf payload) {
-      String error = handshake.verify(hello);
-      if (error != null) {
-        disconnect(error);
-        return;
-      }
-      brokerId = hello.getBrokerId();
-      maxFrameBytes = hello.getMaxFrameBytes();
-      state = State.READY;
-      liveness.reset();
-      LOG.debug("Connected to broker {} at {}", brokerId, address);
-      for (PendingRequest<?> request : List.copyOf(pending.values())) {
-        if (isReady()) {
-          write(request);
-        }
-      }
-    }
+private final class HandshakeHandler<R> implements ResponseHandler<R> {
+private final HandshakeStep<R> next;
 
-    @Override
-    public void onFailure(MillraceException failure) {
-      if (state == State.HANDSHAKING) {
-        disconnect("handshake failed: " + failure.getMessage());
-      }
+HandshakeHandler(HandshakeStep<R> next) { this.next = next; }
+
+@Override
+public void onResponse(R response, ByteBuf payload) {
+try { next.accept(response); } catch (ScramException | IllegalArgumentException e) { authenticationFailed("the login failed: " + e.getMessage()); }
+}
+
+@Override
+public void onFailure(MillraceException failure) {
+if (state != State.HANDSHAKING) { return; }
+if (failure instanceof BrokerErrorException e && e.code() == ErrorCode.UNAUTHENTICATED) { authenticationFailed(e.text()); } else { disconnect("handshake failed: " + failure.getMessage()); }
     }
   }
 

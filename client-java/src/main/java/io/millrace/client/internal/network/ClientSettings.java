@@ -14,4 +14,4 @@ public record ClientSettings(
     int metadataMaxAgeMillis,
     int unknownTopicMillis,
     int maxFrameBytes,
-    ErrorListener errorListener) {}
+    ErrorListener errorListener, ClientTls tlsOrNull, Credentials credentialsOrNull) {}

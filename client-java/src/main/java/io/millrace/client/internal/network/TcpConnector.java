@@ -65,7 +65,7 @@ final class TcpConnector implements BrokerConnection.Connector {
       BrokerAddress address, EventLoop loop, ChannelHandler handler, Promise<Channel> promise) {
     try {
       InetAddress resolved = InetAddress.getByName(address.host());
-      open(new InetSocketAddress(resolved, address.port()), loop, handler, promise);
+      open(address, new InetSocketAddress(resolved, address.port()), loop, handler, promise);
     } catch (UnknownHostException | RejectedExecutionException e) {
       // The event loop rejects the connection if the client was closed during the lookup.
       promise.tryFailure(e);
@@ -73,7 +73,7 @@ final class TcpConnector implements BrokerConnection.Connector {
   }
 
   private void open(
-      InetSocketAddress target, EventLoop loop, ChannelHandler handler, Promise<Channel> promise) {
+      BrokerAddress address, InetSocketAddress target, EventLoop loop, ChannelHandler handler, Promise<Channel> promise) {
     ChannelFuture connecting =
         new Bootstrap()
             .group(loop)
@@ -88,6 +88,7 @@ final class TcpConnector implements BrokerConnection.Connector {
                 new ChannelInitializer<>() {
                   @Override
                   protected void initChannel(Channel channel) {
+if (config.tlsOrNull() != null) { channel.pipeline().addLast(config.tlsOrNull().newHandler(channel.alloc(), address)); }
                     channel
                         .pipeline()
                         .addLast(new FrameDecoder(config::maxFrameBytes))

@@ -202,7 +202,7 @@ final class BatchOutcomes {
       return new RecordTooLargeException(full);
     }
     Outcome outcome = batch.maybeStored ? Outcome.UNKNOWN : code.outcome();
-    return new RequestFailedException(code, full, outcome, null);
+    return BrokerErrorException.toPublic(code, full.replace(code + ": ", ""), outcome, null);
   }
 
   /** Fails a batch whose delivery timeout has passed and that is not in flight. */

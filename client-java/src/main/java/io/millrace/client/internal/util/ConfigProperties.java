@@ -17,7 +17,9 @@ import java.util.stream.Collectors;
  */
 public final class ConfigProperties {
 
-  private final Properties properties;
+  private enum Flag { TRUE, FALSE }
+
+private final Properties properties;
 
   public ConfigProperties(Properties properties) {
     this.properties = Checks.notNull("properties", properties);
@@ -31,11 +33,17 @@ public final class ConfigProperties {
     return value;
   }
 
-  public ConfigProperties string(String key, Consumer<String> setter) {
+  public boolean has(String key) { return get(key) != null; }
+
+public ConfigProperties string(String key, Consumer<String> setter) {
     return parse(key, text -> text, "a string", setter);
   }
 
-  public ConfigProperties integer(String key, Consumer<Integer> setter) {
+  public ConfigProperties bool(String key, Consumer<Boolean> setter) {
+return enumValue(key, Flag.class, flag -> setter.accept(flag == Flag.TRUE));
+}
+
+public ConfigProperties integer(String key, Consumer<Integer> setter) {
     return parse(key, Integer::valueOf, "a 32-bit integer", setter);
   }
 
