@@ -1,3 +1,4 @@
+import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.queue.QueueConsumerConfig;
@@ -5,6 +6,7 @@ import io.millrace.client.serialization.Serdes;
 import io.millrace.embedded.EmbeddedCluster;
 import java.net.HttpURLConnection;
 import java.net.URI;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -12,7 +14,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Uses the Kafka listener, RocksDB and the HTTP port from the published jars. */
+/** Uses the Kafka listener, RocksDB, the HTTP port, TLS and SCRAM from the published jars. */
 public class OptionalParts {
   public static void main(String[] args) throws Exception {
     try (var cluster = EmbeddedCluster.builder().brokers(1).kafka().http().start();
@@ -43,6 +45,23 @@ public class OptionalParts {
         statuses.append(" ").append(http.getResponseCode());
       }
       System.out.println(statuses);
+    }
+    logIn(Path.of(args[0]));
+  }
+
+  private static void logIn(Path certificates) throws Exception {
+    String password = "p\u00e4ssword"; // Needs the SASLprep service.
+    var builder =
+        EmbeddedCluster.builder()
+            .admin("root", password)
+            .setting("tls.certificate", certificates.resolve("server.pem"))
+            .setting("tls.key", certificates.resolve("server.key"));
+    try (var cluster = builder.brokers(1).start()) {
+      var config = ClientConfig.builder(cluster.bootstrap()).tls(certificates.resolve("ca.pem"));
+      try (var client = MillraceClient.connect(config.credentials("root", password).build())) {
+        var users = client.admin().security().listUsers().get();
+        System.out.println("logged in as " + users.get(0).name());
+      }
     }
   }
 }

@@ -1,14 +1,14 @@
 package io.millrace.client;
 
-import io.millrace.client.internal.network.Credentials;
-import io.millrace.client.internal.network.ClientTls;
-import java.nio.file.Path;
 import io.millrace.client.errors.ErrorListener;
 import io.millrace.client.internal.network.BrokerAddress;
 import io.millrace.client.internal.network.ClientSettings;
+import io.millrace.client.internal.network.ClientTls;
+import io.millrace.client.internal.network.Credentials;
 import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.ConfigProperties;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
@@ -81,10 +81,15 @@ public final class ClientConfig {
         .millis("metadata.max.age.ms", builder::metadataMaxAge)
         .millis("unknown.topic.timeout.ms", builder::unknownTopicTimeout)
         .integer("max.frame.bytes", builder::maxFrameBytes)
-.bool("tls.enabled", enabled -> builder.tls = enabled)
-.string("tls.trust", file -> builder.tls(Path.of(file)));
-if (values.has("tls.certificate") || values.has("tls.key")) { builder.clientCertificate(Path.of(values.required("tls.certificate")), Path.of(values.required("tls.key"))); }
-if (values.has("auth.user") || values.has("auth.password")) { builder.credentials(values.required("auth.user"), values.required("auth.password")); }
+        .bool("tls.enabled", enabled -> builder.tls = enabled)
+        .string("tls.trust", file -> builder.tls(Path.of(file)));
+    if (values.has("tls.certificate") || values.has("tls.key")) {
+      builder.clientCertificate(
+          Path.of(values.required("tls.certificate")), Path.of(values.required("tls.key")));
+    }
+    if (values.has("auth.user") || values.has("auth.password")) {
+      builder.credentials(values.required("auth.user"), values.required("auth.password"));
+    }
     return builder;
   }
 
@@ -104,11 +109,11 @@ if (values.has("auth.user") || values.has("auth.password")) { builder.credential
     private Duration unknownTopicTimeout = Duration.ofSeconds(1);
     private int maxFrameBytes = 128 << 20;
     private ErrorListener errorListener = error -> {};
-private boolean tls;
-private Path trust;
-private Path certificate;
-private Path key;
-private Credentials credentials;
+    private boolean tls;
+    private Path trust;
+    private Path certificate;
+    private Path key;
+    private Credentials credentials;
 
     private Builder(List<String> addresses) {
       bootstrap =
@@ -189,28 +194,45 @@ private Credentials credentials;
       return this;
     }
 
-    /** Enables TLS with the JVM's trust store. Each broker's certificate must name the host by which the client reaches it. Default: plaintext. Property: {@code tls.enabled}. */
-public Builder tls() { this.tls = true; return this; }
+    /**
+     * Enables TLS with the JVM's trust store. Each broker's certificate must name the host by which
+     * the client reaches it. Default: plaintext. Property: {@code tls.enabled}.
+     */
+    public Builder tls() {
+      this.tls = true;
+      return this;
+    }
 
-/** Like {@link #tls()}, but trusts only the CAs in a PEM file. Property: {@code tls.trust}. */
-public Builder tls(Path trust) { this.trust = Checks.notNull("trust", trust); return tls(); }
+    /** Like {@link #tls()}, but trusts only the CAs in a PEM file. Property: {@code tls.trust}. */
+    public Builder tls(Path trust) {
+      this.trust = Checks.notNull("trust", trust);
+      return tls();
+    }
 
-/**
- * Enables TLS and, without {@link #credentials}, logs in as the certificate's common name. Properties: {@code tls.certificate} and {@code tls.key}.
- *
- * @param certificate a PEM certificate chain
- * @param key its unencrypted PKCS #8 key in PEM format
- */
-public Builder clientCertificate(Path certificate, Path key) {
-this.certificate = Checks.notNull("certificate", certificate);
-this.key = Checks.notNull("key", key);
-return tls();
-}
+    /**
+     * Enables TLS and, without {@link #credentials}, logs in as the certificate's common name.
+     * Properties: {@code tls.certificate} and {@code tls.key}.
+     *
+     * @param certificate a PEM certificate chain
+     * @param key its unencrypted PKCS #8 key in PEM format
+     */
+    public Builder clientCertificate(Path certificate, Path key) {
+      this.certificate = Checks.notNull("certificate", certificate);
+      this.key = Checks.notNull("key", key);
+      return tls();
+    }
 
-/** Logs in with SCRAM-SHA-256 at brokers that require a login. The password is never sent, but only TLS protects the connection afterwards. Properties: {@code auth.user} and {@code auth.password}. */
-public Builder credentials(String user, String password) { this.credentials = new Credentials(user, password); return this; }
+    /**
+     * Logs in with SCRAM-SHA-256 at brokers that require a login. The password is never sent, but
+     * only TLS protects the connection afterwards. Properties: {@code auth.user} and {@code
+     * auth.password}.
+     */
+    public Builder credentials(String user, String password) {
+      this.credentials = new Credentials(user, password);
+      return this;
+    }
 
-/** Sets the listener for background errors. By default they are only logged. */
+    /** Sets the listener for background errors. By default they are only logged. */
     public Builder errorListener(ErrorListener errorListener) {
       this.errorListener = errorListener;
       return this;
@@ -240,7 +262,9 @@ public Builder credentials(String user, String password) { this.credentials = ne
               millis("metadataMaxAge", metadataMaxAge, 100),
               millis("unknownTopicTimeout", unknownTopicTimeout, 0),
               maxFrameBytes,
-              Checks.notNull("errorListener", errorListener), tls ? new ClientTls(trust, certificate, key) : null, credentials));
+              Checks.notNull("errorListener", errorListener),
+              tls ? new ClientTls(trust, certificate, key) : null,
+              credentials));
     }
 
     private static int millis(String name, Duration value, int min) {

@@ -1,7 +1,5 @@
 package io.millrace.tools;
 
-import io.millrace.tools.user.AclCommand;
-import io.millrace.tools.user.UserCommand;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.tools.bench.BenchCommand;
@@ -27,6 +25,8 @@ import io.millrace.tools.quickstart.QuickstartCommand;
 import io.millrace.tools.records.ConsumeCommand;
 import io.millrace.tools.records.ProduceCommand;
 import io.millrace.tools.topic.TopicCommand;
+import io.millrace.tools.user.AclCommand;
+import io.millrace.tools.user.UserCommand;
 import io.millrace.tools.where.WhereCommand;
 import java.io.PrintWriter;
 import java.lang.reflect.Constructor;
@@ -61,7 +61,9 @@ public final class MillraceCommand {
           BrokerCommand.class,
           TopicCommand.class,
           GroupCommand.class,
-          QueueCommand.class, UserCommand.class, AclCommand.class,
+          QueueCommand.class,
+          UserCommand.class,
+          AclCommand.class,
           PartitionCommand.class,
           ReplicaCommand.class,
           ProduceCommand.class,

@@ -28,12 +28,14 @@ final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
   private static final int LOG_LINES = 40;
 
   private final int brokers;
+  private final List<String> options;
   private Path home;
   private TestTerminal terminal;
   private int basePort;
 
   /** Use one broker unless the test needs replication; it starts much faster. */
-  RunningCluster(int brokers) {
+  RunningCluster(int brokers, String... options) {
+    this.options = List.of(options);
     this.brokers = brokers;
   }
 
@@ -42,16 +44,18 @@ final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
     home = Files.createTempDirectory("millrace-cli");
     terminal = new TestTerminal(home);
     basePort = FreePorts.find(BROKERS);
-    succeed(
-        "cluster",
-        "up",
-        "--brokers=" + brokers,
-        "--base-port",
-        Integer.toString(basePort),
-        "--heap",
-        "256m",
-        "--java-option",
-        "-XX:TieredStopAtLevel=1");
+    Stream<String> up =
+        Stream.of(
+            "cluster",
+            "up",
+            "--brokers=" + brokers,
+            "--base-port",
+            Integer.toString(basePort),
+            "--heap",
+            "256m",
+            "--java-option",
+            "-XX:TieredStopAtLevel=1");
+    succeed(Stream.concat(up, options.stream()).toArray(String[]::new));
   }
 
   Path home() {

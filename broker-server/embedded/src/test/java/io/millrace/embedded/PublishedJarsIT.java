@@ -2,15 +2,18 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.security.CertificateAuthority;
 import java.io.File;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
 import java.util.jar.JarEntry;
 import java.util.jar.JarFile;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
 
 /** The jars for applications contain nothing that could clash with another library. */
 class PublishedJarsIT {
@@ -23,7 +26,7 @@ class PublishedJarsIT {
   void clientIsSmallAndIsolated() throws IOException {
     File jar = new File(CLIENT_JAR);
     assertThat(jar.length()).isLessThan(7_900_000);
-    assertIsolated(jar, "io.millrace.client", "io/millrace/(client|common)/.*");
+    assertIsolated(jar, "io.millrace.client", "(META-INF/services/)?io.millrace.(client|common).*");
   }
 
   @Test
@@ -35,7 +38,8 @@ class PublishedJarsIT {
   /** Relocation can break resource and service lookups, which the other tests would not notice. */
   @Test
   @Timeout(180)
-  void optionalPartsWorkAfterRelocation() throws Exception {
+  void optionalPartsWorkAfterRelocation(@TempDir Path certificates) throws Exception {
+    new CertificateAuthority(certificates).issue("server", "127.0.0.1");
     Stream<String> libraries =
         Stream.of(System.getProperty("java.class.path").split(File.pathSeparator))
             .filter(jar -> jar.matches(".*(slf4j-api|rocksdbjni|kafka-clients)-.*"));
@@ -46,13 +50,18 @@ class PublishedJarsIT {
 
     Process application =
         new ProcessBuilder(
-                java, "-XX:TieredStopAtLevel=1", "-cp", classPath, "src/it/OptionalParts.java")
+                java,
+                "-XX:TieredStopAtLevel=1",
+                "-cp",
+                classPath,
+                "src/it/OptionalParts.java",
+                certificates.toString())
             .redirectErrorStream(true)
             .start();
 
     assertThat(application.getInputStream())
         .asString(StandardCharsets.UTF_8)
-        .contains("received from Kafka", "HTTP 200 200 200 200 200");
+        .contains("received from Kafka", "HTTP 200 200 200 200 200", "logged in as root");
     assertThat(application.waitFor()).isZero();
   }
 

@@ -26,12 +26,20 @@ public record AdminFile(Disk disk, Path dataDir) {
    * @throws IllegalArgumentException if the name or the password is invalid
    */
   public void write(String user, char[] password, boolean reset) throws IOException {
-    var change =
-        UserChange.newBuilder().setUser(user).setCreate(Scram.credentials(password)).build();
-    AlterUser command =
-        UserChanges.toCommand(change, reset ? AlterUser.Origin.RESET : AlterUser.Origin.FORMAT);
+    AlterUser command = command(user, password, reset);
     new ChecksummedProperties(disk, path())
         .write(Map.of("command", HexFormat.of().formatHex(command.toByteArray())));
+  }
+
+  /** Throws {@link IllegalArgumentException} if {@link #write} would. */
+  public static void validate(String user, char[] password) {
+    command(user, password, false);
+  }
+
+  private static AlterUser command(String user, char[] password, boolean reset) {
+    var change =
+        UserChange.newBuilder().setUser(user).setCreate(Scram.credentials(password)).build();
+    return UserChanges.toCommand(change, reset ? AlterUser.Origin.RESET : AlterUser.Origin.FORMAT);
   }
 
   /** Returns the command in the file, or null if there is no file. */

@@ -1,6 +1,7 @@
 package io.millrace.client.admin;
 
 import io.millrace.client.internal.util.Checks;
+
 /**
  * Allows a user one operation on a resource. Anything that no ACL allows is denied.
  *
@@ -8,28 +9,40 @@ import io.millrace.client.internal.util.Checks;
  */
 public record Acl(String user, Operation operation, Resource resource, String name) {
 
-/** The operations. Each one also allows describing the resource. */
-public enum Operation {
-/** Fetches from a topic, consumes in a group, or monitors the cluster. */
-READ,
-/** Produces to a topic. */
-WRITE,
-/** Also creates, changes and deletes the resource. On the cluster, it allows everything. */
-ADMIN
-}
+  /** The operations. Each one also allows describing the resource. */
+  public enum Operation {
+    /** Fetches from a topic, consumes in a group, or monitors the cluster. */
+    READ,
+    /** Produces to a topic. */
+    WRITE,
+    /** Also creates, changes and deletes the resource. On the cluster, it allows everything. */
+    ADMIN
+  }
 
-/** The types of resources. */
-public enum Resource { TOPIC,
-/** A consumer group or a queue. */
-GROUP, CLUSTER }
+  /** The types of resources. */
+  public enum Resource {
+    TOPIC,
+    /** A consumer group or a queue. */
+    GROUP,
+    CLUSTER
+  }
 
-public Acl {
-Checks.notNull("user", user); Checks.notNull("operation", operation); Checks.notNull("resource", resource); Checks.notNull("name", name);
-}
+  public Acl {
+    Checks.notNull("user", user);
+    Checks.notNull("operation", operation);
+    Checks.notNull("resource", resource);
+    Checks.notNull("name", name);
+  }
 
-public static Acl topic(String user, Operation operation, String name) { return new Acl(user, operation, Resource.TOPIC, name); }
+  public static Acl topic(String user, Operation operation, String name) {
+    return new Acl(user, operation, Resource.TOPIC, name);
+  }
 
-public static Acl group(String user, Operation operation, String name) { return new Acl(user, operation, Resource.GROUP, name); }
+  public static Acl group(String user, Operation operation, String name) {
+    return new Acl(user, operation, Resource.GROUP, name);
+  }
 
-public static Acl cluster(String user, Operation operation) { return new Acl(user, operation, Resource.CLUSTER, ""); }
+  public static Acl cluster(String user, Operation operation) {
+    return new Acl(user, operation, Resource.CLUSTER, "");
+  }
 }

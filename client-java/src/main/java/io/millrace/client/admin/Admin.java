@@ -76,8 +76,8 @@ public interface Admin {
   /** Returns the operations on queues. */
   QueueAdmin queues();
 
-/** Returns the operations on users and ACLs. */
-SecurityAdmin security();
+  /** Returns the operations on users and ACLs. */
+  SecurityAdmin security();
 
   /**
    * The result of an offset lookup.

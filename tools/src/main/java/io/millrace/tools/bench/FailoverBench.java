@@ -74,7 +74,10 @@ final class FailoverBench implements Callable<Integer> {
     Quantities.requireAtLeast("--limit", options.limit, MIN_TIME);
     LocalCluster cluster = LocalCluster.open(context.home());
     cluster.requireAllRunning(REPLICAS);
-if (cluster.file().secure() && options.fault == FailoverRun.Fault.pause) { throw new CommandException("--fault pause probes the old leader in plaintext; use a cluster without --secure"); }
+    if (cluster.file().secure() && options.fault == FailoverRun.Fault.pause) {
+      throw new CommandException(
+          "--fault pause probes the old leader in plaintext; use a cluster without --secure");
+    }
     context.onSignal(() -> stopped = true, SIGNAL_GRACE);
     String name = "bench-failover-" + UUID.randomUUID().toString().substring(0, 8);
     try (MillraceClient client = cluster.connect(options.limit)) {

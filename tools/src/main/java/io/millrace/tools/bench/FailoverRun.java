@@ -1,6 +1,5 @@
 package io.millrace.tools.bench;
 
-import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.tools.cli.Calls;

@@ -1,6 +1,5 @@
 package io.millrace.tools.bench;
 
-import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicSpec;
@@ -205,7 +204,8 @@ final class PartitionsBench implements Callable<Integer> {
     fields.put("affectedPartitions", affected.size());
     Stopwatch sinceRestart;
     try (var survivors =
-        ConnectOptions.connect(cluster.clientConfig(cluster.file().without(victim).addresses()), limit)) {
+        ConnectOptions.connect(
+            cluster.clientConfig(cluster.file().without(victim).addresses()), limit)) {
       survivors.awaitConnected(limit);
       var sinceKill = Stopwatch.start();
       cluster.broker(victim).kill();

@@ -29,7 +29,8 @@ public record ClusterFile(
     List<Member> brokers,
     String heap,
     List<String> javaOptions,
-    boolean allowFaults, boolean secure) {
+    boolean allowFaults,
+    boolean secure) {
 
   public static final int VERSION = 1;
   public static final int MAX_PORT = 65_535;
@@ -151,7 +152,8 @@ public record ClusterFile(
         brokers,
         Objects.requireNonNullElse(heap, this.heap),
         Objects.requireNonNullElse(javaOptions, this.javaOptions),
-        Objects.requireNonNullElse(allowFaults, this.allowFaults), secure);
+        Objects.requireNonNullElse(allowFaults, this.allowFaults),
+        secure);
   }
 
   public List<Integer> initialVoters() {

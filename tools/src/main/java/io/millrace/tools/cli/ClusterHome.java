@@ -1,9 +1,9 @@
 package io.millrace.tools.cli;
 
-import java.util.Objects;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
+import java.util.Objects;
 
 /**
  * The directory layout of a local cluster.
@@ -24,7 +24,9 @@ import java.util.Map;
  * @param credentialsOrNull the credentials file that the user specified
  */
 public record ClusterHome(Path directory, Path credentialsOrNull) {
-public ClusterHome(Path directory) { this(directory, null); }
+  public ClusterHome(Path directory) {
+    this(directory, null);
+  }
 
   /** Returns {@code option} unless it is null, else {@code $MILLRACE_HOME}, else {@code ./data}. */
   public static Path locate(Path option, Map<String, String> environment) {
@@ -51,14 +53,22 @@ public ClusterHome(Path directory) { this(directory, null); }
     return directory.resolve("cluster.secret");
   }
 
-  public Path securityDirectory() { return directory.resolve("security"); }
+  public Path securityDirectory() {
+    return directory.resolve("security");
+  }
 
-public Path adminCredentials() { return securityDirectory().resolve("admin.properties"); }
+  public Path adminCredentials() {
+    return securityDirectory().resolve("admin.properties");
+  }
 
-/** Returns the credentials file for this cluster, or null if it needs none. */
-public Path credentialsFor(ClusterFile cluster) { return cluster.secure() ? Objects.requireNonNullElse(credentialsOrNull, adminCredentials()) : null; }
+  /** Returns the credentials file for this cluster, or null if it needs none. */
+  public Path credentialsFor(ClusterFile cluster) {
+    return cluster.secure()
+        ? Objects.requireNonNullElse(credentialsOrNull, adminCredentials())
+        : null;
+  }
 
-public Path brokerDirectory(int brokerId) {
+  public Path brokerDirectory(int brokerId) {
     return directory.resolve("broker-" + brokerId);
   }
 

@@ -16,8 +16,14 @@ public final class CommandContext {
       description = "Directory of the local cluster. Default: $MILLRACE_HOME or ./data")
   private Path home;
 
-@Option(names = "--credentials", paramLabel = "FILE", scope = ScopeType.INHERIT, description = "Properties file with tls.trust, auth.user and auth.password. Default:" + " $MILLRACE_CREDENTIALS, or the administrator of the cluster in --home")
-private Path credentials;
+  @Option(
+      names = "--credentials",
+      paramLabel = "FILE",
+      scope = ScopeType.INHERIT,
+      description =
+          "Properties file with tls.trust, auth.user and auth.password. Default:"
+              + " $MILLRACE_CREDENTIALS, or the administrator of the cluster in --home")
+  private Path credentials;
 
   @Option(
       names = "--output",
@@ -53,7 +59,9 @@ private Path credentials;
       throw new UsageException("--home is empty; specify a directory or omit the option");
     }
     String variable = terminal.environment().getOrDefault("MILLRACE_CREDENTIALS", "");
-return new ClusterHome(ClusterHome.locate(home, terminal.environment()), credentials != null || variable.isBlank() ? credentials : Path.of(variable));
+    return new ClusterHome(
+        ClusterHome.locate(home, terminal.environment()),
+        credentials != null || variable.isBlank() ? credentials : Path.of(variable));
   }
 
   /** Completes after the command has printed its last line. */

@@ -1,21 +1,21 @@
 package io.millrace.tools.cli;
 
-import java.nio.file.Files;
-import java.util.concurrent.Future;
-import java.util.function.Function;
-import java.util.Properties;
-import java.io.IOException;
-import io.millrace.client.errors.AuthenticationException;
 import io.millrace.broker.security.ClusterSecretFile;
-import io.millrace.client.admin.Admin;
-import java.io.UncheckedIOException;
-import java.nio.file.Path;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.errors.AuthenticationException;
 import io.millrace.client.errors.UnreachableException;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
+import java.util.Properties;
+import java.util.concurrent.Future;
+import java.util.function.Function;
 import picocli.CommandLine.Option;
 
 /** The options of every command that connects to brokers. */
@@ -69,15 +69,15 @@ public final class ConnectOptions {
   public MillraceClient connect(CommandContext context) {
     List<String> addresses;
     String hint;
-Path credentials = context.home().credentialsOrNull();
+    Path credentials = context.home().credentialsOrNull();
     if (hasBootstrap(context)) {
       String source = bootstrap != null ? "--bootstrap" : VARIABLE;
       addresses = parse(bootstrap != null ? bootstrap : variable(context), source);
       hint = "check " + source;
     } else if (context.home().hasCluster()) {
       ClusterFile cluster = ClusterFile.read(context.home().clusterFile());
-addresses = cluster.addresses();
-credentials = context.home().credentialsFor(cluster);
+      addresses = cluster.addresses();
+      credentials = context.home().credentialsFor(cluster);
       hint = "see: bin/millrace cluster status";
     } else {
       addresses = List.of(DEFAULT.split(","));
@@ -91,40 +91,49 @@ credentials = context.home().credentialsFor(cluster);
       client.close();
       throw new CommandException("UNREACHABLE: no broker responded %s; %s", e.reasons(), hint);
     } catch (AuthenticationException e) {
-client.close();
-throw new CommandException("%s (%s)", e.getMessage(), credentials == null ? "specify --credentials" : "credentials: " + credentials);
-}
+      client.close();
+      throw new CommandException(
+          "%s (%s)",
+          e.getMessage(),
+          credentials == null ? "specify --credentials" : "credentials: " + credentials);
+    }
   }
 
   /** Connects, waits for the result of one admin operation, and disconnects. */
-public <T> T call(CommandContext context, Function<Admin, Future<T>> operation) throws InterruptedException {
-try (MillraceClient client = connect(context)) { return Calls.await(operation.apply(client.admin()), requestTimeout); }
-}
+  public <T> T call(CommandContext context, Function<Admin, Future<T>> operation)
+      throws InterruptedException {
+    try (MillraceClient client = connect(context)) {
+      return Calls.await(operation.apply(client.admin()), requestTimeout);
+    }
+  }
 
-/** Returns the default client settings, plus those of a credentials file. */
-public static ClientConfig.Builder config(List<String> addresses, Path credentialsOrNull) {
-Properties properties = credentialsOrNull == null ? new Properties() : readCredentials(credentialsOrNull);
-properties.setProperty("bootstrap.servers", String.join(",", addresses));
-return ClientConfig.builder(properties);
-}
+  /** Returns the default client settings, plus those of a credentials file. */
+  public static ClientConfig.Builder config(List<String> addresses, Path credentialsOrNull) {
+    Properties properties =
+        credentialsOrNull == null ? new Properties() : readCredentials(credentialsOrNull);
+    properties.setProperty("bootstrap.servers", String.join(",", addresses));
+    return ClientConfig.builder(properties);
+  }
 
-/** Reads a credentials file. If it has a password, only its owner may have access. */
-public static Properties readCredentials(Path file) {
-var properties = new Properties();
-try (var reader = Files.newBufferedReader(file)) {
-properties.load(reader);
-if (properties.containsKey("auth.password")) { ClusterSecretFile.requireOwnerOnly(file); }
-return properties;
-} catch (IOException e) { throw new UncheckedIOException(e); }
-}
+  /** Reads a credentials file. If it has a password, only its owner may have access. */
+  public static Properties readCredentials(Path file) {
+    var properties = new Properties();
+    try (var reader = Files.newBufferedReader(file)) {
+      properties.load(reader);
+      if (properties.containsKey("auth.password")) {
+        ClusterSecretFile.requireOwnerOnly(file);
+      }
+      return properties;
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
 
-/** Creates a client without waiting for a connection. */
+  /** Creates a client without waiting for a connection. */
   public static MillraceClient connect(ClientConfig.Builder config, Duration requestTimeout) {
     long millis = Math.max(1, Math.min(requestTimeout.toMillis(), MAX_TIMEOUT.toMillis()));
     return MillraceClient.connect(
-        config.clientId("millrace-tools")
-            .requestTimeout(Duration.ofMillis((int) millis))
-            .build());
+        config.clientId("millrace-tools").requestTimeout(Duration.ofMillis((int) millis)).build());
   }
 
   private void awaitConnected(MillraceClient client, Progress progress) {

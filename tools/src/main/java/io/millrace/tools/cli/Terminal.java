@@ -1,15 +1,15 @@
 package io.millrace.tools.cli;
 
-import java.util.Arrays;
-import java.io.IOException;
-import java.io.InputStreamReader;
-import java.io.BufferedReader;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.io.BufferedReader;
 import java.io.FileDescriptor;
 import java.io.FileOutputStream;
+import java.io.IOException;
 import java.io.InputStream;
+import java.io.InputStreamReader;
 import java.io.PrintStream;
+import java.util.Arrays;
 import java.util.Map;
 
 /**
@@ -40,20 +40,24 @@ public record Terminal(
   }
 
   /** Prompts for a new password, or reads the first line of redirected input. */
-public String readNewPassword(String user) throws IOException {
-String password;
-if (inIsTerminal()) {
-char[] typed = System.console().readPassword("Password for %s: ", user);
-if (typed == null || !Arrays.equals(typed, System.console().readPassword("Repeat it: "))) { throw new CommandException("the passwords differ"); }
-password = new String(typed);
-} else {
-password = new BufferedReader(new InputStreamReader(in, UTF_8)).readLine();
-}
-if (password == null || password.isEmpty() || !password.equals(password.strip())) { throw new UsageException("expected a password on standard input, without surrounding spaces"); }
-return password;
-}
+  public String readNewPassword(String user) throws IOException {
+    String password;
+    if (inIsTerminal()) {
+      char[] typed = System.console().readPassword("Password for %s: ", user);
+      if (typed == null || !Arrays.equals(typed, System.console().readPassword("Repeat it: "))) {
+        throw new CommandException("the passwords differ");
+      }
+      password = new String(typed);
+    } else {
+      password = new BufferedReader(new InputStreamReader(in, UTF_8)).readLine();
+    }
+    if (password == null || password.isEmpty() || !password.equals(password.strip())) {
+      throw new UsageException("expected a password on standard input, without surrounding spaces");
+    }
+    return password;
+  }
 
-/** Throws {@link CommandException} if output was lost for any reason but a closed pipe. */
+  /** Throws {@link CommandException} if output was lost for any reason but a closed pipe. */
   public void requireOutputWritten() {
     if (out instanceof StandardOutput standard && standard.failure() != null) {
       throw new CommandException(

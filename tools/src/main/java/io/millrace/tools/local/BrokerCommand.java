@@ -1,9 +1,7 @@
 package io.millrace.tools.local;
 
-import java.util.Map;
-import io.millrace.broker.auth.AdminFile;
-import picocli.CommandLine.Parameters;
 import io.millrace.broker.BrokerMain;
+import io.millrace.broker.auth.AdminFile;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.io.Disk;
@@ -20,11 +18,13 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
 
 /** {@code millrace broker}: runs one broker from its own configuration file. */
 @Command(
@@ -34,9 +34,11 @@ import picocli.CommandLine.Option;
 public final class BrokerCommand {
   private final CommandContext context;
 
-BrokerCommand(CommandContext context) { this.context = context; }
+  BrokerCommand(CommandContext context) {
+    this.context = context;
+  }
 
-static final class ConfigFile {
+  static final class ConfigFile {
     @Option(
         names = "--config",
         required = true,
@@ -57,17 +59,28 @@ static final class ConfigFile {
     BrokerMain.main(new String[] {"--config", file.path.toString()});
   }
 
-  @Command(name = "reset-admin", description = {"Create a cluster administrator, or replace a lost password, without logging in.", "Reads the password from standard input. Takes effect at this broker's next start."})
-void resetAdmin(@Mixin ConfigFile file, @Parameters(paramLabel = "USER", description = "User name.") String user) throws IOException {
-Path data = BrokerConfig.load(file.path).get(BrokerConfig.DATA_DIR);
-var disk = new LocalDisk();
-if (!DataDirectory.isFormatted(disk, data)) { throw new CommandException("%s is not formatted; use broker format --admin", data); }
-new AdminFile(disk, data).write(user, context.terminal().readNewPassword(user).toCharArray(), true);
-context.output().fields(Map.of("admin", user));
-context.progress().step("restart this broker to apply the change");
-}
+  @Command(
+      name = "reset-admin",
+      description = {
+        "Create a cluster administrator, or replace a lost password, without logging in.",
+        "Reads the password from standard input. Takes effect at this broker's next start."
+      })
+  void resetAdmin(
+      @Mixin ConfigFile file,
+      @Parameters(paramLabel = "USER", description = "User name.") String user)
+      throws IOException {
+    Path data = BrokerConfig.load(file.path).get(BrokerConfig.DATA_DIR);
+    var disk = new LocalDisk();
+    if (!DataDirectory.isFormatted(disk, data)) {
+      throw new CommandException("%s is not formatted; use broker format --admin", data);
+    }
+    new AdminFile(disk, data)
+        .write(user, context.terminal().readNewPassword(user).toCharArray(), true);
+    context.output().fields(Map.of("admin", user));
+    context.progress().step("restart this broker to apply the change");
+  }
 
-@Command(
+  @Command(
       name = "format",
       description = {
         "Create a broker's data directory before its first start.",
@@ -92,8 +105,13 @@ context.progress().step("restart this broker to apply the change");
                 + " Requires --cluster-id and the cluster's secret.")
     private boolean join;
 
-@Option(names = "--admin", paramLabel = "USER", description = "First administrator, for auth.enabled=true. Reads the password from standard input." + " Use the same on all initial brokers.")
-private String admin;
+    @Option(
+        names = "--admin",
+        paramLabel = "USER",
+        description =
+            "First administrator, for auth.enabled=true. Reads the password from standard input."
+                + " Use the same on all initial brokers.")
+    private String admin;
 
     Format(CommandContext context) {
       this.context = context;
@@ -112,7 +130,7 @@ private String admin;
       BrokerConfig config = BrokerConfig.load(file.path);
       var disk = new LocalDisk();
       validate(config, disk);
-char[] password = admin == null ? null : readAdminPassword();
+      char[] password = admin == null ? null : readAdminPassword();
 
       Path secret = config.get(BrokerConfig.CLUSTER_SECRET_FILE);
       boolean secretCreated = secret != null && ClusterSecretFile.createIfMissing(secret);
@@ -120,7 +138,9 @@ char[] password = admin == null ? null : readAdminPassword();
           join ? List.of() : List.copyOf(config.get(BrokerConfig.CLUSTER_BROKERS).keySet());
       BrokerStorage.format(
           disk, config.get(BrokerConfig.DATA_DIR), id, config.get(BrokerConfig.BROKER_ID), voters);
-if (admin != null) { new AdminFile(disk, config.get(BrokerConfig.DATA_DIR)).write(admin, password, false); }
+      if (admin != null) {
+        new AdminFile(disk, config.get(BrokerConfig.DATA_DIR)).write(admin, password, false);
+      }
 
       var fields = new LinkedHashMap<String, Object>();
       fields.put("clusterId", id);
@@ -140,15 +160,18 @@ if (admin != null) { new AdminFile(disk, config.get(BrokerConfig.DATA_DIR)).writ
     }
 
     private char[] readAdminPassword() throws IOException {
-char[] password = context.terminal().readNewPassword(admin).toCharArray();
-AdminFile.validate(admin, password);
-return password;
-}
+      char[] password = context.terminal().readNewPassword(admin).toCharArray();
+      AdminFile.validate(admin, password);
+      return password;
+    }
 
-private void validate(BrokerConfig config, Disk disk) {
-if ((admin != null) != (config.get(BrokerConfig.AUTH_ENABLED) && !join)) {
-throw new UsageException(admin == null ? "auth.enabled=true requires --admin USER" : "--admin requires auth.enabled=true and cannot be used with --join");
-}
+    private void validate(BrokerConfig config, Disk disk) {
+      if ((admin != null) != (config.get(BrokerConfig.AUTH_ENABLED) && !join)) {
+        throw new UsageException(
+            admin == null
+                ? "auth.enabled=true requires --admin USER"
+                : "--admin requires auth.enabled=true and cannot be used with --join");
+      }
       if (!config
           .get(BrokerConfig.CLUSTER_BROKERS)
           .containsKey(config.get(BrokerConfig.BROKER_ID))) {

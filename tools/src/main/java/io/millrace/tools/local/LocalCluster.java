@@ -1,7 +1,5 @@
 package io.millrace.tools.local;
 
-import java.net.InetAddress;
-import io.millrace.client.ClientConfig;
 import io.millrace.broker.auth.AdminFile;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataLayout;
@@ -11,6 +9,7 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.broker.security.ClusterSecretFile;
+import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.internal.inspect.ClusterHealth;
 import io.millrace.client.internal.inspect.Formats;
@@ -26,6 +25,7 @@ import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.cli.Waits;
 import java.io.IOException;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.nio.channels.FileChannel;
@@ -65,8 +65,16 @@ public final class LocalCluster {
    * cluster. The broker count, ports, host and security cannot be changed once the cluster exists.
    */
   public record Settings(
-      Integer brokers, Integer basePort, String host, String heap, Boolean allowFaults, Boolean secure) {
-public Settings(Integer brokers, Integer basePort, String host, String heap, Boolean allowFaults) { this(brokers, basePort, host, heap, allowFaults, null); }
+      Integer brokers,
+      Integer basePort,
+      String host,
+      String heap,
+      Boolean allowFaults,
+      Boolean secure) {
+    public Settings(
+        Integer brokers, Integer basePort, String host, String heap, Boolean allowFaults) {
+      this(brokers, basePort, host, heap, allowFaults, null);
+    }
 
     public Settings {
       if (brokers != null && !Set.of(1, 3, 5).contains(brokers)) {
@@ -108,7 +116,7 @@ public Settings(Integer brokers, Integer basePort, String host, String heap, Boo
     requireUnchanged("--base-port", settings.basePort(), members.get(0).port());
     requireUnchanged("--host", settings.host(), members.get(0).host());
     requireUnchanged("--secure", settings.secure(), cluster.file.secure());
-cluster.update(file -> file.withSettings(settings.heap(), null, settings.allowFaults()));
+    cluster.update(file -> file.withSettings(settings.heap(), null, settings.allowFaults()));
     return cluster;
   }
 
@@ -124,12 +132,15 @@ cluster.update(file -> file.withSettings(settings.heap(), null, settings.allowFa
       requireFreePorts(members.get(i), "choose another --base-port or --host");
     }
     boolean secure = Boolean.TRUE.equals(settings.secure());
-if (!secure && !InetAddress.getByName(host).isLoopbackAddress()) { throw new UsageException("--host %s is reachable from other machines; add --secure", host); }
-String clusterId = UUID.randomUUID().toString();
+    if (!secure && !InetAddress.getByName(host).isLoopbackAddress()) {
+      throw new UsageException("--host %s is reachable from other machines; add --secure", host);
+    }
+    String clusterId = UUID.randomUUID().toString();
     FileChannel lock = lock(home);
     try (lock) {
       if (!home.hasCluster()) {
-        new ClusterFile(ClusterFile.VERSION, clusterId, members, DEFAULT_HEAP, List.of(), false, secure)
+        new ClusterFile(
+                ClusterFile.VERSION, clusterId, members, DEFAULT_HEAP, List.of(), false, secure)
             .write(home.clusterFile());
       }
     }
@@ -163,10 +174,12 @@ String clusterId = UUID.randomUUID().toString();
       throw new CommandException("no broker is running; start them with: bin/millrace cluster up");
     }
     return ConnectOptions.connect(clientConfig(addresses), requestTimeout);
-}
+  }
 
-/** Returns the default client settings, with credentials if the cluster is secure. */
-public ClientConfig.Builder clientConfig(List<String> addresses) { return ConnectOptions.config(addresses, home.credentialsFor(file)); }
+  /** Returns the default client settings, with credentials if the cluster is secure. */
+  public ClientConfig.Builder clientConfig(List<String> addresses) {
+    return ConnectOptions.config(addresses, home.credentialsFor(file));
+  }
 
   /** Throws {@link CommandException} unless the cluster is large enough and all brokers run. */
   public void requireAllRunning(int minBrokers) throws IOException {
@@ -276,7 +289,9 @@ public ClientConfig.Builder clientConfig(List<String> addresses) { return Connec
         List<Integer> voters = member.joins() ? List.of() : file.initialVoters();
         BrokerStorage.format(disk, data, file.clusterId(), id, voters);
       }
-if (file.secure() && !member.joins()) { new LocalSecurity(home, file).addAdministrator(new AdminFile(disk, data)); }
+      if (file.secure() && !member.joins()) {
+        new LocalSecurity(home, file).addAdministrator(new AdminFile(disk, data));
+      }
       save(file.with(new Member(id, member.host(), member.port(), true, member.joins())));
     } else if (Files.isDirectory(data)) {
       releaseReserveIfFull(data);
@@ -318,18 +333,21 @@ if (file.secure() && !member.joins()) { new LocalSecurity(home, file).addAdminis
             "cluster.brokers=" + String.join(",", brokers),
             "cluster.secret.file=" + home.secretFile(),
             "faults.allowed=" + file.allowFaults(),
-            securitySettings(file.member(id)), extraSettings);
+            securitySettings(file.member(id)),
+            extraSettings);
     Path config = home.brokerDirectory(id).resolve("broker.properties");
     return Files.writeString(config, text.replace("\\", "\\\\"));
   }
 
   private String securitySettings(Member member) throws IOException {
-if (file.secure()) { return new LocalSecurity(home, file).brokerSettings(member); }
-// Only a cluster from an earlier release can be insecure beyond loopback.
-return member.host().equals(DEFAULT_HOST) ? "" : "auth.allow.anonymous.remote=true";
-}
+    if (file.secure()) {
+      return new LocalSecurity(home, file).brokerSettings(member);
+    }
+    // Only a cluster from an earlier release can be insecure beyond loopback.
+    return member.host().equals(DEFAULT_HOST) ? "" : "auth.allow.anonymous.remote=true";
+  }
 
-/** Starts the broker if it is down, and resumes it if it is paused. */
+  /** Starts the broker if it is down, and resumes it if it is paused. */
   public void ensureRunning(int id, Duration timeout, Progress progress)
       throws IOException, InterruptedException {
     if (broker(id).isDown()) {

@@ -21,14 +21,15 @@ import picocli.CommandLine.Option;
           + " and apply to each broker from its next start."
     })
 final class UpCommand implements Callable<Integer> {
-  private static final String SECURE_USAGE = """
+  private static final String SECURE_USAGE =
+      """
 
       Commands for this cluster log in as admin. Other clients use the files above:
         Java     load the credentials and call MillraceClient.connect(properties)
         Kafka    use the kafka config as client properties, or run: kcat -F KCAT_CONFIG -L
         browser  trust the CA certificate, and log in with the user and password in the credentials""";
 
-private final CommandContext context;
+  private final CommandContext context;
 
   @Option(
       names = "--brokers",
@@ -65,8 +66,10 @@ private final CommandContext context;
       description = "Enable the isolate, split, one-way and slow commands. For testing only.")
   private Boolean allowFaults;
 
-@Option(names = "--secure", description = "Create the cluster with TLS, logins and ACLs, a private CA and an admin user.")
-private Boolean secure;
+  @Option(
+      names = "--secure",
+      description = "Create the cluster with TLS, logins and ACLs, a private CA and an admin user.")
+  private Boolean secure;
 
   @Mixin private ClusterCommand.StartTimeout timeout;
 
@@ -92,11 +95,15 @@ private Boolean secure;
     fields.put("bootstrap", String.join(",", cluster.file().addresses()));
     fields.put("kafka", cluster.file().kafkaBootstrap());
     String scheme = cluster.file().secure() ? "https://" : "http://";
-fields.put("console", scheme + cluster.file().brokers().get(0).httpAddress());
+    fields.put("console", scheme + cluster.file().brokers().get(0).httpAddress());
     fields.put("home", context.home().directory().toString());
-    if (cluster.file().secure()) { new LocalSecurity(context.home(), cluster.file()).describe(fields); }
-context.output().fields(fields);
-if (cluster.file().secure()) { context.output().message(SECURE_USAGE); }
+    if (cluster.file().secure()) {
+      new LocalSecurity(context.home(), cluster.file()).describe(fields);
+    }
+    context.output().fields(fields);
+    if (cluster.file().secure()) {
+      context.output().message(SECURE_USAGE);
+    }
     return ExitCodes.OK;
   }
 }

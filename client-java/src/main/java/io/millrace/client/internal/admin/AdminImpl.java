@@ -1,7 +1,6 @@
 package io.millrace.client.internal.admin;
 
 import com.google.protobuf.Message;
-import io.millrace.client.admin.SecurityAdmin;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.CommittedOffset;
@@ -9,6 +8,7 @@ import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.admin.QueueAdmin;
+import io.millrace.client.admin.SecurityAdmin;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
@@ -215,7 +215,9 @@ public final class AdminImpl implements Admin {
   }
 
   @Override
-public SecurityAdmin security() { return new SecurityAdminImpl(this); }
+  public SecurityAdmin security() {
+    return new SecurityAdminImpl(this);
+  }
 
   /** Later requests are served only by brokers whose metadata is as recent as this response. */
   <R extends Message> CompletableFuture<R> toAnyBroker(
@@ -230,7 +232,7 @@ public SecurityAdmin security() { return new SecurityAdminImpl(this); }
         });
   }
 
-<T> CompletableFuture<T> deliver(CompletableFuture<T> result) {
+  <T> CompletableFuture<T> deliver(CompletableFuture<T> result) {
     return context.callbacks().deliver(result);
   }
 }

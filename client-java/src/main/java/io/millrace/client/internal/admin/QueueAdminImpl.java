@@ -59,7 +59,8 @@ final class QueueAdminImpl implements QueueAdmin {
     Deadline deadline = context.newDeadline();
     // Describing a partition also fixes the offset at which the queue starts.
     return admin.deliver(
-        admin.toAnyBroker(Api.QUEUE_CREATE, deadline, ctx -> request.setContext(ctx).build())
+        admin
+            .toAnyBroker(Api.QUEUE_CREATE, deadline, ctx -> request.setContext(ctx).build())
             .thenCompose(created -> describe(created.getQueue(), deadline)));
   }
 
@@ -134,7 +135,9 @@ final class QueueAdminImpl implements QueueAdmin {
   public CompletableFuture<Void> delete(String queue) {
     var request = QueueDeleteRequest.newBuilder().setQueue(Checks.groupName(queue));
     return admin.deliver(
-        admin.toAnyBroker(Api.QUEUE_DELETE, context.newDeadline(), ctx -> request.setContext(ctx).build())
+        admin
+            .toAnyBroker(
+                Api.QUEUE_DELETE, context.newDeadline(), ctx -> request.setContext(ctx).build())
             .thenApply(done -> null));
   }
 
@@ -148,10 +151,10 @@ final class QueueAdminImpl implements QueueAdmin {
 
   private CompletableFuture<List<QueueInfo>> find(String nameOrEmpty, Deadline deadline) {
     var request = QueueListRequest.newBuilder().setQueue(nameOrEmpty);
-    return admin.toAnyBroker(Api.QUEUE_LIST, deadline, ctx -> request.setContext(ctx).build())
+    return admin
+        .toAnyBroker(Api.QUEUE_LIST, deadline, ctx -> request.setContext(ctx).build())
         .thenApply(QueueListResponse::getQueuesList);
   }
-
 
   private <R extends Message> CompletableFuture<Map<Integer, CompletableFuture<R>>> toAllLeaders(
       Api<R> api, QueueInfo queue, Deadline deadline, PartitionRequest request) {

@@ -1,6 +1,5 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.internal.group.Membership.Assigned;
 import io.millrace.client.internal.group.Membership.Heartbeat;
@@ -14,6 +13,7 @@ import io.millrace.client.internal.network.BrokerErrorException;
 import io.millrace.client.internal.network.ResponseHandler;
 import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.Deadline;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
@@ -60,7 +60,7 @@ final class CoordinatorClient {
   private int idleResponses;
   private BrokerAddress coordinator;
   private String lastError = "";
-private long lastResponseNanos = Ticks.now();
+  private long lastResponseNanos = Ticks.now();
 
   CoordinatorClient(GroupSession session) {
     this.session = session;
@@ -92,11 +92,11 @@ private long lastResponseNanos = Ticks.now();
     ClusterView view = metadata.view();
     BrokerAddress address = view.broker(view.coordinator());
     if (address == null) {
-MillraceException rejection = metadata.rejectionSince(lastResponseNanos);
-if (rejection != null && GroupErrors.isFatal(rejection)) {
-session.fail(rejection);
-return;
-}
+      MillraceException rejection = metadata.rejectionSince(lastResponseNanos);
+      if (rejection != null && GroupErrors.isFatal(rejection)) {
+        session.fail(rejection);
+        return;
+      }
       backOff("no coordinator is known; brokers: " + metadata.failures(), BACKOFF.nanos(failures));
       return;
     }
@@ -147,7 +147,7 @@ return;
   private void apply(long requestNumber, GroupHeartbeatResponse response) {
     failures = 0;
     lastError = "";
-lastResponseNanos = Ticks.now();
+    lastResponseNanos = Ticks.now();
     List<Assigned> assigned = new ArrayList<>();
     // A closing member takes no partitions. It still applies the revision, or the coordinator would
     // resend it in a tight loop.

@@ -23,7 +23,8 @@ public final class GroupErrors {
           MALFORMED_REQUEST,
           UNKNOWN_API,
           UNSUPPORTED_VERSION,
-          UNAUTHENTICATED, NOT_AUTHORIZED,
+          UNAUTHENTICATED,
+          NOT_AUTHORIZED,
           FRAME_TOO_LARGE,
           RECORD_TOO_LARGE ->
           true;

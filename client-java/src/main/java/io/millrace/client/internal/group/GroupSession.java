@@ -1,7 +1,5 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.errors.AuthorizationException;
-import io.millrace.client.errors.AuthenticationException;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
@@ -9,6 +7,8 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RebalanceListener;
+import io.millrace.client.errors.AuthenticationException;
+import io.millrace.client.errors.AuthorizationException;
 import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.ClientContext;
@@ -456,7 +456,10 @@ public final class GroupSession {
     }
     if (GroupErrors.requiresNewClaim(error)) {
       reclaim(partition, error);
-    } else if (error instanceof AuthenticationException || error instanceof AuthorizationException) { fail(error); } else {
+    } else if (error instanceof AuthenticationException
+        || error instanceof AuthorizationException) {
+      fail(error);
+    } else {
       partition.readError = error;
       partition.waitingSinceNanos = Ticks.now();
       LOG.error("Group {}: stopped consuming {}", config.group(), partition, error);

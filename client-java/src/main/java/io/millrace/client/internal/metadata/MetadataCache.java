@@ -1,11 +1,11 @@
 package io.millrace.client.internal.metadata;
 
-import io.millrace.client.internal.network.BrokerErrorException;
 import com.google.protobuf.ByteString;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.errors.UnreachableException;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.network.BrokerErrorException;
 import io.millrace.client.internal.network.ClientSettings;
 import io.millrace.client.internal.network.Connections;
 import io.millrace.client.internal.util.Backoff;
@@ -75,7 +75,7 @@ public final class MetadataCache {
 
   private final Map<String, Long> reportedUnknownNanos = new ConcurrentHashMap<>();
   private final Map<String, Rejection> deniedTopics = new ConcurrentHashMap<>();
-private final List<Runnable> listeners = new CopyOnWriteArrayList<>();
+  private final List<Runnable> listeners = new CopyOnWriteArrayList<>();
 
   private volatile ClusterView view = ClusterView.EMPTY;
   private volatile Rejection rejection;
@@ -144,7 +144,7 @@ private final List<Runnable> listeners = new CopyOnWriteArrayList<>();
         .entrySet()
         .removeIf(each -> each.getValue() < before && view.topic(each.getKey()) == null);
     reportedUnknownNanos.keySet().retainAll(trackedTopics.keySet());
-deniedTopics.keySet().retainAll(trackedTopics.keySet());
+    deniedTopics.keySet().retainAll(trackedTopics.keySet());
   }
 
   /** Returns when a broker last reported the topic as unknown, in {@link Ticks}, or -1. */
@@ -165,12 +165,14 @@ deniedTopics.keySet().retainAll(trackedTopics.keySet());
           topic, "topic '" + topic + "' does not exist; create it or correct the name");
     }
     Rejection denial = deniedTopics.get(topic);
-return denial != null && denial.nanos() >= sinceNanos ? denial.error() : rejectionSince(sinceNanos);
-}
+    return denial != null && denial.nanos() >= sinceNanos
+        ? denial.error()
+        : rejectionSince(sinceNanos);
+  }
 
-/** Returns the permanent error of a refresh after a time in {@link Ticks}, or null. */
-public MillraceException rejectionSince(long sinceNanos) {
-Rejection last = rejection;
+  /** Returns the permanent error of a refresh after a time in {@link Ticks}, or null. */
+  public MillraceException rejectionSince(long sinceNanos) {
+    Rejection last = rejection;
     return last != null && last.nanos() >= sinceNanos ? last.error() : null;
   }
 
@@ -275,7 +277,7 @@ Rejection last = rejection;
       failures = failure == null && !stale ? 0 : failures + 1;
       if (failures == 0) {
         refreshedNanos = lastStartNanos;
-rejection = null;
+        rejection = null;
       }
       repeat = refreshAgain || stale;
       if (!stale) {
@@ -315,13 +317,13 @@ rejection = null;
         if (info.hasError() && info.getError().getCode() != 0) {
           if (info.getError().getCode() == ErrorCode.UNKNOWN_TOPIC.number()) {
             topicUnknown(info.getName(), topics);
-} else if (info.getError().getCode() == ErrorCode.NOT_AUTHORIZED.number()) {
-// A cached topic stays, because it would otherwise be reported as deleted.
-var denial = new BrokerErrorException(info.getError(), 0).toPublic();
-deniedTopics.put(info.getName(), new Rejection(denial, lastStartNanos));
-}
-} else {
-deniedTopics.remove(info.getName());
+          } else if (info.getError().getCode() == ErrorCode.NOT_AUTHORIZED.number()) {
+            // A cached topic stays, because it would otherwise be reported as deleted.
+            var denial = new BrokerErrorException(info.getError(), 0).toPublic();
+            deniedTopics.put(info.getName(), new Rejection(denial, lastStartNanos));
+          }
+        } else {
+          deniedTopics.remove(info.getName());
           reportedUnknownNanos.remove(info.getName());
           topics.put(info.getName(), TopicView.of(info, view.topic(info.getName())));
         }

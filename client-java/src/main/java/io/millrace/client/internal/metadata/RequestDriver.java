@@ -2,7 +2,6 @@ package io.millrace.client.internal.metadata;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
-import io.millrace.client.errors.RequestFailedException;
 import io.millrace.client.errors.UnreachableException;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.network.BrokerAddress;

@@ -1,12 +1,10 @@
 package io.millrace.client.internal.network;
 
-import io.millrace.protocol.message.UserListResponse;
-import io.millrace.protocol.message.AuthenticateResponse;
-import io.millrace.protocol.message.UserAlterResponse;
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.AlterTopicResponse;
+import io.millrace.protocol.message.AuthenticateResponse;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.ClaimResponse;
 import io.millrace.protocol.message.CommitResponse;
@@ -43,6 +41,8 @@ import io.millrace.protocol.message.ReassignResponse;
 import io.millrace.protocol.message.RebuildReplicaResponse;
 import io.millrace.protocol.message.RecoverGroupResponse;
 import io.millrace.protocol.message.ResponseContext;
+import io.millrace.protocol.message.UserAlterResponse;
+import io.millrace.protocol.message.UserListResponse;
 import java.util.function.Function;
 
 /** A request type, with the parser of its response and the accessor for the response's context. */
@@ -162,11 +162,15 @@ public record Api<R extends Message>(
       new Api<>(
           ApiKind.QUEUE_RESOLVE, QueueResolveResponse.parser(), QueueResolveResponse::getContext);
 
-  public static final Api<AuthenticateResponse> AUTHENTICATE = new Api<>(ApiKind.AUTHENTICATE, AuthenticateResponse.parser(), AuthenticateResponse::getContext);
-public static final Api<UserAlterResponse> USER_ALTER = new Api<>(ApiKind.USER_ALTER, UserAlterResponse.parser(), UserAlterResponse::getContext);
-public static final Api<UserListResponse> USER_LIST = new Api<>(ApiKind.USER_LIST, UserListResponse.parser(), UserListResponse::getContext);
+  public static final Api<AuthenticateResponse> AUTHENTICATE =
+      new Api<>(
+          ApiKind.AUTHENTICATE, AuthenticateResponse.parser(), AuthenticateResponse::getContext);
+  public static final Api<UserAlterResponse> USER_ALTER =
+      new Api<>(ApiKind.USER_ALTER, UserAlterResponse.parser(), UserAlterResponse::getContext);
+  public static final Api<UserListResponse> USER_LIST =
+      new Api<>(ApiKind.USER_LIST, UserListResponse.parser(), UserListResponse::getContext);
 
-/** How a request changes the cluster, which decides whether it is safe to retry. */
+  /** How a request changes the cluster, which decides whether it is safe to retry. */
   public enum Effect {
     NONE,
     IDEMPOTENT,
@@ -181,8 +185,8 @@ public static final Api<UserListResponse> USER_LIST = new Api<>(ApiKind.USER_LIS
       case QUEUE_LIST, QUEUE_DESCRIBE, QUEUE_WHERE -> Effect.NONE;
       case QUEUE_CREATE, QUEUE_DELETE, QUEUE_PURGE, QUEUE_RESOLVE -> Effect.NON_IDEMPOTENT;
       case USER_LIST -> Effect.NONE;
-case USER_ALTER -> Effect.NON_IDEMPOTENT;
-default -> Effect.IDEMPOTENT;
+      case USER_ALTER -> Effect.NON_IDEMPOTENT;
+      default -> Effect.IDEMPOTENT;
     };
   }
 }

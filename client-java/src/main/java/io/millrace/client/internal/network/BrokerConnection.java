@@ -1,17 +1,17 @@
 package io.millrace.client.internal.network;
 
-import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.protocol.frame.Errors;
-import com.ongres.scram.common.exception.ScramException;
-import io.millrace.protocol.message.AuthenticateRequest;
 import com.google.protobuf.Message;
+import com.ongres.scram.common.exception.ScramException;
 import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.FrameDecoder;
 import io.millrace.protocol.frame.Frames;
+import io.millrace.protocol.message.AuthenticateRequest;
+import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.HelloResponse;
 import io.millrace.protocol.message.ResponseContext;
 import io.netty.buffer.ByteBuf;
@@ -34,7 +34,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * The connection to one broker address. It opens on demand, matches responses to requests by
- * correlation id, and reconnects with backoff. During the backoff, requests fail as UNREACHABLE, or as UNAUTHENTICATED after a failed login.
+ * correlation id, and reconnects with backoff. During the backoff, requests fail as UNREACHABLE, or
+ * as UNAUTHENTICATED after a failed login.
  *
  * <p>The number of pending requests is bounded by the callers, for example by the producer's
  * memory.
@@ -78,7 +79,7 @@ final class BrokerConnection {
   private int nextCorrelation = 1;
   private int failures;
   private long notBeforeNanos;
-private boolean unauthenticated;
+  private boolean unauthenticated;
 
   private volatile State state = State.IDLE;
   private volatile int maxFrameBytes;
@@ -139,7 +140,7 @@ private boolean unauthenticated;
   void open() {
     if (state == State.IDLE && Ticks.now() >= notBeforeNanos) {
       state = State.CONNECTING;
-unauthenticated = false;
+      unauthenticated = false;
       Future<Channel> connecting = connector.connect(address, loop, new InboundHandler());
       connecting.addListener(done -> errors.run(() -> connected(connecting)));
     }
@@ -155,41 +156,52 @@ unauthenticated = false;
       state = State.HANDSHAKING;
       liveness.bytesRead();
       sendHandshake(Api.HELLO, handshake.request(config), this::onHello);
-}
-}
+    }
+  }
 
-private <R extends Message> void sendHandshake(Api<R> api, Message header, HandshakeStep<R> next) {
-var request = new PendingRequest<>(api, header, null, config.connectTimeoutMillis(), 0, new HandshakeHandler<>(next));
-register(request);
-write(request);
-}
+  private <R extends Message> void sendHandshake(
+      Api<R> api, Message header, HandshakeStep<R> next) {
+    var request =
+        new PendingRequest<>(
+            api, header, null, config.connectTimeoutMillis(), 0, new HandshakeHandler<>(next));
+    register(request);
+    write(request);
+  }
 
-private void onHello(HelloResponse hello) {
-String error = handshake.verify(hello);
-if (error != null) {
-disconnect(error);
-return;
-}
-brokerId = hello.getBrokerId();
-maxFrameBytes = hello.getMaxFrameBytes();
-if (hello.getLoginRequired()) {
-Login login = new Login(config.credentialsOrNull());
-logIn(login, login.first());
-} else { ready(); }
-}
+  private void onHello(HelloResponse hello) {
+    String error = handshake.verify(hello);
+    if (error != null) {
+      disconnect(error);
+      return;
+    }
+    brokerId = hello.getBrokerId();
+    maxFrameBytes = hello.getMaxFrameBytes();
+    if (hello.getLoginRequired()) {
+      Login login = new Login(config.credentialsOrNull());
+      logIn(login, login.first());
+    } else {
+      ready();
+    }
+  }
 
-private void logIn(Login login, AuthenticateRequest nextOrNull) {
-if (nextOrNull == null) { ready(); } else {
-sendHandshake(Api.AUTHENTICATE, nextOrNull, response -> logIn(login, login.next(response)));
-}
-}
+  private void logIn(Login login, AuthenticateRequest nextOrNull) {
+    if (nextOrNull == null) {
+      ready();
+    } else {
+      sendHandshake(Api.AUTHENTICATE, nextOrNull, response -> logIn(login, login.next(response)));
+    }
+  }
 
-private void ready() {
-state = State.READY;
-liveness.reset();
-LOG.debug("Connected to broker {} at {}", brokerId, address);
-for (PendingRequest<?> request : List.copyOf(pending.values())) { if (isReady()) { write(request); } }
-}
+  private void ready() {
+    state = State.READY;
+    liveness.reset();
+    LOG.debug("Connected to broker {} at {}", brokerId, address);
+    for (PendingRequest<?> request : List.copyOf(pending.values())) {
+      if (isReady()) {
+        write(request);
+      }
+    }
+  }
 
   private void register(PendingRequest<?> request) {
     request.correlation = nextCorrelation++;
@@ -219,10 +231,12 @@ for (PendingRequest<?> request : List.copyOf(pending.values())) { if (isReady())
             request.takePayload());
     liveness.requestSent();
     // TLS merges writes, so a failed write does not prove that this frame is incomplete.
-if (config.tlsOrNull() == null) { request.write = channel.writeAndFlush(frame); } else {
-request.write = channel.newSucceededFuture();
-channel.writeAndFlush(frame);
-}
+    if (config.tlsOrNull() == null) {
+      request.write = channel.writeAndFlush(frame);
+    } else {
+      request.write = channel.newSucceededFuture();
+      channel.writeAndFlush(frame);
+    }
   }
 
   private void timedOut(PendingRequest<?> request) {
@@ -290,21 +304,27 @@ channel.writeAndFlush(frame);
       errors.fatal(cause);
     }
     boolean tlsHandshake = state == State.HANDSHAKING && config.tlsOrNull() != null;
-String rejection = tlsHandshake ? ClientTls.describeRejection(cause) : null;
-if (rejection != null) { authenticationFailed(rejection); } else { disconnect(describe(cause)); }
-}
+    String rejection = tlsHandshake ? ClientTls.describeRejection(cause) : null;
+    if (rejection != null) {
+      authenticationFailed(rejection);
+    } else {
+      disconnect(describe(cause));
+    }
+  }
 
-private void authenticationFailed(String reason) {
-unauthenticated = true;
-disconnect(reason);
-}
+  private void authenticationFailed(String reason) {
+    unauthenticated = true;
+    disconnect(reason);
+  }
 
-private void failDisconnected(PendingRequest<?> request) {
-if (unauthenticated) {
-ErrorInfo error = Errors.info(ErrorCode.UNAUTHENTICATED, address + ": " + lastFailure);
-request.fail(new BrokerErrorException(error, 0));
-} else { request.failConnection(address, lastFailure); }
-}
+  private void failDisconnected(PendingRequest<?> request) {
+    if (unauthenticated) {
+      ErrorInfo error = Errors.info(ErrorCode.UNAUTHENTICATED, address + ": " + lastFailure);
+      request.fail(new BrokerErrorException(error, 0));
+    } else {
+      request.failConnection(address, lastFailure);
+    }
+  }
 
   private static String describe(Throwable cause) {
     if (cause instanceof ConnectTimeoutException) {
@@ -347,22 +367,36 @@ request.fail(new BrokerErrorException(error, 0));
     disconnect(reason);
   }
 
-  private interface HandshakeStep<R> { void accept(R response) throws ScramException; }
+  private interface HandshakeStep<R> {
+    void accept(R response) throws ScramException;
+  }
 
-private final class HandshakeHandler<R> implements ResponseHandler<R> {
-private final HandshakeStep<R> next;
+  private final class HandshakeHandler<R> implements ResponseHandler<R> {
+    private final HandshakeStep<R> next;
 
-HandshakeHandler(HandshakeStep<R> next) { this.next = next; }
+    HandshakeHandler(HandshakeStep<R> next) {
+      this.next = next;
+    }
 
-@Override
-public void onResponse(R response, ByteBuf payload) {
-try { next.accept(response); } catch (ScramException | IllegalArgumentException e) { authenticationFailed("the login failed: " + e.getMessage()); }
-}
+    @Override
+    public void onResponse(R response, ByteBuf payload) {
+      try {
+        next.accept(response);
+      } catch (ScramException | IllegalArgumentException e) {
+        authenticationFailed("the login failed: " + e.getMessage());
+      }
+    }
 
-@Override
-public void onFailure(MillraceException failure) {
-if (state != State.HANDSHAKING) { return; }
-if (failure instanceof BrokerErrorException e && e.code() == ErrorCode.UNAUTHENTICATED) { authenticationFailed(e.text()); } else { disconnect("handshake failed: " + failure.getMessage()); }
+    @Override
+    public void onFailure(MillraceException failure) {
+      if (state != State.HANDSHAKING) {
+        return;
+      }
+      if (failure instanceof BrokerErrorException e && e.code() == ErrorCode.UNAUTHENTICATED) {
+        authenticationFailed(e.text());
+      } else {
+        disconnect("handshake failed: " + failure.getMessage());
+      }
     }
   }
 

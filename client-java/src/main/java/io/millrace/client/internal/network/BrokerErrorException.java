@@ -2,10 +2,10 @@ package io.millrace.client.internal.network;
 
 import io.millrace.client.errors.AuthenticationException;
 import io.millrace.client.errors.AuthorizationException;
-import io.millrace.common.Outcome;
 import io.millrace.client.errors.RequestFailedException;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.LeaderHint;
 
@@ -26,9 +26,11 @@ public final class BrokerErrorException extends MillraceException {
   }
 
   /** Returns the message without the leading code. */
-public String text() { return error.getText(); }
+  public String text() {
+    return error.getText();
+  }
 
-public int throttleMillis() {
+  public int throttleMillis() {
     return throttleMillis;
   }
 
@@ -39,14 +41,15 @@ public int throttleMillis() {
   /** Returns the same error as a type of the public API. */
   public MillraceException toPublic() {
     return toPublic(code(), error.getText(), outcome(), null);
-}
+  }
 
-/** Creates the public exception for an error that will not be retried. */
-public static MillraceException toPublic(ErrorCode code, String text, Outcome outcome, Throwable cause) {
-return switch (code) {
-case UNAUTHENTICATED -> new AuthenticationException(text, outcome);
-case NOT_AUTHORIZED -> new AuthorizationException(text, outcome);
-default -> new RequestFailedException(code, text, outcome, cause);
-};
-}
+  /** Creates the public exception for an error that will not be retried. */
+  public static MillraceException toPublic(
+      ErrorCode code, String text, Outcome outcome, Throwable cause) {
+    return switch (code) {
+      case UNAUTHENTICATED -> new AuthenticationException(text, outcome);
+      case NOT_AUTHORIZED -> new AuthorizationException(text, outcome);
+      default -> new RequestFailedException(code, text, outcome, cause);
+    };
+  }
 }

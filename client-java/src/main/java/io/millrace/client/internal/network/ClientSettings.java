@@ -14,4 +14,6 @@ public record ClientSettings(
     int metadataMaxAgeMillis,
     int unknownTopicMillis,
     int maxFrameBytes,
-    ErrorListener errorListener, ClientTls tlsOrNull, Credentials credentialsOrNull) {}
+    ErrorListener errorListener,
+    ClientTls tlsOrNull,
+    Credentials credentialsOrNull) {}

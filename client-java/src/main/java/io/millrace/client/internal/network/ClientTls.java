@@ -1,64 +1,86 @@
 package io.millrace.client.internal.network;
 
-import javax.net.ssl.SSLException;
-import java.nio.file.Path;
-import java.io.File;
-import io.netty.channel.ChannelHandler;
-import io.netty.handler.ssl.SslContextBuilder;
-import io.netty.handler.ssl.NotSslRecordException;
-import javax.net.ssl.SSLHandshakeException;
-import java.security.cert.CertPathBuilderException;
-import java.nio.file.Files;
-import io.netty.handler.ssl.SslProvider;
-import java.security.SignatureException;
-import java.security.cert.CertPathValidatorException;
-import io.netty.handler.ssl.SslHandler;
-import io.netty.handler.ssl.SslContext;
 import io.netty.buffer.ByteBufAllocator;
+import io.netty.channel.ChannelHandler;
+import io.netty.handler.ssl.NotSslRecordException;
+import io.netty.handler.ssl.SslContext;
+import io.netty.handler.ssl.SslContextBuilder;
+import io.netty.handler.ssl.SslHandler;
+import io.netty.handler.ssl.SslProvider;
+import java.io.File;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.SignatureException;
+import java.security.cert.CertPathBuilderException;
+import java.security.cert.CertPathValidatorException;
 import java.security.cert.CertificateExpiredException;
+import javax.net.ssl.SSLException;
+import javax.net.ssl.SSLHandshakeException;
+
 /** The TLS configuration of a client. The host name is always verified. Immutable. */
 public final class ClientTls {
 
-private final SslContext context;
+  private final SslContext context;
 
-/**
- * Reads PEM files, any of which may be null.
- *
- * @throws IllegalArgumentException if a file is missing or invalid
- */
-public ClientTls(Path trust, Path certificate, Path key) {
- SslContextBuilder builder = SslContextBuilder.forClient().sslProvider(SslProvider.JDK).protocols("TLSv1.3", "TLSv1.2").endpointIdentificationAlgorithm("HTTPS");
- if (trust != null) { builder.trustManager(readable(trust)); }
- if (certificate != null) { builder.keyManager(readable(certificate), readable(key)); }
- try {
-  context = builder.build();
- } catch (SSLException e) {
-  throw new IllegalArgumentException("invalid TLS settings: " + e.getMessage(), e);
- }
-}
+  /**
+   * Reads PEM files, any of which may be null.
+   *
+   * @throws IllegalArgumentException if a file is missing or invalid
+   */
+  public ClientTls(Path trust, Path certificate, Path key) {
+    SslContextBuilder builder =
+        SslContextBuilder.forClient()
+            .sslProvider(SslProvider.JDK)
+            .protocols("TLSv1.3", "TLSv1.2")
+            .endpointIdentificationAlgorithm("HTTPS");
+    if (trust != null) {
+      builder.trustManager(readable(trust));
+    }
+    if (certificate != null) {
+      builder.keyManager(readable(certificate), readable(key));
+    }
+    try {
+      context = builder.build();
+    } catch (SSLException e) {
+      throw new IllegalArgumentException("invalid TLS settings: " + e.getMessage(), e);
+    }
+  }
 
-private static File readable(Path file) {
- if (!Files.isReadable(file)) { throw new IllegalArgumentException(file.toAbsolutePath() + " is missing or not readable"); }
- return file.toFile();
-}
+  private static File readable(Path file) {
+    if (!Files.isReadable(file)) {
+      throw new IllegalArgumentException(file.toAbsolutePath() + " is missing or not readable");
+    }
+    return file.toFile();
+  }
 
-ChannelHandler newHandler(ByteBufAllocator allocator, BrokerAddress address) {
- SslHandler handler = context.newHandler(allocator, address.host(), address.port());
- handler.setHandshakeTimeoutMillis(0); // The timeout of HELLO covers the handshake.
- handler.setCloseNotifyFlushTimeoutMillis(1); // Closing must discard unsent requests.
- return handler;
-}
+  ChannelHandler newHandler(ByteBufAllocator allocator, BrokerAddress address) {
+    SslHandler handler = context.newHandler(allocator, address.host(), address.port());
+    handler.setHandshakeTimeoutMillis(0); // The timeout of HELLO covers the handshake.
+    handler.setCloseNotifyFlushTimeoutMillis(1); // Closing must discard unsent requests.
+    return handler;
+  }
 
-/** Describes a handshake failure that a retry would not fix. Returns null for any other error. */
-static String describeRejection(Throwable error) {
- if (error.getCause() instanceof NotSslRecordException) { return "the broker does not use TLS; disable TLS in the client or correct the port"; }
- if (!(error.getCause() instanceof SSLHandshakeException)) { return null; }
- Throwable cause = error;
- while (cause.getCause() != null) { cause = cause.getCause(); }
- if (cause instanceof CertificateExpiredException) { return "the broker's certificate has expired (" + cause.getMessage() + "); replace it"; }
- if (cause instanceof CertPathBuilderException || cause instanceof CertPathValidatorException || cause instanceof SignatureException) {
-  return "the broker's certificate is not trusted (%s); set tls.trust to its CA".formatted(cause.getMessage());
- }
- return "the TLS handshake failed: " + cause.getMessage();
-}
+  /** Describes a handshake failure that a retry would not fix. Returns null for any other error. */
+  static String describeRejection(Throwable error) {
+    if (error.getCause() instanceof NotSslRecordException) {
+      return "the broker does not use TLS; disable TLS in the client or correct the port";
+    }
+    if (!(error.getCause() instanceof SSLHandshakeException)) {
+      return null;
+    }
+    Throwable cause = error;
+    while (cause.getCause() != null) {
+      cause = cause.getCause();
+    }
+    if (cause instanceof CertificateExpiredException) {
+      return "the broker's certificate has expired (" + cause.getMessage() + "); replace it";
+    }
+    if (cause instanceof CertPathBuilderException
+        || cause instanceof CertPathValidatorException
+        || cause instanceof SignatureException) {
+      return "the broker's certificate is not trusted (%s); set tls.trust to its CA"
+          .formatted(cause.getMessage());
+    }
+    return "the TLS handshake failed: " + cause.getMessage();
+  }
 }

@@ -73,7 +73,11 @@ final class TcpConnector implements BrokerConnection.Connector {
   }
 
   private void open(
-      BrokerAddress address, InetSocketAddress target, EventLoop loop, ChannelHandler handler, Promise<Channel> promise) {
+      BrokerAddress address,
+      InetSocketAddress target,
+      EventLoop loop,
+      ChannelHandler handler,
+      Promise<Channel> promise) {
     ChannelFuture connecting =
         new Bootstrap()
             .group(loop)
@@ -88,7 +92,11 @@ final class TcpConnector implements BrokerConnection.Connector {
                 new ChannelInitializer<>() {
                   @Override
                   protected void initChannel(Channel channel) {
-if (config.tlsOrNull() != null) { channel.pipeline().addLast(config.tlsOrNull().newHandler(channel.alloc(), address)); }
+                    if (config.tlsOrNull() != null) {
+                      channel
+                          .pipeline()
+                          .addLast(config.tlsOrNull().newHandler(channel.alloc(), address));
+                    }
                     channel
                         .pipeline()
                         .addLast(new FrameDecoder(config::maxFrameBytes))

@@ -4,7 +4,6 @@ import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.DeliveryTimeoutException;
 import io.millrace.client.errors.RecordTooLargeException;
-import io.millrace.client.errors.RequestFailedException;
 import io.millrace.client.internal.admin.Conversions;
 import io.millrace.client.internal.metadata.MetadataCache;
 import io.millrace.client.internal.network.BrokerErrorException;

@@ -13,6 +13,7 @@ import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.RateLimitedLog;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.queue.QueueConsumerConfig;
+import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.message.QueueInfo;
@@ -106,7 +107,9 @@ final class QueueSession {
         .exceptionally(
             failure -> {
               lookupError = (MillraceException) failure;
-              if (RequestDriver.isPermanent(lookupError) && grace.remainingMillis() == 0) {
+              boolean mayAppear =
+                  lookupError.code() == ErrorCode.UNKNOWN_QUEUE && grace.remainingMillis() > 0;
+              if (RequestDriver.isPermanent(lookupError) && !mayAppear) {
                 fail(failure);
               } else if (!closing) {
                 context.schedule(() -> lookUp(grace), RETRY_NANOS);

@@ -179,9 +179,13 @@ final class Receiver {
         "no leader of %s %s is known".formatted(queue.getTopic(), source.route.partitions());
     backOff(source, new MillraceException(ErrorCode.NOT_READY, message));
     MillraceException error = metadata.topicError(queue.getTopic(), startNanos);
-if (error instanceof UnknownTopicException) {
-session.fail(new MillraceException(ErrorCode.UNKNOWN_QUEUE, "queue " + queue.getName() + " was deleted with its topic"));
-} else if (error != null && GroupErrors.isFatal(error)) { session.fail(error); }
+    if (error instanceof UnknownTopicException) {
+      session.fail(
+          new MillraceException(
+              ErrorCode.UNKNOWN_QUEUE, "queue " + queue.getName() + " was deleted with its topic"));
+    } else if (error != null && GroupErrors.isFatal(error)) {
+      session.fail(error);
+    }
   }
 
   private void backOff(Source source, MillraceException error) {

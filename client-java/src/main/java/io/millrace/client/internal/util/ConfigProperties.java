@@ -17,9 +17,12 @@ import java.util.stream.Collectors;
  */
 public final class ConfigProperties {
 
-  private enum Flag { TRUE, FALSE }
+  private enum Flag {
+    TRUE,
+    FALSE
+  }
 
-private final Properties properties;
+  private final Properties properties;
 
   public ConfigProperties(Properties properties) {
     this.properties = Checks.notNull("properties", properties);
@@ -33,17 +36,19 @@ private final Properties properties;
     return value;
   }
 
-  public boolean has(String key) { return get(key) != null; }
+  public boolean has(String key) {
+    return get(key) != null;
+  }
 
-public ConfigProperties string(String key, Consumer<String> setter) {
+  public ConfigProperties string(String key, Consumer<String> setter) {
     return parse(key, text -> text, "a string", setter);
   }
 
   public ConfigProperties bool(String key, Consumer<Boolean> setter) {
-return enumValue(key, Flag.class, flag -> setter.accept(flag == Flag.TRUE));
-}
+    return enumValue(key, Flag.class, flag -> setter.accept(flag == Flag.TRUE));
+  }
 
-public ConfigProperties integer(String key, Consumer<Integer> setter) {
+  public ConfigProperties integer(String key, Consumer<Integer> setter) {
     return parse(key, Integer::valueOf, "a 32-bit integer", setter);
   }
 
