@@ -1,5 +1,6 @@
 package io.millrace.http;
 
+import io.millrace.http.server.HttpLogin;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
@@ -42,12 +43,14 @@ public final class HttpListener implements Listener {
   @Override
   public InetSocketAddress start(BrokerServices broker) throws IOException {
     metrics = new PrometheusRoute(registry, broker.sampler());
-    Map<String, Route> monitoring =
+    var login = new HttpLogin(broker.authorizer(), broker.authenticator());
+Route securedMetrics = request -> { login.requireClusterRead(login.identify(request), request); return metrics.handle(request); };
+Map<String, Route> monitoring =
         Map.of(
-            "/metrics", metrics,
+            "/metrics", securedMetrics,
             "/health/live", request -> Response.text(200, "live"),
             "/health/ready", request -> readiness(broker.readiness().problems()));
-    console = new WebConsole(broker);
+    console = new WebConsole(broker, login);
     server = new HttpServer(broker.executors(), monitoring, console, allowedHosts(broker.config()));
     server.requireTls(broker.tls());
     return server.start(broker.config().get(setting()));

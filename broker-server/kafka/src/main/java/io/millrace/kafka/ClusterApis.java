@@ -1,5 +1,7 @@
 package io.millrace.kafka;
 
+import io.millrace.kafka.protocol.Caller;
+import io.millrace.broker.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
@@ -51,12 +53,13 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
 
   private CompletableFuture<MetadataResponseData> metadata(
       KafkaRequest<MetadataRequestData> request) {
-    MetadataState state = broker.metadata().state();
+    Caller caller = request.caller();
+MetadataState state = broker.metadata().state();
     List<MetadataRequestTopic> named = request.data().topics();
     boolean all = named == null || (request.version() == 0 && named.isEmpty());
     List<MetadataRequestTopic> requested =
         all
-            ? state.topics().stream()
+            ? state.topics().stream().filter(topic -> caller.allows(Permission.TOPIC_DESCRIBE, topic.name()))
                 .map(topic -> new MetadataRequestTopic().setName(topic.name()))
                 .toList()
             : named;
@@ -70,13 +73,13 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
           && topic.topicId().equals(Uuid.ZERO_UUID)
           && topic.name() != null
           && state.topic(topic.name()) == null
-          && creations.size() < MAX_AUTO_CREATIONS) {
+          && creations.size() < MAX_AUTO_CREATIONS && caller.authorize(Permission.TOPIC_ADMIN, topic.name())) {
         creations.computeIfAbsent(
-            topic.name(), name -> topics.autoCreate(name, AUTO_CREATE_MILLIS));
+            topic.name(), name -> topics.autoCreate(caller, name, AUTO_CREATE_MILLIS));
       }
     }
     return CompletableFuture.allOf(creations.values().toArray(CompletableFuture<?>[]::new))
-        .thenApply(created -> toResponse(liveBrokers(request), requested, creations));
+        .thenApply(created -> toResponse(caller, liveBrokers(request), requested, creations));
   }
 
   /**
@@ -109,7 +112,7 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
   }
 
   /** Any broker can act as the controller, because it forwards changes to the metadata leader. */
-  private MetadataResponseData toResponse(
+  private MetadataResponseData toResponse(Caller caller,
       Map<Integer, HostPort> live,
       List<MetadataRequestTopic> requested,
       Map<String, CompletableFuture<ApiError>> creations) {
@@ -130,15 +133,16 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
     response.setTopics(new MetadataResponseTopicCollection(requested.size() + 1));
     for (MetadataRequestTopic item : requested) {
       TopicEntry topic = topics.find(item.name(), item.topicId());
-      if (topic == null) {
-        short error = whyMissing(item, creations.get(item.name())).code();
+      boolean denied = isDenied(caller, item, topic);
+if (denied || topic == null) {
+Errors error = denied ? Errors.TOPIC_AUTHORIZATION_FAILED : whyMissing(item, creations.get(item.name()));
         response
             .topics()
             .add(
                 new MetadataResponseTopic()
                     .setName(item.name())
                     .setTopicId(item.topicId())
-                    .setErrorCode(error));
+                    .setErrorCode(error.code()));
       } else if (response.topics().find(topic.name()) == null) {
         response.topics().add(describe(topic, live.keySet()));
       }
@@ -146,7 +150,13 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
     return response;
   }
 
-  private static Errors whyMissing(
+  /** Also checks the name of a missing topic, so that the error does not reveal which ones exist. */
+private static boolean isDenied(Caller caller, MetadataRequestTopic item, TopicEntry topic) {
+String name = topic == null ? item.name() : topic.name();
+return name != null && !name.isEmpty() && !caller.authorize(Permission.TOPIC_DESCRIBE, name);
+}
+
+private static Errors whyMissing(
       MetadataRequestTopic topic, CompletableFuture<ApiError> creation) {
     if (creation != null) {
       return creation.join().is(Errors.INVALID_TOPIC_EXCEPTION)

@@ -1,5 +1,7 @@
 package io.millrace.kafka;
 
+import io.millrace.kafka.protocol.Caller;
+import io.millrace.broker.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.config.BrokerConfig;
@@ -48,7 +50,7 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
       var resource =
           new ConfigResource(ConfigResource.Type.forId(item.resourceType()), item.resourceName());
       if (seen.add(resource)) {
-        DescribeConfigsResult result = describe(resource, item.configurationKeys());
+        DescribeConfigsResult result = describe(request.caller(), resource, item.configurationKeys());
         response
             .results()
             .add(result.setResourceType(item.resourceType()).setResourceName(item.resourceName()));
@@ -57,10 +59,10 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
     return CompletableFuture.completedFuture(response);
   }
 
-  private DescribeConfigsResult describe(ConfigResource resource, List<String> names) {
+  private DescribeConfigsResult describe(Caller caller, ConfigResource resource, List<String> names) {
     var result = new DescribeConfigsResult();
     try {
-      for (TopicConfigs.Entry config : configsOf(resource)) {
+      for (TopicConfigs.Entry config : configsOf(caller, resource)) {
         if (names == null || names.isEmpty() || names.contains(config.name())) {
           result
               .configs()
@@ -78,10 +80,10 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
     }
   }
 
-  private List<TopicConfigs.Entry> configsOf(ConfigResource resource) {
+  private List<TopicConfigs.Entry> configsOf(Caller caller, ConfigResource resource) {
     return switch (resource.type()) {
-      case TOPIC -> TopicConfigs.describe(topics.require(resource.name()).settings());
-      case BROKER -> resource.isDefault() ? List.of() : brokerConfigs(resource.name());
+      case TOPIC -> TopicConfigs.describe(topics.require(caller, Permission.TOPIC_DESCRIBE, resource.name()).settings());
+      case BROKER -> {caller.require(Permission.CLUSTER_READ, ""); yield resource.isDefault() ? List.of() : brokerConfigs(resource.name());}
       default -> throw new InvalidRequestException("Only topics and brokers have configs");
     };
   }
@@ -118,7 +120,7 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
     return TopicApis.changeAll(
             request.data().resources(),
             Errors.INVALID_CONFIG,
-            resource -> replace(resource, request.data().validateOnly()),
+            resource -> replace(request.caller(), resource, request.data().validateOnly()),
             (resource, error) ->
                 response
                     .responses()
@@ -132,13 +134,13 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
   }
 
   /** AlterConfigs resets every config that the request leaves out. */
-  private CompletableFuture<ResponseContext> replace(
+  private CompletableFuture<ResponseContext> replace(Caller caller,
       AlterConfigsRequestData.AlterConfigsResource resource, boolean validateOnly) {
-    TopicEntry topic = requireTopic(resource.resourceType(), resource.resourceName());
+    TopicEntry topic = requireTopic(caller, resource.resourceType(), resource.resourceName());
     Map<String, String> configs = new HashMap<>();
     TopicConfigs.values(topic.settings()).keySet().forEach(name -> configs.put(name, null));
     resource.configs().forEach(config -> configs.put(config.name(), config.value()));
-    return topics.alter(topic, TopicConfigs.changes(topic.settings(), configs), validateOnly, 0);
+    return topics.alter(caller, topic, TopicConfigs.changes(topic.settings(), configs), validateOnly, 0);
   }
 
   private CompletableFuture<IncrementalAlterConfigsResponseData> alterIncrementally(
@@ -147,7 +149,7 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
     return TopicApis.changeAll(
             request.data().resources(),
             Errors.INVALID_CONFIG,
-            resource -> update(resource, request.data().validateOnly()),
+            resource -> update(request.caller(), resource, request.data().validateOnly()),
             (resource, error) ->
                 response
                     .responses()
@@ -160,12 +162,12 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
         .thenApply(done -> response);
   }
 
-  private CompletableFuture<ResponseContext> update(
+  private CompletableFuture<ResponseContext> update(Caller caller,
       IncrementalAlterConfigsRequestData.AlterConfigsResource resource, boolean validateOnly) {
-    TopicEntry topic = requireTopic(resource.resourceType(), resource.resourceName());
+    TopicEntry topic = requireTopic(caller, resource.resourceType(), resource.resourceName());
     Map<String, String> configs = new HashMap<>();
     resource.configs().forEach(config -> configs.put(config.name(), newValue(topic, config)));
-    return topics.alter(topic, TopicConfigs.changes(topic.settings(), configs), validateOnly, 0);
+    return topics.alter(caller, topic, TopicConfigs.changes(topic.settings(), configs), validateOnly, 0);
   }
 
   /** Returns the value after an operation, or null for the default. */
@@ -190,11 +192,11 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
     return String.join(",", list);
   }
 
-  private TopicEntry requireTopic(byte type, String name) {
+  private TopicEntry requireTopic(Caller caller, byte type, String name) {
     if (type != ConfigResource.Type.TOPIC.id()) {
       throw new InvalidRequestException(
           "Only topic configs can change. For brokers, edit broker.properties and restart");
     }
-    return topics.require(name);
+    return topics.require(caller, Permission.TOPIC_ADMIN, name);
   }
 }

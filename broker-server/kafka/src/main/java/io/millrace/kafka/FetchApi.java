@@ -1,5 +1,7 @@
 package io.millrace.kafka;
 
+import io.millrace.kafka.protocol.Caller;
+import io.millrace.broker.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.FetchHandler;
 import io.millrace.broker.partition.FetchParams;
@@ -44,7 +46,7 @@ record FetchApi(BrokerServices broker, Partitions partitions) {
     List<FetchParams.Target> targets = new ArrayList<>();
     for (FetchTopic topic : data.topics()) {
       for (FetchPartition item : topic.partitions()) {
-        var leader = partitions.leader(topic.topic(), item.partition(), item.currentLeaderEpoch());
+        var leader = partitions.leader(request.caller(), Permission.TOPIC_READ, topic.topic(), item.partition(), item.currentLeaderEpoch());
         leaders.add(leader);
         int maxBytes = maxBytes(item.partitionMaxBytes());
         targets.add(

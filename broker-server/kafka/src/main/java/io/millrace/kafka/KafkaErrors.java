@@ -1,5 +1,7 @@
 package io.millrace.kafka;
 
+import io.millrace.kafka.protocol.Caller;
+import io.millrace.broker.auth.Permission;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 import org.apache.kafka.common.protocol.Errors;
@@ -20,7 +22,8 @@ final class KafkaErrors {
       case UNKNOWN_PRODUCER -> Errors.UNKNOWN_PRODUCER_ID;
       case PRODUCER_FENCED -> Errors.INVALID_PRODUCER_EPOCH;
       case RECORD_TOO_LARGE -> Errors.MESSAGE_TOO_LARGE;
-      case CORRUPT_BATCH -> Errors.CORRUPT_MESSAGE;
+      case NOT_AUTHORIZED -> Errors.TOPIC_AUTHORIZATION_FAILED;
+case CORRUPT_BATCH -> Errors.CORRUPT_MESSAGE;
       case INVALID_BATCH, UNSUPPORTED_MAGIC -> Errors.INVALID_RECORD;
       case UNSUPPORTED_COMPRESSION -> Errors.UNSUPPORTED_COMPRESSION_TYPE;
       default -> code.outcome() == Outcome.UNKNOWN ? Errors.REQUEST_TIMED_OUT : ofRead(code);

@@ -1,5 +1,6 @@
 package io.millrace.kafka;
 
+import io.millrace.kafka.protocol.KafkaLogin;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Listener;
 import io.millrace.broker.common.ByteBudget;
@@ -35,7 +36,8 @@ public final class KafkaListener implements Listener {
     new LogOffsetApis(broker, partitions).register(apis);
     groups = new KafkaGroups(broker, apis);
     var budget = new ByteBudget(broker.config().get(BrokerConfig.NETWORK_IN_BYTES));
-    var protocol = new KafkaProtocol(apis, budget, broker.meters());
+    var login = new KafkaLogin(broker.authorizer(), broker.authenticator());
+var protocol = new KafkaProtocol(apis, login, budget, broker.meters());
     HostPort forwarded = broker.config().get(BrokerConfig.KAFKA_FORWARDED_LISTEN);
     if (forwarded != null) {
       broker.server().listen(forwarded.resolve(), true, protocol);

@@ -1,5 +1,7 @@
 package io.millrace.kafka;
 
+import io.millrace.kafka.protocol.Caller;
+import io.millrace.broker.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionWrites;
 import io.millrace.broker.partition.Partition;
@@ -45,13 +47,13 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
   /** Runs off the event loop, because a lookup by timestamp reads files. */
   private CompletableFuture<ListOffsetsResponseData> listOffsets(
       KafkaRequest<ListOffsetsRequestData> request) {
-    return CompletableFuture.supplyAsync(() -> lookUp(request.data()), broker.readPool());
+    return CompletableFuture.supplyAsync(() -> lookUp(request.caller(), request.data()), broker.readPool());
   }
 
-  private ListOffsetsResponseData lookUp(ListOffsetsRequestData request) {
+  private ListOffsetsResponseData lookUp(Caller caller, ListOffsetsRequestData request) {
     var response = new ListOffsetsResponseData();
     for (ListOffsetsTopic topic : request.topics()) {
-      var results = topic.partitions().stream().map(item -> lookUp(topic.name(), item)).toList();
+      var results = topic.partitions().stream().map(item -> lookUp(caller, topic.name(), item)).toList();
       response
           .topics()
           .add(new ListOffsetsTopicResponse().setName(topic.name()).setPartitions(results));
@@ -59,9 +61,9 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
     return response;
   }
 
-  private ListOffsetsPartitionResponse lookUp(String topic, ListOffsetsPartition item) {
+  private ListOffsetsPartitionResponse lookUp(Caller caller, String topic, ListOffsetsPartition item) {
     var result = new ListOffsetsPartitionResponse().setPartitionIndex(item.partitionIndex());
-    var leader = partitions.leader(topic, item.partitionIndex(), item.currentLeaderEpoch());
+    var leader = partitions.leader(caller, Permission.TOPIC_DESCRIBE, topic, item.partitionIndex(), item.currentLeaderEpoch());
     if (leader.partition() == null) {
       return result.setErrorCode(leader.error().code());
     }
@@ -90,7 +92,7 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
     var response = new OffsetForLeaderEpochResponseData();
     for (OffsetForLeaderTopic topic : request.data().topics()) {
       var results =
-          topic.partitions().stream().map(item -> endOffset(topic.topic(), item)).toList();
+          topic.partitions().stream().map(item -> endOffset(request.caller(), topic.topic(), item)).toList();
       response
           .topics()
           .add(new OffsetForLeaderTopicResult().setTopic(topic.topic()).setPartitions(results));
@@ -98,9 +100,9 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
     return CompletableFuture.completedFuture(response);
   }
 
-  private EpochEndOffset endOffset(String topic, OffsetForLeaderPartition item) {
+  private EpochEndOffset endOffset(Caller caller, String topic, OffsetForLeaderPartition item) {
     var result = new EpochEndOffset().setPartition(item.partition());
-    var leader = partitions.leader(topic, item.partition(), item.currentLeaderEpoch());
+    var leader = partitions.leader(caller, Permission.TOPIC_DESCRIBE, topic, item.partition(), item.currentLeaderEpoch());
     if (leader.partition() == null) {
       return result.setErrorCode(leader.error().code());
     }
@@ -119,6 +121,11 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
     PartitionWrites<DeleteRecordsPartitionResult> writes =
         partitions.newWrites(request.data().timeoutMs());
     for (DeleteRecordsTopic topic : request.data().topics()) {
+if (!request.caller().authorize(Permission.TOPIC_ADMIN, topic.name())) {
+topic.partitions().forEach(item -> writes.reject(deletion(ErrorCode.NOT_AUTHORIZED, -1)));
+continue;
+}
+request.caller().audit("delete records of topic " + topic.name());
       for (DeleteRecordsPartition item : topic.partitions()) {
         writes.start(
             partitions.topicId(topic.name()),

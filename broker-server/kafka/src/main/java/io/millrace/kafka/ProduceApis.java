@@ -1,5 +1,7 @@
 package io.millrace.kafka;
 
+import io.millrace.kafka.protocol.Caller;
+import io.millrace.broker.auth.Permission;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionWrites;
@@ -59,7 +61,7 @@ final class ProduceApis {
   /** Always issues a new id, as Kafka does for a producer without a transactional id. */
   private CompletableFuture<InitProducerIdResponseData> initProducerId(
       KafkaRequest<InitProducerIdRequestData> request) {
-    rejectTransaction(request.data().transactionalId());
+    rejectTransaction(request.data().transactionalId()); request.caller().requireAnyTopicWrite();
     var response = new InitProducerIdResponseData();
     return broker
         .metadataApis()
@@ -78,7 +80,11 @@ final class ProduceApis {
     rejectTransaction(data.transactionalId());
     PartitionWrites<PartitionProduceResponse> writes = partitions.newWrites(data.timeoutMs());
     for (TopicProduceData topic : data.topicData()) {
-      ByteString topicId = partitions.topicId(topic.name());
+      if (!request.caller().authorize(Permission.TOPIC_WRITE, topic.name())) {
+topic.partitionData().forEach(item -> writes.reject(denied(topic.name(), item)));
+continue;
+}
+ByteString topicId = partitions.topicId(topic.name());
       for (PartitionProduceData item : topic.partitionData()) {
         ByteBuffer batch = takeBatch(item);
         BatchId id = batch.remaining() < BatchHeader.SIZE ? null : BatchId.of(batch, 0);
@@ -101,7 +107,11 @@ final class ProduceApis {
     return writes.results().thenApply(results -> toResponse(data, results.iterator()));
   }
 
-  /** Uses the one error that all clients treat as fatal instead of retrying. */
+  private PartitionProduceResponse denied(String topic, PartitionProduceData item) {
+return toResult(new Target(topic, item.index(), null), ErrorCode.NOT_AUTHORIZED, null);
+}
+
+/** Uses the one error that all clients treat as fatal instead of retrying. */
   private static void rejectTransaction(String transactionalId) {
     if (transactionalId != null && !transactionalId.isEmpty()) {
       throw new TransactionalIdAuthorizationException(

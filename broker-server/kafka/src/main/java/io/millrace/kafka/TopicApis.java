@@ -1,5 +1,7 @@
 package io.millrace.kafka;
 
+import io.millrace.kafka.protocol.Caller;
+import io.millrace.broker.auth.Permission;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.broker.BrokerServices;
@@ -78,13 +80,13 @@ record TopicApis(BrokerServices broker) {
     return changeAll(
             request.data().topics(),
             Errors.INVALID_CONFIG,
-            topic -> create(topic, request.data()),
+            topic -> create(request.caller(), topic, request.data()),
             (topic, error) -> response.topics().add(toResult(topic, error)))
         .thenApply(done -> response);
   }
 
   private CompletableFuture<ResponseContext> create(
-      CreatableTopic topic, CreateTopicsRequestData request) {
+      Caller caller, CreatableTopic topic, CreateTopicsRequestData request) { caller.require(Permission.TOPIC_ADMIN, topic.name());
     TopicSettingsRules.checkName(topic.name());
     TopicEntry existing = broker.metadata().state().topic(topic.name());
     if (existing != null && request.validateOnly()) {
@@ -92,7 +94,7 @@ record TopicApis(BrokerServices broker) {
     }
     TopicSettings settings = settingsOf(topic);
     if (!request.validateOnly()) {
-      return create(topic.name(), settings, request.timeoutMs());
+      return create(caller, topic.name(), settings, request.timeoutMs());
     }
     int brokers = broker.metadata().state().brokers().size();
     TopicSettingsRules.checkSettings(settings);
@@ -101,7 +103,7 @@ record TopicApis(BrokerServices broker) {
   }
 
   private CompletableFuture<ResponseContext> create(
-      String name, TopicSettings settings, int timeoutMillis) {
+      Caller caller, String name, TopicSettings settings, int timeoutMillis) { caller.audit("create topic " + name);
     var request =
         CreateTopicRequest.newBuilder()
             .setContext(context(timeoutMillis))
@@ -113,10 +115,10 @@ record TopicApis(BrokerServices broker) {
         .thenApply(CreateTopicResponse::getContext);
   }
 
-  /** Creates a topic with the default settings. */
-  CompletableFuture<ApiError> autoCreate(String name, int timeoutMillis) {
+  /** Creates a topic with the default settings, for a caller that is already authorized. */
+  CompletableFuture<ApiError> autoCreate(Caller caller, String name, int timeoutMillis) {
     return attempt(
-        () -> create(name, TopicSettings.getDefaultInstance(), timeoutMillis),
+        () -> create(caller, name, TopicSettings.getDefaultInstance(), timeoutMillis),
         Errors.INVALID_CONFIG);
   }
 
@@ -180,7 +182,7 @@ record TopicApis(BrokerServices broker) {
     return changeAll(
             topics,
             Errors.INVALID_REQUEST,
-            topic -> delete(topic, request.data().timeoutMs()),
+            topic -> delete(request.caller(), topic, request.data().timeoutMs()),
             (topic, error) ->
                 response
                     .responses()
@@ -193,7 +195,7 @@ record TopicApis(BrokerServices broker) {
         .thenApply(done -> response);
   }
 
-  private CompletableFuture<ResponseContext> delete(DeleteTopicState target, int timeoutMillis) {
+  private CompletableFuture<ResponseContext> delete(Caller caller, DeleteTopicState target, int timeoutMillis) {
     var request = DeleteTopicRequest.newBuilder().setContext(context(timeoutMillis));
     if (target.name() != null) {
       request.setName(target.name());
@@ -204,7 +206,12 @@ record TopicApis(BrokerServices broker) {
       }
       request.setName(topic.name()).setTopicId(PartitionId.toBytes(topic.id()));
     }
-    return broker
+    if (!caller.authorize(Permission.TOPIC_ADMIN, request.getName())) {
+// The default message does not reveal the name that belongs to an id.
+throw Errors.TOPIC_AUTHORIZATION_FAILED.exception();
+}
+caller.audit("delete topic " + request.getName());
+return broker
         .metadata()
         .deleteTopic(request.build())
         .thenApply(DeleteTopicResponse::getContext);
@@ -216,7 +223,7 @@ record TopicApis(BrokerServices broker) {
     return changeAll(
             request.data().topics(),
             Errors.INVALID_PARTITIONS,
-            topic -> grow(topic, request.data()),
+            topic -> grow(request.caller(), topic, request.data()),
             (topic, error) ->
                 response
                     .results()
@@ -229,28 +236,29 @@ record TopicApis(BrokerServices broker) {
   }
 
   private CompletableFuture<ResponseContext> grow(
-      CreatePartitionsTopic target, CreatePartitionsRequestData request) {
+      Caller caller, CreatePartitionsTopic target, CreatePartitionsRequestData request) {
     if (target.assignments() != null && !target.assignments().isEmpty()) {
       throw new InvalidReplicaAssignmentException(NO_ASSIGNMENTS);
     }
-    TopicEntry topic = require(target.name());
+    TopicEntry topic = require(caller, Permission.TOPIC_ADMIN, target.name());
     if (target.count() == topic.settings().getPartitions()) {
       throw new InvalidPartitionsException(
           "The topic already has " + target.count() + " partitions");
     }
     TopicChanges changes = TopicChanges.newBuilder().setPartitions(target.count()).build();
-    return alter(topic, changes, request.validateOnly(), request.timeoutMs());
+    return alter(caller, topic, changes, request.validateOnly(), request.timeoutMs());
   }
 
-  /** Changes a topic. A timeout of 0 selects the default. */
+  /** Changes a topic for an authorized caller. A timeout of 0 selects the default. */
   CompletableFuture<ResponseContext> alter(
-      TopicEntry topic, TopicChanges changes, boolean validateOnly, int timeoutMillis) {
+      Caller caller, TopicEntry topic, TopicChanges changes, boolean validateOnly, int timeoutMillis) {
     if (validateOnly) {
       TopicSettingsRules.checkChanges(
           topic.settings(), TopicSettingsRules.completeChanges(topic.settings(), changes));
       return completedFuture(ResponseContext.getDefaultInstance());
     }
-    var request =
+    caller.audit("alter topic " + topic.name());
+var request =
         AlterTopicRequest.newBuilder()
             .setContext(context(timeoutMillis))
             .setName(topic.name())
@@ -313,7 +321,8 @@ record TopicApis(BrokerServices broker) {
         : state.topic(new UUID(id.getMostSignificantBits(), id.getLeastSignificantBits()));
   }
 
-  TopicEntry require(String name) {
+  /** Returns a topic, or throws if the caller lacks the permission or the topic does not exist. */
+TopicEntry require(Caller caller, Permission permission, String name) { caller.require(permission, name);
     TopicEntry topic = broker.metadata().state().topic(name);
     if (topic == null) {
       throw Errors.UNKNOWN_TOPIC_OR_PARTITION.exception();

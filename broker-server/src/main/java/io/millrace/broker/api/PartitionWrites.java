@@ -64,7 +64,10 @@ public final class PartitionWrites<R> {
     }
   }
 
-  /** Responds when every write has a result. The results are in request order. */
+  /** Adds the result of a write that must not start. */
+public void reject(R result) { writes.add(new Write<>(CompletableFuture.completedFuture(result), error -> result)); }
+
+/** Responds when every write has a result. The results are in request order. */
   void respond(Responder responder, Function<List<R>, Message> toResponse) {
     responder.respondWhenDone(results().thenApply(toResponse));
   }

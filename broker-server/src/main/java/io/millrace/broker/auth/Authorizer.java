@@ -74,7 +74,8 @@ public final class Authorizer {
     }
   }
 
-  static String explain(Principal principal, Permission permission, String name) {
+  /** Returns the error message for a denial. */
+public static String explain(Principal principal, Permission permission, String name) {
     return "User %s has no %s. An administrator can grant it with `acl add`"
         .formatted(
             principal == null ? "(anonymous)" : principal.name(),

@@ -31,7 +31,7 @@ public final class Readiness {
     this.diskSpace = diskSpace;
   }
 
-  /** Returns the reasons why the broker is not ready, or an empty list if it is. */
+  /** Returns the reasons why the broker is not ready, or an empty list if it is. Anyone can read them without a login, so they contain no names or numbers. */
   public List<String> problems() {
     List<String> problems = new ArrayList<>();
     // Checked only until it first holds, so that creating a topic does not make a broker unready.
@@ -48,8 +48,7 @@ public final class Readiness {
     }
     if (diskSpace.level() != DiskSpace.Level.NORMAL) {
       problems.add(
-          "the disk is full (%s bytes free, disk.low.bytes is %s)"
-              .formatted(diskSpace.freeBytes(), diskSpace.limits().lowBytes()));
+          "the disk is full (see disk.low.bytes)");
     }
     if (diskHangs.getAsBoolean()) {
       problems.add("the disk does not respond");

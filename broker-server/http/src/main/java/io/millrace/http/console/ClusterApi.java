@@ -27,7 +27,7 @@ import java.util.Optional;
  */
 final class ClusterApi {
 
-  /** All open pages share a result for this long. */
+  /** All open pages of a user share a result for this long. */
   private static final long CACHE_MILLIS = 500;
 
   /** An older probe says too little about whether a follower keeps up. */

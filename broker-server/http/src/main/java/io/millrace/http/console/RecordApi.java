@@ -68,9 +68,10 @@ final class RecordApi {
 
   private final MillraceClient client;
   private final Admin admin;
-  private final Semaphore reading = new Semaphore(1, true);
+  private final Semaphore reading;
 
-  RecordApi(MillraceClient client) {
+  /** The instances of all users share the single permit of {@code reading}. */
+RecordApi(MillraceClient client, Semaphore reading) { this.reading = reading;
     this.client = client;
     this.admin = client.admin();
   }

@@ -1,5 +1,7 @@
 package io.millrace.http.console;
 
+import io.millrace.broker.auth.Principal;
+import io.millrace.http.server.HttpLogin;
 import io.millrace.broker.BrokerServices;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
@@ -20,24 +22,29 @@ import java.time.Duration;
 public final class WebConsole implements Route, AutoCloseable {
 
   private final BrokerServices broker;
-  private Session session;
-  private boolean closed;
+private final HttpLogin login;
+private final Sessions sessions;
 
-  /** A client and the endpoints that use it. */
-  private record Session(
-      MillraceClient client, ClusterApi cluster, ConsumerApi consumers, RecordApi records) {}
-
-  public WebConsole(BrokerServices broker) {
-    this.broker = broker;
+  public WebConsole(BrokerServices broker, HttpLogin login) {
+    this.broker = broker; this.login = login; sessions = new Sessions(broker);
   }
 
   @Override
   public Response handle(Request request) throws IOException, InterruptedException {
-    if (!request.path().startsWith("/api/")) {
+    if (broker.authorizer().enabled() && request.credentials().user() == null) {
+// A certificate is not enough, because the console cannot present it to the other brokers.
+throw new HttpException(401, "The console requires a user name and password");
+}
+Principal user = login.identify(request);
+if (!request.path().startsWith("/api/")) {
       return StaticFiles.get(request.path());
     }
-    try {
-      return Json.response(query(request));
+    if (request.path().equals("/api/events")) {
+// The only endpoint that reads the broker directly instead of using the user's client.
+login.requireClusterRead(user, request);
+return Json.response(broker.events().recent());
+}
+try { return Json.response(query(sessions.get(user, request.credentials()), request));
     } catch (IllegalArgumentException e) {
       throw new HttpException(400, e.getMessage());
     } catch (MillraceException e) {
@@ -45,16 +52,15 @@ public final class WebConsole implements Route, AutoCloseable {
     }
   }
 
-  private Object query(Request request) throws InterruptedException {
+  private static Object query(Sessions.Session session, Request request) throws InterruptedException {
     return switch (request.path()) {
-      case "/api/events" -> broker.events().recent();
-      case "/api/cluster" -> session().cluster.describe();
-      case "/api/groups" -> session().consumers.groups();
-      case "/api/group" -> session().consumers.group(text(request, "name"));
-      case "/api/queues" -> session().consumers.queues();
-      case "/api/positions" -> session().consumers.positions(partition(request));
-      case "/api/dead-letters" -> session().records.deadLetters();
-      case "/api/records" -> session().records.page(partition(request), offset(request));
+      case "/api/cluster" -> session.cluster().describe();
+      case "/api/groups" -> session.consumers().groups();
+      case "/api/group" -> session.consumers().group(text(request, "name"));
+      case "/api/queues" -> session.consumers().queues();
+      case "/api/positions" -> session.consumers().positions(partition(request));
+      case "/api/dead-letters" -> session.records().deadLetters();
+      case "/api/records" -> session.records().page(partition(request), offset(request));
       default -> throw new HttpException(404, "Not found");
     };
   }
@@ -62,7 +68,8 @@ public final class WebConsole implements Route, AutoCloseable {
   private static int statusOf(ErrorCode code) {
     return switch (code) {
       case INVALID_TOPIC_NAME, INVALID_GROUP_NAME, WRONG_GROUP_TYPE -> 400;
-      case UNKNOWN_TOPIC, UNKNOWN_PARTITION, UNKNOWN_GROUP, UNKNOWN_QUEUE -> 404;
+      case NOT_AUTHORIZED -> 403;
+case UNKNOWN_TOPIC, UNKNOWN_PARTITION, UNKNOWN_GROUP, UNKNOWN_QUEUE -> 404;
       case UNREADABLE_BATCH -> 422;
       default -> 503;
     };
@@ -95,31 +102,6 @@ public final class WebConsole implements Route, AutoCloseable {
         : number(request, "offset", 18);
   }
 
-  private synchronized Session session() {
-    if (closed) {
-      throw new HttpException(503, "The broker is shutting down");
-    }
-    if (session == null) {
-      var config =
-          ClientConfig.builder(broker.address().getHostString() + ":" + broker.address().getPort())
-              .clientId("millrace-console")
-              .requestTimeout(Calls.TIMEOUT);
-      MillraceClient client = MillraceClient.connect(config.build());
-      session =
-          new Session(
-              client,
-              new ClusterApi(client.admin(), broker.identity().id()),
-              new ConsumerApi(client),
-              new RecordApi(client));
-    }
-    return session;
-  }
-
-  @Override
-  public synchronized void close() {
-    closed = true;
-    if (session != null) {
-      session.client.close(Duration.ZERO);
-    }
-  }
+@Override
+public void close() { sessions.close(); }
 }

@@ -96,8 +96,8 @@ public final class HttpServer implements AutoCloseable {
   }
 
   /** Every request passes through here. Throws {@link HttpException} to reject it. */
-  private void dispatch(HttpRequest raw, Function<Response, ChannelFuture> sender) {
-    Request request = Request.parse(raw);
+  private void dispatch(HttpRequest raw, Credentials credentials, Function<Response, ChannelFuture> sender) {
+    Request request = Request.parse(raw, credentials);
     Route route = monitoring.get(request.path());
     if (route != null) {
       monitoringWorkers.submit(route, request, sender);
@@ -165,7 +165,7 @@ public final class HttpServer implements AutoCloseable {
         if (tls != null && channel.pipeline().get(SslHandler.class) == null) {
           throw new HttpException(400, "This port requires TLS. Use https://");
         }
-        dispatch(request, response -> send(response, withBody));
+        dispatch(request, Credentials.of(request, channel), response -> send(response, withBody));
       } catch (HttpException e) {
         send(e.toResponse(), withBody);
       }

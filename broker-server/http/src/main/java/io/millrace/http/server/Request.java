@@ -14,12 +14,12 @@ import java.util.regex.Pattern;
  *     backslashes or control characters.
  * @param parameters the first value of each query parameter, decoded
  */
-public record Request(String path, Map<String, String> parameters) {
+public record Request(String path, Map<String, String> parameters, Credentials credentials) {
 
   private static final Pattern UNSAFE_PATH = Pattern.compile("/\\.\\.?(/|$)|//|[\\\\\\p{Cntrl}]");
 
   /** Validates a request, or throws {@link HttpException}. */
-  static Request parse(HttpRequest request) {
+  static Request parse(HttpRequest request, Credentials credentials) {
     if (request.decoderResult().isFailure()) {
       throw new HttpException(
           400, "Malformed request: " + request.decoderResult().cause().getMessage());
@@ -28,18 +28,18 @@ public record Request(String path, Map<String, String> parameters) {
       throw new HttpException(405, "This server is read-only. Use GET or HEAD");
     }
     try {
-      return decode(new QueryStringDecoder(request.uri()));
+      return decode(new QueryStringDecoder(request.uri()), credentials);
     } catch (IllegalArgumentException e) {
       throw new HttpException(400, "Malformed URL: " + e.getMessage());
     }
   }
 
-  private static Request decode(QueryStringDecoder target) {
+  private static Request decode(QueryStringDecoder target, Credentials credentials) {
     if (!target.path().startsWith("/") || UNSAFE_PATH.matcher(target.path()).find()) {
       throw new HttpException(400, "The path must be absolute and normalized");
     }
     Map<String, String> parameters = new HashMap<>();
     target.parameters().forEach((name, values) -> parameters.put(name, values.get(0)));
-    return new Request(target.path(), Map.copyOf(parameters));
+    return new Request(target.path(), Map.copyOf(parameters), credentials);
   }
 }

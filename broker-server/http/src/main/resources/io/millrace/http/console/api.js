@@ -12,7 +12,7 @@ async function get(url) {
   });
   if (response.ok) return response.json();
   const message = (await response.text()).trim();
-  throw Object.assign(new Error(message), { permanent: response.status < 500 });
+  throw Object.assign(new Error(message), { status: response.status });
 }
 
 /**
@@ -27,9 +27,12 @@ export function useApi(endpoint, params = {}, intervalMillis = 1000) {
     async function poll(previous) {
       const next = await get(url).then(
         data => ({ url, data, time: Date.now() }),
-        error => ({ ...previous, url, error: error.message, permanent: error.permanent }));
+        error => ({ ...previous, url, error: error.message, status: error.status }));
       if (active) setFeed(next);
-      const delay = next.error && !next.permanent ? RETRY_MILLIS : intervalMillis;
+      // Repeating a denied request would lock the user out, or fill the audit log.
+      if (next.status === 401 || next.status === 403) return;
+      const permanent = next.status < 500;
+      const delay = next.error && !permanent ? RETRY_MILLIS : intervalMillis;
       if (delay !== ONCE) setTimeout(() => active && poll(next), delay);
     }
     poll({});

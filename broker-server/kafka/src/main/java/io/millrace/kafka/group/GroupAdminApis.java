@@ -1,5 +1,7 @@
 package io.millrace.kafka.group;
 
+import io.millrace.kafka.protocol.Caller;
+import io.millrace.broker.auth.Permission;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
@@ -36,14 +38,14 @@ record GroupAdminApis(KafkaCoordinator coordinator, int brokerId) {
     if (coordinatorId != brokerId || !matches(request.data().typesFilter(), GROUP_TYPE)) {
       return completedFuture(new ListGroupsResponseData());
     }
-    return coordinator.submit(() -> completedFuture(listInStates(request.data().statesFilter())));
+    return coordinator.submit(() -> completedFuture(listInStates(request.caller(), request.data().statesFilter())));
   }
 
-  private ListGroupsResponseData listInStates(List<String> states) {
+  private ListGroupsResponseData listInStates(Caller caller, List<String> states) {
     var response = new ListGroupsResponseData();
     for (ConsumerGroupEntry entry : coordinator.state().groups().values()) {
       DescribedGroup group = description(entry);
-      if (matches(states, group.groupState())) {
+      if (matches(states, group.groupState()) && caller.allows(Permission.GROUP_DESCRIBE, entry.name())) {
         var listed = new ListedGroup().setGroupId(entry.name()).setGroupType(GROUP_TYPE);
         listed.setProtocolType(group.protocolType()).setGroupState(group.groupState());
         response.groups().add(listed);
@@ -56,15 +58,22 @@ record GroupAdminApis(KafkaCoordinator coordinator, int brokerId) {
     return filter.isEmpty() || filter.stream().anyMatch(value::equalsIgnoreCase);
   }
 
-  /** Runs on the coordinator thread. */
+  
   CompletableFuture<DescribeGroupsResponseData> describe(
       KafkaRequest<DescribeGroupsRequestData> request) {
-    var response = new DescribeGroupsResponseData();
+    return coordinator.submit(() -> completedFuture(describeAll(request)));}
+
+private DescribeGroupsResponseData describeAll(KafkaRequest<DescribeGroupsRequestData> request) {var response = new DescribeGroupsResponseData();
     for (String name : new LinkedHashSet<>(request.data().groups())) {
-      ConsumerGroupEntry entry = coordinator.entry(name);
+      if (!request.caller().authorize(Permission.GROUP_DESCRIBE, name)) {
+short denied = Errors.GROUP_AUTHORIZATION_FAILED.code();
+response.groups().add(new DescribedGroup().setGroupId(name).setErrorCode(denied));
+continue;
+}
+ConsumerGroupEntry entry = coordinator.entry(name);
       response.groups().add(entry == null ? missing(name, request.version()) : description(entry));
     }
-    return completedFuture(response);
+    return response;
   }
 
   private DescribedGroup description(ConsumerGroupEntry entry) {
@@ -92,9 +101,15 @@ record GroupAdminApis(KafkaCoordinator coordinator, int brokerId) {
       response.results().add(result);
       previous =
           previous
-              .thenCompose(done -> coordinator.submit(() -> coordinator.delete(name)))
+              .thenCompose(done -> deleteGroup(request.caller(), name))
               .handle((done, failure) -> result.setErrorCode(Futures.errorCode(failure)));
     }
     return previous.thenApply(done -> response);
   }
+
+private CompletableFuture<Void> deleteGroup(Caller caller, String name) {
+caller.require(Permission.GROUP_ADMIN, name);
+caller.audit("delete group " + name);
+return coordinator.submit(() -> coordinator.delete(name));
+}
 }

@@ -107,7 +107,8 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   /** The term in which the groups were loaded, or 0 if this broker is not the coordinator. */
   private long term;
 
-  private boolean expiring;
+  /** Whether {@link #expire} is in progress for some group. */
+private boolean expiring;
 
   KafkaCoordinator(BrokerServices services) {
     this.services = services;
@@ -171,7 +172,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
    */
   Group get(String name) {
     checkName(name);
-    Group group = find(name);
+    Group group = load(name);
     return group != null ? group : new Group(name);
   }
 
@@ -197,8 +198,8 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     return group;
   }
 
-  /** Returns an up-to-date group, or null if Kafka clients do not use it. */
-  private Group find(String name) {
+  /** Loads a group unless its cached state is current. Returns null if Kafka clients do not use it. */
+  private Group load(String name) {
     ConsumerGroupEntry entry = entry(name);
     if (groups.containsKey(name) && groups.get(name).replicated.isStale(entry)) {
       unload(name);
@@ -221,7 +222,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
 
   private Optional<GroupDescribeResponse> describe(String name) {
     checkTerm();
-    return Optional.ofNullable(find(name))
+    return Optional.ofNullable(load(name))
         .filter(group -> !group.membership.protocolType().isEmpty())
         .map(
             group ->
@@ -264,7 +265,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     readAll(group)
         .thenCompose(
             offsets -> {
-              boolean untouched = find(group.name) == group && group.expiryMillis == NEVER;
+              boolean untouched = load(group.name) == group && group.expiryMillis == NEVER;
               return untouched && offsets.isEmpty()
                   ? delete(group.name)
                   : CompletableFuture.completedFuture(null);
@@ -297,8 +298,9 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     if (term == 0) {
       return;
     }
-    List.copyOf(groups.keySet()).forEach(this::find);
-    state().groups().keySet().forEach(this::find);
+    // Reload stale groups and load stored ones, so that sessions expire even without requests.
+List.copyOf(groups.keySet()).forEach(this::load);
+    state().groups().keySet().forEach(this::load);
     groups.values().removeIf(group -> group.isIdle() && !isStored(group.name));
     for (Group group : groups.values()) {
       scheduleTick();

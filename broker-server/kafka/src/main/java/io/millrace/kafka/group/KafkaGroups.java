@@ -1,5 +1,13 @@
 package io.millrace.kafka.group;
 
+import org.apache.kafka.common.message.OffsetDeleteRequestData;
+import org.apache.kafka.common.message.OffsetFetchRequestData;
+import org.apache.kafka.common.message.OffsetCommitRequestData;
+import static io.millrace.broker.auth.Permission.GROUP_ADMIN;
+import static io.millrace.broker.auth.Permission.GROUP_DESCRIBE;
+import static io.millrace.broker.auth.Permission.GROUP_READ;
+import io.millrace.kafka.protocol.Caller;
+import io.millrace.broker.auth.Permission;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import com.google.protobuf.ByteString;
@@ -48,21 +56,22 @@ public final class KafkaGroups implements AutoCloseable {
     var admin = new GroupAdminApis(coordinator, services.identity().id());
     apis.add(ApiKeys.FIND_COORDINATOR, 0, 4, this::findCoordinator);
     apis.add(ApiKeys.JOIN_GROUP, 0, 9, this::join);
-    apis.add(ApiKeys.SYNC_GROUP, 0, 5, coordinated(this::sync));
-    apis.add(ApiKeys.HEARTBEAT, 0, 4, coordinated(this::heartbeat));
-    apis.add(ApiKeys.LEAVE_GROUP, 0, 5, coordinated(this::leave));
-    apis.add(ApiKeys.OFFSET_COMMIT, 2, 8, coordinated(offsets::commit));
-    apis.add(ApiKeys.OFFSET_FETCH, 1, 7, coordinated(offsets::fetch));
-    apis.add(ApiKeys.OFFSET_DELETE, 0, 0, coordinated(offsets::delete));
+    apis.add(ApiKeys.SYNC_GROUP, 0, 5, coordinated(GROUP_READ, SyncGroupRequestData::groupId, this::sync));
+    apis.add(ApiKeys.HEARTBEAT, 0, 4, coordinated(GROUP_READ, HeartbeatRequestData::groupId, this::heartbeat));
+    apis.add(ApiKeys.LEAVE_GROUP, 0, 5, coordinated(GROUP_READ, LeaveGroupRequestData::groupId, this::leave));
+    apis.add(ApiKeys.OFFSET_COMMIT, 2, 8, coordinated(GROUP_READ, OffsetCommitRequestData::groupId, offsets::commit));
+    apis.add(ApiKeys.OFFSET_FETCH, 1, 7, coordinated(GROUP_DESCRIBE, OffsetFetchRequestData::groupId, offsets::fetch));
+    apis.add(ApiKeys.OFFSET_DELETE, 0, 0, coordinated(GROUP_ADMIN, OffsetDeleteRequestData::groupId, offsets::delete));
     apis.add(ApiKeys.LIST_GROUPS, 0, 5, admin::list);
-    apis.add(ApiKeys.DESCRIBE_GROUPS, 0, 6, coordinated(admin::describe));
+    apis.add(ApiKeys.DESCRIBE_GROUPS, 0, 6, admin::describe);
     apis.add(ApiKeys.DELETE_GROUPS, 0, 2, admin::delete);
     coordinator.start();
   }
 
-  private <Q extends ApiMessage, R extends ApiMessage> ApiTable.Handler<Q> coordinated(
+  /** Authorizes a request for one group, and then runs its handler on the coordinator thread. */
+private <Q extends ApiMessage, R extends ApiMessage> ApiTable.Handler<Q> coordinated(Permission permission, Function<Q, String> group,
       Function<KafkaRequest<Q>, CompletableFuture<R>> handler) {
-    return request -> coordinator.submit(() -> handler.apply(request));
+    return request -> {request.caller().require(permission, group.apply(request.data())); return coordinator.submit(() -> handler.apply(request));};
   }
 
   private CompletableFuture<FindCoordinatorResponseData> findCoordinator(
@@ -82,7 +91,7 @@ public final class KafkaGroups implements AutoCloseable {
   private Coordinator locate(KafkaRequest<FindCoordinatorRequestData> request, String key) {
     Coordinator result = new Coordinator().setKey(key);
     try {
-      checkKey(request.data().keyType(), key);
+      requireGroupKey(request.data().keyType()); request.caller().require(GROUP_DESCRIBE, key); coordinator.checkName(key);
       BrokerEntry broker = coordinator.state().broker(coordinator.brokerId());
       if (broker == null) {
         throw Errors.COORDINATOR_NOT_AVAILABLE.exception("The metadata leader is unknown");
@@ -99,18 +108,17 @@ public final class KafkaGroups implements AutoCloseable {
     }
   }
 
-  private void checkKey(byte keyType, String key) {
+  private static void requireGroupKey(byte keyType) {
     if (keyType != FindCoordinatorRequest.CoordinatorType.GROUP.id()) {
       // librdkafka retries every other error until its timeout.
       throw Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED.exception(
           "Millrace does not support transactions. Remove the setting transactional.id");
     }
-    coordinator.checkName(key);
   }
 
   private CompletableFuture<JoinGroupResponseData> join(
       KafkaRequest<JoinGroupRequestData> request) {
-    JoinGroupRequestData data = request.data();
+    JoinGroupRequestData data = request.data(); request.caller().require(GROUP_READ, data.groupId());
     var member =
         ClassicMemberImage.newBuilder()
             .setMember(data.memberId())

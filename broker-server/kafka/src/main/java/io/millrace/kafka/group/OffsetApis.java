@@ -1,5 +1,7 @@
 package io.millrace.kafka.group;
 
+import io.millrace.kafka.protocol.Caller;
+import io.millrace.broker.auth.Permission;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.partition.GroupOffsetManager;
@@ -35,7 +37,7 @@ import org.apache.kafka.common.message.OffsetFetchResponseData.OffsetFetchRespon
 import org.apache.kafka.common.message.OffsetFetchResponseData.OffsetFetchResponseTopic;
 import org.apache.kafka.common.protocol.Errors;
 
-/** Handles OffsetCommit, OffsetFetch and OffsetDelete on the coordinator thread. */
+/** Handles OffsetCommit, OffsetFetch and OffsetDelete on the coordinator thread. The caller is already authorized for the group, but not for the topics. */
 record OffsetApis(KafkaCoordinator coordinator) {
 
   private static final long NO_OFFSET = -1;
@@ -73,7 +75,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
     Writes writes = new Writes();
     for (var topic : data.topics()) {
       var results =
-          topic.partitions().stream().map(item -> commit(topic.name(), item, writes)).toList();
+          topic.partitions().stream().map(item -> commit(request.caller(), topic.name(), item, writes)).toList();
       response
           .topics()
           .add(new OffsetCommitResponseTopic().setName(topic.name()).setPartitions(results));
@@ -82,11 +84,11 @@ record OffsetApis(KafkaCoordinator coordinator) {
   }
 
   private OffsetCommitResponsePartition commit(
-      String topic, OffsetCommitRequestPartition item, Writes writes) {
+      Caller caller, String topic, OffsetCommitRequestPartition item, Writes writes) {
     var result = new OffsetCommitResponsePartition().setPartitionIndex(item.partitionIndex());
     GroupPartition partition = resolve(topic, item.partitionIndex());
     String metadata = Objects.requireNonNullElse(item.committedMetadata(), "");
-    long offset = item.committedOffset();
+    long offset = item.committedOffset(); if (!caller.authorize(Permission.TOPIC_READ, topic)) { result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code()); } else
     if (partition == null) {
       result.setErrorCode(Errors.UNKNOWN_TOPIC_OR_PARTITION.code());
     } else if (metadata.length() > GroupOffsetManager.MAX_METADATA_CHARS) {
@@ -102,11 +104,12 @@ record OffsetApis(KafkaCoordinator coordinator) {
   }
 
   CompletableFuture<OffsetFetchResponseData> fetch(KafkaRequest<OffsetFetchRequestData> request) {
-    var group = coordinator.get(request.data().groupId());
+    Caller caller = request.caller();
+var group = coordinator.get(request.data().groupId());
     if (request.data().topics() == null) {
       return coordinator
           .readAll(group)
-          .thenApply(offsets -> fetchResponse(byTopic(offsets.keySet()), offsets));
+          .thenApply(offsets -> fetchResponse(caller, visibleByTopic(caller, offsets.keySet()), offsets));
     }
     Map<String, Set<Integer>> requested = new LinkedHashMap<>();
     Set<GroupPartition> partitions = new HashSet<>();
@@ -120,34 +123,35 @@ record OffsetApis(KafkaCoordinator coordinator) {
     return group
         .replicated
         .read(partitions)
-        .thenApply(offsets -> fetchResponse(requested, offsets));
+        .thenApply(offsets -> fetchResponse(caller, requested, offsets));
   }
 
-  private Map<String, Set<Integer>> byTopic(Set<GroupPartition> partitions) {
+  private Map<String, Set<Integer>> visibleByTopic(Caller caller, Set<GroupPartition> partitions) {
     Map<String, Set<Integer>> byTopic = new TreeMap<>();
     for (GroupPartition partition : partitions) {
       TopicEntry topic = coordinator.state().topic(partition.topicId());
-      if (topic != null) {
+      if (topic != null && caller.allows(Permission.TOPIC_DESCRIBE, topic.name())) {
         byTopic.computeIfAbsent(topic.name(), name -> new TreeSet<>()).add(partition.partition());
       }
     }
     return byTopic;
   }
 
-  private OffsetFetchResponseData fetchResponse(
+  private OffsetFetchResponseData fetchResponse(Caller caller,
       Map<String, Set<Integer>> partitions, Map<GroupPartition, OffsetAndMetadata> offsets) {
     var response = new OffsetFetchResponseData();
     for (var topic : partitions.entrySet()) {
       var results = new OffsetFetchResponseTopic().setName(topic.getKey());
       response.topics().add(results);
-      for (int index : topic.getValue()) {
+      boolean allowed = caller.authorize(Permission.TOPIC_DESCRIBE, topic.getKey());
+for (int index : topic.getValue()) {
         var result =
             new OffsetFetchResponsePartition()
                 .setPartitionIndex(index)
                 .setCommittedOffset(NO_OFFSET);
         results.partitions().add(result);
         OffsetAndMetadata offset = offsets.get(resolve(topic.getKey(), index));
-        if (offset != null) {
+        if (!allowed) { result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code()); } else if (offset != null) {
           result.setCommittedOffset(offset.offset()).setMetadata(offset.metadata());
         }
       }
@@ -166,7 +170,8 @@ record OffsetApis(KafkaCoordinator coordinator) {
       subscribed.addAll(
           group.membership.topics(member).orElseThrow(Errors.NON_EMPTY_GROUP::exception));
     }
-    var response = new OffsetDeleteResponseData();
+    request.caller().audit("delete offsets of group " + request.data().groupId());
+var response = new OffsetDeleteResponseData();
     Writes writes = new Writes();
     for (var topic : request.data().topics()) {
       var results = new OffsetDeleteResponseTopic().setName(topic.name());
@@ -177,7 +182,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
       for (var item : topic.partitions()) {
         var result = new OffsetDeleteResponsePartition().setPartitionIndex(item.partitionIndex());
         results.partitions().add(result);
-        GroupPartition partition = resolve(topic.name(), item.partitionIndex());
+        GroupPartition partition = resolve(topic.name(), item.partitionIndex()); if (!request.caller().authorize(Permission.TOPIC_READ, topic.name())) { result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code()); } else
         if (partition == null) {
           result.setErrorCode(Errors.UNKNOWN_TOPIC_OR_PARTITION.code());
         } else if (subscribed.contains(topic.name())) {

@@ -154,9 +154,10 @@ final class ReplicatedGroup {
             });
   }
 
-  private void flush() {
+  /** Sends the waiting metadata entry and writes, as far as the ordering rules allow. */
+private void flush() {
     if (closed) {
-      close();
+      close(); // Fails the work that was added since the first call.
       return;
     }
     if (!appending && (nextStore != null || (needsNewEpoch && !waiting.isEmpty()))) {
@@ -178,7 +179,8 @@ final class ReplicatedGroup {
         storage.append(command).thenAccept(index -> appended(index, minEpoch, stored)));
   }
 
-  private void appended(long index, long minEpoch, CompletableFuture<Void> stored) {
+  /** Continues after a metadata entry. An index of 0 means that it failed or its outcome is unknown. */
+private void appended(long index, long minEpoch, CompletableFuture<Void> stored) {
     appending = false;
     if (index == 0 || closed) {
       close();

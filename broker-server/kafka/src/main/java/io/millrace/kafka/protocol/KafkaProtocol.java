@@ -1,5 +1,6 @@
 package io.millrace.kafka.protocol;
 
+import java.util.List;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.micrometer.core.instrument.MeterRegistry;
@@ -47,7 +48,7 @@ public final class KafkaProtocol implements OrderedProtocol {
   private static final Set<ApiKeys> PIPELINED =
       Set.of(ApiKeys.PRODUCE, ApiKeys.OFFSET_COMMIT, ApiKeys.HEARTBEAT);
 
-  private final ApiTable apis;
+  private final ApiTable apis; private final KafkaLogin login;
   private final ByteBudget budget;
   private final MeterRegistry meters;
   private final Map<ApiKeys, Timer> timers = new ConcurrentHashMap<>();
@@ -55,25 +56,27 @@ public final class KafkaProtocol implements OrderedProtocol {
       new DeduplicatingErrorLog(LoggerFactory.getLogger(KafkaProtocol.class));
 
   /**
-   * Creates the protocol and adds ApiVersions to the table.
+   * Creates the protocol and adds ApiVersions and the SASL APIs to the table.
    *
    * @param budget limits the memory of decoded requests until their responses are sent
    */
-  public KafkaProtocol(ApiTable apis, ByteBudget budget, MeterRegistry meters) {
-    this.apis = apis;
+  public KafkaProtocol(ApiTable apis, KafkaLogin login, ByteBudget budget, MeterRegistry meters) {
+    this.apis = apis; this.login = login;
     this.budget = budget;
     this.meters = meters;
-    apis.add(ApiKeys.API_VERSIONS, 0, 4, request -> completedFuture(apis.describe()));
+    apis.add(ApiKeys.API_VERSIONS, 0, 4, request -> completedFuture(apis.describe())); login.register(apis);
   }
 
   @Override
   public Exchange handle(Connection connection, ByteBuffer bytes) {
-    BoundedReader in;
+    if (login.expectsBareToken(connection)) { return exchangeBareToken(connection, bytes); }
+Caller caller; BoundedReader in;
     RequestHeader header;
     AbstractRequest request;
     try {
       ApiKeys key = ApiKeys.forId(bytes.getShort(bytes.position()));
-      short version = bytes.getShort(bytes.position() + Short.BYTES);
+      caller = login.identify(connection, key); // Before spending any work on decoding.
+short version = bytes.getShort(bytes.position() + Short.BYTES);
       boolean supported = apis.find(key, version) != null;
       in = new BoundedReader(bytes, supported ? ArrayLimits.of(key) : ArrayLimits.UNSUPPORTED);
       short headerVersion = key.requestHeaderVersion(version);
@@ -82,14 +85,14 @@ public final class KafkaProtocol implements OrderedProtocol {
         return offerOlderVersions(header);
       }
       request = AbstractRequest.parseRequest(key, version, in).request;
-    } catch (RuntimeException e) {
+    } catch (CloseConnectionException e) { return close(connection, "Unauthenticated Kafka request", e.getMessage()); } catch (RuntimeException e) {
       return close(connection, "Invalid Kafka request", e.toString());
     }
-    return serve(connection, header, request, in.heapBytes());
+    return serve(connection, caller, header, request, in.heapBytes());
   }
 
   private Exchange serve(
-      Connection connection, RequestHeader header, AbstractRequest request, long heapBytes) {
+      Connection connection, Caller caller, RequestHeader header, AbstractRequest request, long heapBytes) {
     boolean withinBudget = budget.tryAcquire(heapBytes);
     if (!withinBudget && heapBytes > SMALL_REQUEST_BYTES) {
       return close(connection, "No memory for a Kafka request", "raise network.in.bytes");
@@ -97,7 +100,7 @@ public final class KafkaProtocol implements OrderedProtocol {
     Runnable release = () -> budget.release(withinBudget ? heapBytes : 0);
     Timer.Sample started = Timer.start();
     CompletableFuture<Response> response =
-        call(connection, header, request)
+        call(connection, caller, header, request)
             .exceptionally(failure -> errorResponse(request, failure.getCause()))
             .thenApply(body -> encode(header, request, body, release))
             .whenComplete(
@@ -111,7 +114,18 @@ public final class KafkaProtocol implements OrderedProtocol {
     return new Exchange(response, withinBudget && PIPELINED.contains(header.apiKey()));
   }
 
-  private Timer timerOf(ApiKeys api) {
+  /** Bare SASL tokens have no error code, so a failed login closes the connection. */
+private Exchange exchangeBareToken(Connection connection, ByteBuffer token) {
+try {
+ byte[] next = login.step(connection, token);
+ ByteBuffer frame = ByteBuffer.allocate(Integer.BYTES + next.length).putInt(next.length).put(next).flip();
+ return new Exchange(completedFuture(new Response(List.of(frame), List.of(), () -> {})), false);
+} catch (ApiException | CloseConnectionException e) {
+ return close(connection, "Failed Kafka login", e.getMessage());
+}
+}
+
+private Timer timerOf(ApiKeys api) {
     return timers.computeIfAbsent(api, key -> Meters.requestTimer(meters, "kafka", key.name()));
   }
 
@@ -124,10 +138,9 @@ public final class KafkaProtocol implements OrderedProtocol {
 
   /** Runs the handler. The future wraps any failure in a {@code CompletionException}. */
   private CompletableFuture<ApiMessage> call(
-      Connection connection, RequestHeader header, AbstractRequest request) {
+      Connection connection, Caller caller, RequestHeader header, AbstractRequest request) {
     String clientId = Objects.toString(header.clientId(), "");
-    return completedFuture(
-            new KafkaRequest<>(request.data(), header.apiVersion(), clientId, connection))
+    return completedFuture( new KafkaRequest<>(request.data(), header.apiVersion(), clientId, connection, caller))
         .thenCompose(
             decoded -> handlerOf(header).handle(decoded).thenApply(ApiMessage.class::cast));
   }

@@ -10,10 +10,11 @@ import org.apache.kafka.common.protocol.ApiMessage;
  *
  * @param version the API version, which the response uses too
  * @param clientId the client's {@code client.id}, or empty
+ * @param caller the user, whose permissions the handler must check
  * @param <T> the generated class of the request body
  */
 public record KafkaRequest<T extends ApiMessage>(
-    T data, short version, String clientId, Connection connection) {
+    T data, short version, String clientId, Connection connection, Caller caller) {
 
   /** Returns the address at which this client reaches a broker, or null if it has no Kafka port. */
   public HostPort addressOf(BrokerEntry broker) {

@@ -1,5 +1,6 @@
 package io.millrace.kafka.protocol;
 
+import io.millrace.broker.auth.Authorizer;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.sun.management.ThreadMXBean;
@@ -44,7 +45,7 @@ class KafkaProtocolTest {
   private final ByteBuffer frame = ByteBuffer.allocate(20 << 20);
   private final ApiTable apis = new ApiTable();
   private final ByteBudget budget = new ByteBudget(1 << 20);
-  private final KafkaProtocol protocol = new KafkaProtocol(apis, budget, new SimpleMeterRegistry());
+  private final KafkaProtocol protocol = new KafkaProtocol(apis, new KafkaLogin(new Authorizer(false, null, null, null), null), budget, new SimpleMeterRegistry());
 
   private final CompletableFuture<ApiMessage> result = new CompletableFuture<>();
 
