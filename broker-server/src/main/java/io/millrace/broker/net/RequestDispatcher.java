@@ -162,7 +162,6 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     FatalErrorHandler.reportIfError(cause);
     if (cause instanceof MalformedFrameException malformed) {
       malformed(malformed);
-
     } else if (cause instanceof IOException) {
       connection.close(CloseReason.IO_ERROR); // Typically a connection reset.
     } else {

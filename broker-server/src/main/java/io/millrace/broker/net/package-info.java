@@ -5,6 +5,6 @@
  * passes through {@code InboundGate}, the frame decoder and {@code RequestDispatcher}. Its response
  * leaves through {@code NettyResponder} and {@code ResponseWriter}. A port for an {@link
  * io.millrace.broker.net.OrderedProtocol} has its own decoder and dispatcher, and shares the rest.
- * See docs/inside/network.md.
+ * {@code TlsDetector} inserts the TLS handlers in front of both. See docs/inside/network.md.
  */
 package io.millrace.broker.net;

@@ -1,9 +1,12 @@
 /**
- * Authentication and encryption between brokers.
+ * Authentication between brokers, and TLS for brokers and clients.
  *
  * <p>Start with {@link io.millrace.broker.security.PeerTranscript}, which defines how two brokers
  * prove that they share the {@link io.millrace.broker.security.ClusterSecret}. {@link
  * io.millrace.broker.security.PeerTls} adds optional mutual TLS. {@link
  * io.millrace.broker.security.PeerSecurity} loads both from the configuration.
+ *
+ * <p>{@link io.millrace.broker.security.ServerTls} holds the certificate that all listeners present
+ * to clients. Users and ACLs are in the {@code auth} package.
  */
 package io.millrace.broker.security;
