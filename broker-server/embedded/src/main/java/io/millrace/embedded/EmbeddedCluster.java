@@ -177,6 +177,8 @@ public final class EmbeddedCluster implements AutoCloseable {
   private String clusterId = "embedded-" + UUID.randomUUID();
   private final Map<Integer, Broker> brokers = new TreeMap<>();
   private final List<String> fatalErrors = new ArrayList<>();
+  private final Map<Integer, PowerLossDisk> localDisks = new TreeMap<>();
+  private int powerLosses;
 
   private EmbeddedCluster(Builder builder) throws IOException {
     initialBrokers = builder.brokers;
@@ -279,6 +281,10 @@ public final class EmbeddedCluster implements AutoCloseable {
     }
 
     Disk disk = disks.apply(id);
+    if (disk instanceof LocalDisk) { // An injected disk simulates its own faults.
+      localDisks.put(id, new PowerLossDisk(disk, powerLosses));
+      disk = localDisks.get(id);
+    }
     Properties settings = new Properties();
     settings.setProperty("broker.id", String.valueOf(id));
     settings.setProperty("listen", HOST + ":0");
@@ -392,6 +398,20 @@ public final class EmbeddedCluster implements AutoCloseable {
   public void kill(int id) {
     broker(id).kill();
     brokers.remove(id);
+  }
+
+  /**
+   * Cuts the power of all running brokers at once. They log disk errors and stop, and their files
+   * lose the bytes appended since the last fsync. Call {@link #start} for each broker to recover.
+   */
+  public void powerLoss() throws IOException {
+    List<Integer> running = List.copyOf(brokers.keySet());
+    running.forEach(id -> localDisks.get(id).cutPower());
+    for (int id : running) {
+      kill(id);
+      localDisks.get(id).discardUnsyncedBytes();
+    }
+    powerLosses++;
   }
 
   /** Partitions a broker from its peers until {@link #heal}. Clients can still reach it. */

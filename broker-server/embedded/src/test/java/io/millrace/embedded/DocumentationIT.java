@@ -33,19 +33,16 @@ class DocumentationIT {
 
   private static Path docs() {
     Path at = Path.of("").toAbsolutePath();
-    while (at != null && !Files.isDirectory(at.resolve("docs/examples"))) {
+    while (at != null && !Files.isDirectory(at.resolve("docs/start"))) {
       at = at.getParent();
     }
-    assertThat(at).as("a parent directory that contains docs/examples").isNotNull();
+    assertThat(at).as("a parent directory that contains docs/start").isNotNull();
     return at.resolve("docs");
   }
 
-  /** Returns the programs in docs/examples and the complete programs embedded in pages. */
+  /** Returns the complete programs embedded in pages. */
   private List<Path> programs() throws IOException {
     var programs = new ArrayList<Path>();
-    try (Stream<Path> files = Files.list(docs().resolve("examples"))) {
-      files.filter(file -> file.toString().endsWith(".java")).forEach(programs::add);
-    }
     try (Stream<Path> pages = Files.walk(docs())) {
       for (Path page : pages.filter(file -> file.toString().endsWith(".md")).toList()) {
         Matcher block = BLOCK.matcher(Files.readString(page));
@@ -71,7 +68,7 @@ class DocumentationIT {
     List<Path> programs = programs();
     assertThat(programs)
         .extracting(program -> program.getFileName().toString())
-        .contains("KeyOrdered.java", "RetryAndDeadLetters.java", "Orders.java");
+        .contains("FailoverTest.java", "Orders.java");
     try (StandardJavaFileManager files = compiler.getStandardFileManager(found, null, null)) {
       compiler
           .getTask(
@@ -99,7 +96,13 @@ class DocumentationIT {
   void linksResolve() throws IOException {
     List<Path> pages;
     Path root = docs().getParent();
-    try (Stream<Path> files = Stream.concat(Files.walk(docs()), Files.list(root))) {
+    try (Stream<Path> files =
+        Stream.of(
+                Files.walk(docs()),
+                Files.list(root),
+                Files.list(root.resolve("examples")),
+                Files.list(root.resolve("examples/patterns/docs")))
+            .flatMap(paths -> paths)) {
       pages = files.filter(file -> file.toString().endsWith(".md")).toList();
     }
     assertThat(pages).contains(root.resolve("README.md"));

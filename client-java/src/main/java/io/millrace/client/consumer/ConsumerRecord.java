@@ -1,5 +1,6 @@
 package io.millrace.client.consumer;
 
+import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.common.Header;
 import io.millrace.common.TopicPartition;
 import java.util.List;
@@ -28,6 +29,11 @@ public record ConsumerRecord<K, V>(
 
   public TopicPartition topicPartition() {
     return new TopicPartition(topic, partition);
+  }
+
+  /** Returns the value of the last header with this name as UTF-8 text, or null. */
+  public String header(String name) {
+    return TextHeaders.text(headers, name);
   }
 
   /** Returns a copy with another key and value, such as their deserialized forms. */

@@ -2,6 +2,16 @@ package io.millrace.examples;
 
 import io.millrace.examples.harness.Example;
 import io.millrace.examples.harness.Sandbox;
+import io.millrace.examples.lessons.BackPressure;
+import io.millrace.examples.lessons.EventTime;
+import io.millrace.examples.lessons.FanOut;
+import io.millrace.examples.lessons.LoadLevelling;
+import io.millrace.examples.lessons.PoisonMessage;
+import io.millrace.examples.lessons.PowerLoss;
+import io.millrace.examples.lessons.PrefetchSize;
+import io.millrace.examples.lessons.RequestReply;
+import io.millrace.examples.lessons.SplitBrain;
+import io.millrace.examples.lessons.WalletOrdering;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.util.List;
@@ -26,6 +36,16 @@ import picocli.CommandLine.UnmatchedArgumentException;
     subcommands = {
       ExampleCommand.ListExamples.class,
       // The broker alone.
+      WalletOrdering.class,
+      PoisonMessage.class,
+      PrefetchSize.class,
+      FanOut.class,
+      LoadLevelling.class,
+      BackPressure.class,
+      SplitBrain.class,
+      PowerLoss.class,
+      RequestReply.class,
+      EventTime.class,
 
       // With PostgreSQL.
 
@@ -51,7 +71,7 @@ public final class ExampleCommand {
   private String bootstrap;
 
   @Option(
-      names = {"-o", "--output"},
+      names = "--output",
       paramLabel = "FORMAT",
       scope = ScopeType.INHERIT,
       description = "table or json. Default: table.")
@@ -67,6 +87,9 @@ public final class ExampleCommand {
   private ExampleCommand() {}
 
   public static void main(String[] args) {
+    // The embedded brokers would log the injected faults as errors.
+    System.setProperty(
+        "millrace.log.level", System.getenv().getOrDefault("MILLRACE_LOG_LEVEL", "off"));
     System.exit(commandLine().execute(args));
   }
 

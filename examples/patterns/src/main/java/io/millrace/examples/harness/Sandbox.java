@@ -1,18 +1,29 @@
 package io.millrace.examples.harness;
 
+import static io.millrace.client.serialization.Serdes.string;
+
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.Reader;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.embedded.EmbeddedCluster;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Locale;
 import java.util.UUID;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.IntFunction;
+import java.util.stream.IntStream;
 
 /**
  * The cluster and the client of an example, both started on first use. Names are unique, so an
@@ -89,6 +100,28 @@ public final class Sandbox implements AutoCloseable {
     TopicSpec spec = TopicSpec.builder(uniqueName(label)).partitions(partitions).build();
     client().admin().createTopic(spec).join();
     return spec.name();
+  }
+
+  /** Sends the records numbered 0 to {@code count - 1} in order, and waits for every ack. */
+  public void produce(int count, IntFunction<ProducerRecord<String, String>> records) {
+    try (Producer<String, String> producer = client().producer(string(), string())) {
+      var acks = IntStream.range(0, count).mapToObj(records).map(producer::send).toList();
+      acks.forEach(CompletableFuture::join);
+    }
+  }
+
+  /** Reads a topic from its start to its current end. */
+  public List<ConsumerRecord<String, String>> readAll(String topic) {
+    List<ConsumerRecord<String, String>> records = new ArrayList<>();
+    try (Reader<String, String> reader = client().reader(string(), string())) {
+      reader.assignAll(topic);
+      for (var end : reader.endOffsets().entrySet()) {
+        while (reader.position(end.getKey()) < end.getValue()) {
+          records.addAll(reader.poll(Duration.ofSeconds(1)));
+        }
+      }
+    }
+    return records;
   }
 
   /** Prints a line of narration to standard error. */
