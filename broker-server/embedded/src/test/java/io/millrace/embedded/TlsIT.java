@@ -270,6 +270,7 @@ class TlsIT {
     List<Function<MillraceClient, ?>> operations =
         List.of(
             client -> client.admin().deleteTopic(TOPIC).join(),
+            client -> client.admin().groups().describe("group").join(),
             client -> client.producer(producer).send(RECORD).join(),
             client -> client.reader().assignAll(TOPIC),
             client -> client.consumer(ConsumerConfig.builder("group", TOPIC).build()).poll(FOREVER),

@@ -75,8 +75,8 @@ public final class Authorizer {
   }
 
   /** Returns the error message for a denial. */
-public static String explain(Principal principal, Permission permission, String name) {
-    return "User %s has no %s. An administrator can grant it with `acl add`"
+  public static String explain(Principal principal, Permission permission, String name) {
+    return "User %s has no %s. An administrator can grant it with `acl grant`"
         .formatted(
             principal == null ? "(anonymous)" : principal.name(),
             permission.describe(truncate(name)));

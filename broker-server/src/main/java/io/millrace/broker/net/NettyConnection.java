@@ -450,8 +450,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
 
   void closeTls(String reason) {
     if (!closing) {
-      metrics.errors.recordEvent(
-          "close " + CloseReason.TLS, "TLS with " + remote + " failed: " + reason);
+      metrics.errors.recordEvent("close " + transport, "TLS with " + remote + " failed: " + reason);
       close(CloseReason.TLS);
     }
   }

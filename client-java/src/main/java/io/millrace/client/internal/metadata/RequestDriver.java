@@ -123,7 +123,12 @@ public final class RequestDriver {
             int broker = metadata.view().coordinator();
             BrokerAddress address = metadata.view().broker(broker);
             if (address == null) {
-              failed(new MillraceException(ErrorCode.NOT_READY, "no group coordinator is known"));
+              MillraceException rejection = metadata.rejectionSince(deadline.startNanos());
+              failed(
+                  rejection != null
+                      ? rejection
+                      : new MillraceException(
+                          ErrorCode.NOT_READY, "no group coordinator is known"));
             } else {
               long timeout = attemptMillis(this, LEADER_ATTEMPT_MILLIS);
               send(broker, address, api, request, timeout, r -> succeed(this, r), this::failed);
