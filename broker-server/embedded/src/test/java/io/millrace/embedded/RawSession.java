@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.Message;
 import com.google.protobuf.TextFormat;
 import com.ongres.scram.client.ScramClient;
+import io.millrace.broker.config.HostPort;
 import io.millrace.broker.net.RawClient;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.auth.Scram;
@@ -24,7 +25,7 @@ record RawSession(RawClient client) implements AutoCloseable {
   static final String PASSWORD = "correct horse";
 
   static RawSession open(EmbeddedCluster cluster, int broker) throws IOException {
-    var client = new RawClient(cluster.broker(broker).address());
+    var client = new RawClient(HostPort.parse(cluster.addressOf(broker)).resolve());
     client.hello();
     return new RawSession(client);
   }
