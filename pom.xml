@@ -12,6 +12,7 @@
     <module>protocol</module>
     <module>client-java</module>
     <module>client-java/shaded</module>
+    <module>client-java/jdbc</module>
     <module>broker-server/jraft-patched</module>
     <module>broker-server</module>
     <module>broker-server/http</module>
@@ -51,6 +52,10 @@
     <hdrhistogram.version>2.2.2</hdrhistogram.version>
     <gson.version>2.13.2</gson.version>
     <jackson.version>2.22.3</jackson.version>
+    <postgresql.version>42.7.15</postgresql.version>
+    <hikari.version>7.1.0</hikari.version>
+    <spring.version>7.1.0</spring.version>
+    <debezium.version>3.7.1.Final</debezium.version>
     <junit.version>5.13.4</junit.version>
     <jqwik.version>1.9.3</jqwik.version>
     <assertj.version>3.27.7</assertj.version>
@@ -79,6 +84,13 @@
         <scope>import</scope>
       </dependency>
       <dependency>
+        <groupId>com.fasterxml.jackson</groupId>
+        <artifactId>jackson-bom</artifactId>
+        <version>${jackson.version}</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+      <dependency>
         <groupId>io.millrace</groupId>
         <artifactId>millrace-protocol</artifactId>
         <version>${project.version}</version>
@@ -91,6 +103,11 @@
       <dependency>
         <groupId>io.millrace</groupId>
         <artifactId>millrace-client</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.millrace</groupId>
+        <artifactId>millrace-jdbc</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>
@@ -194,9 +211,29 @@
         <version>${gson.version}</version>
       </dependency>
       <dependency>
-        <groupId>com.fasterxml.jackson.core</groupId>
-        <artifactId>jackson-databind</artifactId>
-        <version>${jackson.version}</version>
+        <groupId>org.postgresql</groupId>
+        <artifactId>postgresql</artifactId>
+        <version>${postgresql.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>com.zaxxer</groupId>
+        <artifactId>HikariCP</artifactId>
+        <version>${hikari.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.springframework</groupId>
+        <artifactId>spring-jdbc</artifactId>
+        <version>${spring.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.debezium</groupId>
+        <artifactId>debezium-connector-postgres</artifactId>
+        <version>${debezium.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.apache.kafka</groupId>
+        <artifactId>connect-runtime</artifactId>
+        <version>${kafka.version}</version>
       </dependency>
       <dependency>
         <groupId>net.jqwik</groupId>

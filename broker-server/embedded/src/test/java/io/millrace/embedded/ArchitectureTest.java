@@ -79,6 +79,11 @@ class ArchitectureTest {
   }
 
   @Test
+  void jdbcLibraryUsesOnlyThePublicClientApi() {
+    forbid("io.millrace.jdbc", "io.millrace.client.internal..", "io.millrace.protocol..");
+  }
+
+  @Test
   void storageIsIndependentOfNetty() {
     forbid("io.millrace.broker.log..", "io.netty..");
     forbid("io.millrace.broker.io", "io.netty..");

@@ -1,5 +1,9 @@
 package io.millrace.examples;
 
+import io.millrace.examples.database.ChangeDataCapture;
+import io.millrace.examples.database.DeliveryGuarantees;
+import io.millrace.examples.database.DualWrite;
+import io.millrace.examples.database.TableQueue;
 import io.millrace.examples.harness.Example;
 import io.millrace.examples.harness.Sandbox;
 import io.millrace.examples.lessons.BackPressure;
@@ -48,6 +52,10 @@ import picocli.CommandLine.UnmatchedArgumentException;
       EventTime.class,
 
       // With PostgreSQL.
+      DeliveryGuarantees.class,
+      DualWrite.class,
+      ChangeDataCapture.class,
+      TableQueue.class,
 
       // A larger application.
     })
