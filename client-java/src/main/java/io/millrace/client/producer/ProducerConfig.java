@@ -125,8 +125,10 @@ public final class ProducerConfig {
     private Builder() {}
 
     /**
-     * Sets how long a batch waits for more records. Under load, batches form even at zero. Default:
-     * 5 ms. Property: {@code linger.ms}.
+     * Sets how long a batch waits for more records. It may leave earlier together with an older
+     * batch for the same broker. Batches form even at zero, because one that is not full also waits
+     * up to 50 ms for the response to the previous request to its broker. Default: 5 ms. Property:
+     * {@code linger.ms}.
      */
     public Builder linger(Duration linger) {
       this.linger = linger;

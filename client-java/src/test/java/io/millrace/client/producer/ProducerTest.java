@@ -103,7 +103,6 @@ class ProducerTest {
       changes += partition == last ? 0 : 1;
       last = partition;
     }
-    // The choice is random: with some 200 batches one of six partitions is missed in 1e-14 of runs.
     assertThat(perPartition).hasSize(6);
     // About 50 records fit in 1,000 bytes.
     assertThat(changes).isBetween(100, 400);

@@ -9,13 +9,19 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.common.MillraceException;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
 /**
  * Visits the non-empty partition queues in turn. It sends the batches that are due, expires old
  * ones, and redirects those stuck at a former leader. Runs on the sender thread.
+ *
+ * <p>A broker's cost is mostly per batch, so batches grow with its load, as in Nagle's algorithm
+ * (RFC 896): a partial batch waits for the response to the broker's previous request. Then all the
+ * broker's batches leave in one request, as soon as the oldest has lingered long enough.
  */
 final class BatchScheduler {
 
@@ -24,6 +30,9 @@ final class BatchScheduler {
 
   /** Interval between checks of the delivery timeout. */
   private static final long EXPIRY_INTERVAL_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
+
+  /** The longest that a partial batch waits for a busy broker, unless the linger is longer. */
+  private static final long MAX_BUSY_WAIT_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
 
   private final ClientContext context;
   private final ProducerConfig config;
@@ -120,11 +129,13 @@ final class BatchScheduler {
     expire(now);
     long next = redirectStalled(now);
     firstQueue = (firstQueue + 1) % active.size();
+    Set<Integer> dueBrokers = dueBrokers(now);
     boolean more = true;
     while (more) {
       more = false;
       for (int i = 0; i < active.size(); i++) {
-        more |= sendOne(active.get((firstQueue + i) % active.size()), now, flushNanos);
+        PartitionQueue queue = active.get((firstQueue + i) % active.size());
+        more |= sendOne(queue, now, dueBrokers.contains(leader(queue)) ? now : flushNanos);
       }
       requests.sendAll(now);
     }
@@ -132,6 +143,27 @@ final class BatchScheduler {
       next = Math.min(next, nextTime(active.get(i), now));
     }
     return next;
+  }
+
+  /** Returns the brokers whose partial batches should be sent now. */
+  private Set<Integer> dueBrokers(long now) {
+    Set<Integer> brokers = new HashSet<>();
+    for (PartitionQueue queue : active) {
+      if (dueNanos(queue) <= now) {
+        brokers.add(leader(queue));
+      }
+    }
+    return brokers;
+  }
+
+  /** Returns when the queue's first batch stops waiting for records, or {@link Ticks#NEVER}. */
+  private long dueNanos(PartitionQueue queue) {
+    long created = queue.oldestNanos();
+    if (created == Ticks.NEVER || queue.state.windowFull(config.maxInFlightPerPartition())) {
+      return Ticks.NEVER;
+    }
+    boolean busy = requests.awaitsResponse(leader(queue));
+    return created + Math.max(config.linger().toNanos(), busy ? MAX_BUSY_WAIT_NANOS : 0);
   }
 
   private void expire(long now) {
@@ -225,7 +257,7 @@ final class BatchScheduler {
     if (metadata.view().broker(leader) == null || state.suspectsLeader()) {
       needsMetadata = true;
     }
-    long due = queue.dueNanos();
+    long due = dueNanos(queue);
     if (due > now) {
       next = Math.min(next, due);
     }

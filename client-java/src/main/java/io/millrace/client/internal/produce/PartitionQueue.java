@@ -41,6 +41,9 @@ final class PartitionQueue {
   /** A batch closes at this age, so that its last record gets nearly the full delivery timeout. */
   private static final long MAX_OPEN_MILLIS = 1_000;
 
+  /** Keyless records move to another partition after at most this many batches. */
+  private static final int MAX_STICKY_BATCHES = 16;
+
   private final String topic;
   private final ByteString topicId;
   private final int partition;
@@ -54,6 +57,7 @@ final class PartitionQueue {
   private final ArrayDeque<ProducerBatch> batches = new ArrayDeque<>();
   private boolean retired;
   private boolean registered;
+  private int stickyBatches;
 
   final SequenceState state = new SequenceState(this);
 
@@ -103,7 +107,7 @@ final class PartitionQueue {
    * @param recordBytes an upper bound of the record's encoded size
    * @param nowMillis the wall-clock time of the send
    * @param sentNanos the time of the send in {@link Ticks}, or NOW
-   * @param mayCreateBatch false if the sticky partitioner should pick another partition instead
+   * @param mayCreateBatch false if the sticky partitioner may pick another partition instead
    * @param force true to exceed the memory limit if necessary
    */
   synchronized AppendResult append(
@@ -133,7 +137,7 @@ final class PartitionQueue {
       last.full = true;
       closedOne = true;
     }
-    if (!mayCreateBatch) {
+    if (!mayCreateBatch && (closedOne || !staysSticky())) {
       return closedOne ? AppendResult.NEEDS_BATCH_CLOSED_ONE : AppendResult.NEEDS_BATCH;
     }
     ProducerBatch batch =
@@ -156,6 +160,14 @@ final class PartitionQueue {
     return closedOne ? AppendResult.DONE_CLOSED_BATCH : AppendResult.DONE_NEW_BATCH;
   }
 
+  /**
+   * Keeps keyless records here while a batch is in flight, so that they collect behind it. Moving
+   * on after every batch would keep all brokers busy with tiny batches (KIP-794).
+   */
+  private boolean staysSticky() {
+    return registered && ++stickyBatches % MAX_STICKY_BATCHES != 0;
+  }
+
   /** Marks the queue as idle and returns true if it is empty. */
   synchronized boolean unregisterIfIdle() {
     if (!batches.isEmpty()) {
@@ -166,27 +178,15 @@ final class PartitionQueue {
   }
 
   /**
-   * Removes and returns the first batch if it is full or has lingered long enough, otherwise null.
-   *
-   * @param flushNanos batches created up to this time do not linger
+   * Removes and returns the first batch if it is full or was created by the given time, or null.
    */
-  synchronized ProducerBatch pollDue(long nowNanos, long flushNanos) {
+  synchronized ProducerBatch pollDue(long flushNanos) {
     ProducerBatch head = batches.peekFirst();
     if (head == null) {
       return null;
     }
-    boolean due =
-        head.full
-            || batches.size() > 1
-            || nowNanos - head.createdNanos >= lingerNanos()
-            || head.createdNanos <= flushNanos;
+    boolean due = head.full || batches.size() > 1 || head.createdNanos <= flushNanos;
     return due ? batches.pollFirst() : null;
-  }
-
-  /** Returns when the first batch stops lingering, or {@link Ticks#NEVER}. */
-  synchronized long dueNanos() {
-    ProducerBatch head = batches.peekFirst();
-    return head == null ? Ticks.NEVER : head.createdNanos + lingerNanos();
   }
 
   /** Returns the creation time of the first batch, or {@link Ticks#NEVER}. */
@@ -217,9 +217,5 @@ final class PartitionQueue {
   @Override
   public String toString() {
     return topic + "-" + partition;
-  }
-
-  private long lingerNanos() {
-    return config.linger().toNanos();
   }
 }

@@ -23,11 +23,19 @@ final class ProduceAttempt implements ResponseHandler<ProduceResponse> {
 
   @Override
   public void onResponse(ProduceResponse response, ByteBuf payload) {
-    sender.post(() -> sender.outcomes().onResponse(this, response));
+    complete(() -> sender.outcomes().onResponse(this, response));
   }
 
   @Override
   public void onFailure(MillraceException failure) {
-    sender.post(() -> sender.outcomes().onFailure(this, failure));
+    complete(() -> sender.outcomes().onFailure(this, failure));
+  }
+
+  private void complete(Runnable outcome) {
+    sender.post(
+        () -> {
+          sender.requests().completed(this);
+          outcome.run();
+        });
   }
 }

@@ -42,6 +42,7 @@ final class ProduceRequests {
   private final ClientContext context;
   private final ProducerConfig config;
   private final Map<Integer, OpenRequest> open = new HashMap<>();
+  private final Map<Integer, ProduceAttempt> latest = new HashMap<>();
 
   ProduceRequests(Sender sender, ClientContext context, ProducerConfig config) {
     this.sender = sender;
@@ -71,6 +72,15 @@ final class ProduceRequests {
         : Math.min(MAX_REQUEST_BYTES, brokerLimit - HEADER_RESERVE_BYTES);
   }
 
+  /** Returns true while the latest request to the broker is in flight. */
+  boolean awaitsResponse(int broker) {
+    return latest.containsKey(broker);
+  }
+
+  void completed(ProduceAttempt attempt) {
+    latest.remove(attempt.broker, attempt);
+  }
+
   void sendAll(long now) {
     open.forEach((broker, request) -> send(broker, request.address, request.batches, now));
     open.clear();
@@ -81,6 +91,7 @@ final class ProduceRequests {
     ByteBuffer[] payload = new ByteBuffer[batches.size()];
     ProduceRequest.Builder request = ProduceRequest.newBuilder();
     ProduceAttempt attempt = new ProduceAttempt(broker, batches, now, sender);
+    latest.put(broker, attempt);
     for (int i = 0; i < payload.length; i++) {
       ProducerBatch batch = batches.get(i);
       SequenceState state = batch.queue.state;

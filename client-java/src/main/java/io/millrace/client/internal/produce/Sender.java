@@ -37,6 +37,7 @@ final class Sender implements Runnable {
   private final long deliveryTimeoutNanos;
   private final BatchOutcomes outcomes;
   private final ProducerIdSource producerId;
+  private final ProduceRequests requests;
   private final BatchScheduler scheduler;
   private final RouteResolver topics;
   private final RecordAppender appender;
@@ -78,9 +79,8 @@ final class Sender implements Runnable {
             this, metadata, context.callbacks(), backoff, config.deliveryTimeout().toMillis());
     this.producerId =
         new ProducerIdSource(this, metadata, backoff, config.requestTimeout().toMillis());
-    this.scheduler =
-        new BatchScheduler(
-            context, config, outcomes, new ProduceRequests(this, context, config), producerId);
+    this.requests = new ProduceRequests(this, context, config);
+    this.scheduler = new BatchScheduler(context, config, outcomes, requests, producerId);
     this.appender = new RecordAppender(config, budget, metadata, routes, this);
     this.topics = new RouteResolver(context, config, budget, routes, this);
     this.thread = new Thread(this, name);
@@ -97,6 +97,10 @@ final class Sender implements Runnable {
 
   BatchOutcomes outcomes() {
     return outcomes;
+  }
+
+  ProduceRequests requests() {
+    return requests;
   }
 
   BatchScheduler scheduler() {

@@ -90,6 +90,7 @@ final class SequenceState {
   /**
    * Returns the batch to send now, or null. The caller must then call {@link #sent}.
    *
+   * @param flushNanos a batch created up to this time is sent even if it is not full
    * @param currentProducerId used if this partition has no id yet; may be NO_PRODUCER_ID
    */
   ProducerBatch next(long nowNanos, long flushNanos, int maxInFlight, long currentProducerId) {
@@ -121,7 +122,7 @@ final class SequenceState {
       gapBefore = NO_GAP;
       idFenced = false;
     }
-    ProducerBatch batch = queue.pollDue(nowNanos, flushNanos);
+    ProducerBatch batch = queue.pollDue(flushNanos);
     if (batch == null) {
       return null;
     }
@@ -138,7 +139,7 @@ final class SequenceState {
    * Measures the window from the oldest unacknowledged batch. Responses can arrive out of order,
    * and that batch must stay among the last five, which the broker checks for duplicates.
    */
-  private boolean windowFull(int maxInFlight) {
+  boolean windowFull(int maxInFlight) {
     ProducerBatch oldest = unresolved.peekFirst();
     return oldest != null && nextIndex - oldest.index >= maxInFlight;
   }

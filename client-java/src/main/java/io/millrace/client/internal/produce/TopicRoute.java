@@ -15,7 +15,6 @@ import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.BiConsumer;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
-import java.util.stream.IntStream;
 
 /**
  * Maps a topic to its partition queues. Until the topic's metadata arrives, records wait here in
@@ -198,7 +197,7 @@ final class TopicRoute {
   }
 
   /**
-   * Switches to another partition, preferably one with a leader.
+   * Switches to the next partition, preferably one with a leader.
    *
    * @param from the partition that the caller used; only the first of several callers switches
    */
@@ -207,15 +206,15 @@ final class TopicRoute {
       return sticky;
     }
     int count = now.partitions();
-    int[] others =
-        IntStream.range(0, count)
-            .filter(p -> p != from && now.leader(p) != TopicView.NO_LEADER)
-            .toArray();
-    if (others.length > 0) {
-      sticky = others[ThreadLocalRandom.current().nextInt(others.length)];
-    } else if (from < 0 || now.leader(from) == TopicView.NO_LEADER) {
-      sticky = ThreadLocalRandom.current().nextInt(count);
+    int start = from >= 0 ? from + 1 : ThreadLocalRandom.current().nextInt(count);
+    for (int i = 0; i < count; i++) {
+      int candidate = (start + i) % count;
+      if (now.leader(candidate) != TopicView.NO_LEADER) {
+        sticky = candidate;
+        return candidate;
+      }
     }
+    sticky = start % count;
     return sticky;
   }
 }

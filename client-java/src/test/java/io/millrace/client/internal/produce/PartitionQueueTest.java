@@ -3,6 +3,7 @@ package io.millrace.client.internal.produce;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import io.millrace.client.internal.produce.PartitionQueue.AppendResult;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
@@ -27,14 +28,30 @@ class PartitionQueueTest {
           registered::add);
 
   private void append() {
-    queue.append(
+    append(true);
+  }
+
+  private AppendResult append(boolean mayCreateBatch) {
+    return queue.append(
         ProducerRecord.of("t", new byte[10]),
         10,
         0,
         Ticks.now(),
         new CompletableFuture<>(),
-        true,
+        mayCreateBatch,
         false);
+  }
+
+  @Test
+  void keylessRecordsStayOnABusyPartitionForSixteenBatches() {
+    assertThat(append(false)).as("idle partition").isEqualTo(AppendResult.NEEDS_BATCH);
+    append();
+    for (int batch = 2; batch <= 16; batch++) {
+      queue.pollDue(Ticks.now());
+      assertThat(append(false)).isEqualTo(AppendResult.DONE_NEW_BATCH);
+    }
+    queue.pollDue(Ticks.now());
+    assertThat(append(false)).isEqualTo(AppendResult.NEEDS_BATCH);
   }
 
   /** A second thread may append and flush before the thread that created the batch continues. */
@@ -45,7 +62,7 @@ class PartitionQueueTest {
     append();
     assertThat(queue.unregisterIfIdle()).isFalse();
     assertThat(registered).hasSize(1);
-    assertThat(queue.pollDue(Ticks.now(), Ticks.now())).isNotNull();
+    assertThat(queue.pollDue(Ticks.now())).isNotNull();
     assertThat(queue.unregisterIfIdle()).isTrue();
     append();
     assertThat(registered).hasSize(2);
