@@ -12,6 +12,7 @@ import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.Gauge;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
@@ -59,7 +60,8 @@ class HungDiskIT extends DiskFaultCluster {
           .beforeSync(
               path -> {
                 if (path.toString().endsWith(".log")) {
-                  if (Thread.currentThread().getName().startsWith("raft-state-")) {
+                  if (Arrays.toString(Thread.currentThread().getStackTrace())
+                      .contains("FSMCaller")) {
                     stateMachineWaits.countDown();
                   }
                   await(diskResumes);

@@ -3,6 +3,7 @@ package io.millrace.jraft;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 import org.slf4j.LoggerFactory;
 
 /**
@@ -13,14 +14,23 @@ import org.slf4j.LoggerFactory;
  * disk. State machine tasks block on a node's lock and, during a checkpoint, on the disk.
  * Proposals, callbacks and timers block on a node's lock. The holder of that lock may wait for the
  * hard state journal, which has a dedicated thread.
+ *
+ * <p>The pools on the path from a proposal to its ack are only limits. Their tasks share the
+ * threads of one {@link RunQueue}, so that most steps follow each other without a thread switch.
  */
 public final class RaftPools {
 
-  /** Large, because the file system combines concurrent fsyncs into one journal commit. */
-  private static final Executor LOG = new WorkerPool("raft-log", 64);
+  private static final RunQueue RUN_QUEUE =
+      new RunQueue(
+          new WorkerPool("raft-worker", Integer.MAX_VALUE),
+          Math.max(1, Runtime.getRuntime().availableProcessors() / 2),
+          TimeUnit.MILLISECONDS.toNanos(4));
 
-  private static final Executor STATE = new WorkerPool("raft-state", 64);
-  private static final Executor PROPOSALS = new WorkerPool("raft-propose", 32);
+  /** Large, because the file system combines concurrent fsyncs into one journal commit. */
+  private static final Executor LOG = newPool(64);
+
+  private static final Executor STATE = newPool(64);
+  private static final Executor PROPOSALS = newPool(32);
   private static final Executor CALLBACKS = new WorkerPool("raft-callback", 64);
   private static final Executor HEARTBEATS = new WorkerPool("raft-heartbeat", 16);
   private static final Executor TIMERS = new WorkerPool("raft-timer", 16);
@@ -29,6 +39,24 @@ public final class RaftPools {
   private static final Map<Integer, Executor> ENTRIES = new ConcurrentHashMap<>();
 
   private RaftPools() {}
+
+  /** Returns a pool for steps of the replication path that runs up to {@code limit} at a time. */
+  public static Executor newPool(int limit) {
+    return new LimitedExecutor(RUN_QUEUE, limit);
+  }
+
+  /** Announces that the current task will wait for the disk, so that other tasks need not. */
+  public static void beforeBlocking() {
+    RUN_QUEUE.beforeBlocking();
+  }
+
+  static void runReportingFailure(Runnable task) {
+    try {
+      task.run();
+    } catch (Throwable t) {
+      taskFailed(t);
+    }
+  }
 
   /** The pool and the maximum size for one of JRaft's ring buffers. */
   public record Ring(Executor pool, int maxSlots) {}
@@ -61,7 +89,7 @@ public final class RaftPools {
    * disk on this thread, so a lagging follower must not share it with other followers.
    */
   public static Executor entriesTo(int brokerId) {
-    return ENTRIES.computeIfAbsent(brokerId, id -> new WorkerPool("raft-entries-to-" + id, 1));
+    return ENTRIES.computeIfAbsent(brokerId, id -> newPool(1));
   }
 
   static Executor timers() {

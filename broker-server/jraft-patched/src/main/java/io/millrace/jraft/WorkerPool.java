@@ -2,9 +2,7 @@ package io.millrace.jraft;
 
 import java.util.ArrayDeque;
 import java.util.concurrent.Executor;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReentrantLock;
 
@@ -18,7 +16,7 @@ import java.util.concurrent.locks.ReentrantLock;
  * <p>Thread-safe. The daemon threads exit after ten idle seconds. An exception from a task is
  * logged, and an {@code Error} goes to the uncaught exception handler.
  */
-public final class WorkerPool implements Executor {
+final class WorkerPool implements Executor {
 
   private static final long IDLE_NANOS = TimeUnit.SECONDS.toNanos(10);
 
@@ -28,12 +26,10 @@ public final class WorkerPool implements Executor {
   private final ReentrantLock lock = new ReentrantLock();
   private final ArrayDeque<Runnable> waiting = new ArrayDeque<>(); // guarded by lock
   private final ArrayDeque<Worker> idle = new ArrayDeque<>(); // guarded by lock
-  private final Condition allEnded = lock.newCondition();
   private int threads; // guarded by lock
-  private boolean closed; // guarded by lock
   private long started; // guarded by lock
 
-  public WorkerPool(String name, int maxThreads) {
+  WorkerPool(String name, int maxThreads) {
     this(name, maxThreads, IDLE_NANOS);
   }
 
@@ -54,9 +50,6 @@ public final class WorkerPool implements Executor {
     Worker worker;
     lock.lock();
     try {
-      if (closed) {
-        throw new RejectedExecutionException(name + " is closed");
-      }
       worker = idle.pollLast();
       if (worker != null) {
         worker.next = task;
@@ -77,28 +70,8 @@ public final class WorkerPool implements Executor {
     }
   }
 
-  /**
-   * Rejects new tasks and waits for the accepted ones.
-   *
-   * @return false if the timeout expired first
-   */
-  public boolean close(long timeoutMillis) throws InterruptedException {
-    long nanos = TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
-    lock.lock();
-    try {
-      closed = true;
-      idle.forEach(LockSupport::unpark);
-      while (threads > 0 && nanos > 0) {
-        nanos = allEnded.awaitNanos(nanos);
-      }
-      return threads == 0;
-    } finally {
-      lock.unlock();
-    }
-  }
-
   /** Returns the number of live threads, including idle ones. */
-  public int threads() {
+  int threads() {
     lock.lock();
     try {
       return threads;
@@ -129,11 +102,7 @@ public final class WorkerPool implements Executor {
     @Override
     public void run() {
       for (Runnable task = next; task != null; task = await()) {
-        try {
-          task.run();
-        } catch (Throwable t) {
-          RaftPools.taskFailed(t);
-        }
+        RaftPools.runReportingFailure(task);
       }
     }
 
@@ -158,7 +127,7 @@ public final class WorkerPool implements Executor {
           if (next != null) {
             return next;
           }
-          if (rest <= 0 || closed) {
+          if (rest <= 0) {
             retire();
             return null;
           }
@@ -174,9 +143,7 @@ public final class WorkerPool implements Executor {
     /** Removes this idle worker. The caller holds the lock. */
     private void retire() {
       idle.remove(this);
-      if (--threads == 0) {
-        allEnded.signalAll();
-      }
+      threads--;
     }
   }
 }

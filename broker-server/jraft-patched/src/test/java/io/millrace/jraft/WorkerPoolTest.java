@@ -1,7 +1,6 @@
 package io.millrace.jraft;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import java.util.ArrayList;
@@ -10,7 +9,6 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.CyclicBarrier;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
@@ -38,7 +36,6 @@ class WorkerPoolTest {
     }
     assertThat(ran).hasSize(1);
     assertThat(pool.threads()).isEqualTo(1);
-    assertThat(pool.close(10_000)).isTrue();
   }
 
   @Test
@@ -65,7 +62,6 @@ class WorkerPoolTest {
     all.await();
     assertThat(maximum).hasValueLessThanOrEqualTo(3);
     assertThat(pool.threads()).isEqualTo(3);
-    assertThat(pool.close(10_000)).isTrue();
   }
 
   /** A worker that goes idle competes with submitters for the lock. */
@@ -99,7 +95,6 @@ class WorkerPoolTest {
       submitter.join();
     }
     assertThat(ran).hasValue(80_000);
-    assertThat(pool.close(10_000)).isTrue();
   }
 
   @Test
@@ -152,28 +147,5 @@ class WorkerPoolTest {
     pool.execute(after::countDown);
     after.await();
     assertThat(pool.threads()).isEqualTo(1);
-  }
-
-  @Test
-  void closeWaitsForAcceptedTasksAndRejectsNewOnes() throws Exception {
-    WorkerPool pool = new WorkerPool("t", 1, LONG_IDLE);
-    CountDownLatch go = new CountDownLatch(1);
-    AtomicInteger ran = new AtomicInteger();
-    pool.execute(
-        () -> {
-          try {
-            go.await();
-          } catch (InterruptedException e) {
-            throw new IllegalStateException(e);
-          }
-        });
-    pool.execute(ran::incrementAndGet);
-    assertThat(pool.close(50)).isFalse();
-    assertThatThrownBy(() -> pool.execute(ran::incrementAndGet))
-        .isInstanceOf(RejectedExecutionException.class)
-        .hasMessage("t is closed");
-    go.countDown();
-    assertThat(pool.close(10_000)).isTrue();
-    assertThat(ran).hasValue(1);
   }
 }

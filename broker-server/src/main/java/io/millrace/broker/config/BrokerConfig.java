@@ -235,8 +235,9 @@ public final class BrokerConfig {
       define(
           "network.peer.threads",
           integer(1, 64),
-          config -> 2,
-          "Event loops for broker connections in each direction, 1 to 64. Default: 2.");
+          config -> Runtime.getRuntime().availableProcessors() > 4 ? 2 : 1,
+          "Event loops for broker connections in each direction, 1 to 64."
+              + " Default: 1, or 2 with more than four processors.");
 
   public static final ConfigKey<Integer> MAX_FRAME_BYTES =
       define(

@@ -403,7 +403,7 @@ public final class Partition implements ReplicaStateMachine {
     } else if (entry instanceof ControlEntry.Groups batch) {
       if (groups.applied(batch.commands(), state.apply(batch.commands()), local)) {
         // Fail waiting fetches whose claim is now fenced.
-        waiters.forEach(FetchWaiter::stateChanged);
+        wakeFetches();
       }
     } else if (entry instanceof ControlEntry.Extension opaque) {
       extension.apply(opaque.value());
@@ -460,7 +460,7 @@ public final class Partition implements ReplicaStateMachine {
   private void logAppended(long baseOffset) {
     if (baseOffset < highWatermark) {
       extension.recordsArrived();
-      waiters.forEach(FetchWaiter::stateChanged);
+      wakeFetches();
     }
   }
 
@@ -474,7 +474,7 @@ public final class Partition implements ReplicaStateMachine {
     sequencer.leaderStarted(term);
     leaderTerm = term;
     extension.leadershipChanged();
-    waiters.forEach(FetchWaiter::stateChanged);
+    wakeFetches();
   }
 
   @Override
@@ -482,7 +482,7 @@ public final class Partition implements ReplicaStateMachine {
     leaderTerm = 0;
     sequencer.leaderStopped(sameTermMayResume);
     extension.leadershipChanged();
-    waiters.forEach(FetchWaiter::stateChanged);
+    wakeFetches();
   }
 
   @Override
@@ -553,7 +553,7 @@ public final class Partition implements ReplicaStateMachine {
     sequencer.stop(reason);
     groups.stop();
     extension.stop();
-    waiters.forEach(FetchWaiter::stateChanged);
+    wakeFetches();
   }
 
   // Accessors

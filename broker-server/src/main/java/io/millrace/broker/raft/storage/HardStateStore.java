@@ -6,6 +6,7 @@ import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.message.GroupRecord;
 import io.millrace.broker.raft.message.StoredHealth;
+import io.millrace.jraft.RaftPools;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -317,6 +318,7 @@ public final class HardStateStore implements AutoCloseable {
   }
 
   private static void await(CompletableFuture<Void> durable) throws IOException {
+    RaftPools.beforeBlocking();
     try {
       durable.join();
     } catch (CompletionException e) {

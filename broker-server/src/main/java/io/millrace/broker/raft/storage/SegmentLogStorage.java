@@ -5,9 +5,12 @@ import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.option.LogStorageOptions;
 import com.alipay.sofa.jraft.storage.LogStorage;
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.millrace.broker.log.BatchEntry;
+import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.ConfigurationAt;
+import io.millrace.jraft.RaftPools;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.batch.InvalidBatchException;
@@ -174,17 +177,19 @@ public final class SegmentLogStorage implements LogStorage {
 
   @Override
   public int appendEntries(List<LogEntry> entries) {
-    List<io.millrace.broker.log.BatchEntry> batches = new ArrayList<>(entries.size());
+    List<BatchEntry> batches = new ArrayList<>(entries.size());
     for (LogEntry entry : entries) {
       batches.add(
-          new io.millrace.broker.log.BatchEntry(
-              entry.getId().getIndex(), entry.getId().getTerm(), batchOf(entry)));
+          new BatchEntry(entry.getId().getIndex(), entry.getId().getTerm(), batchOf(entry)));
     }
     // Record configurations first, so that any checkpoint covering these entries includes them.
     for (LogEntry entry : entries) {
       if (entry.getType() == EntryType.ENTRY_TYPE_CONFIGURATION) {
         configurations.add(ConfigurationHistory.at(entry));
       }
+    }
+    if (log.config().fsync() == FsyncPolicy.ALWAYS) {
+      RaftPools.beforeBlocking();
     }
     try {
       log.append(batches);

@@ -29,6 +29,8 @@ public enum RaftMessageType {
   INSTALL_SNAPSHOT_RESPONSE(105, InstallSnapshotResponse.getDefaultInstance()),
   ERROR_RESPONSE(199, ErrorResponse.getDefaultInstance());
 
+  private static final RaftMessageType[] VALUES = values();
+
   private final int code;
   private final Message prototype;
 
@@ -47,7 +49,7 @@ public enum RaftMessageType {
 
   /** Returns the type with this code, or null. */
   public static RaftMessageType of(int code) {
-    for (RaftMessageType type : values()) {
+    for (RaftMessageType type : VALUES) {
       if (type.code == code) {
         return type;
       }
@@ -57,7 +59,7 @@ public enum RaftMessageType {
 
   /** Returns the type of a message, which must be supported. */
   static RaftMessageType of(Object message) {
-    for (RaftMessageType type : values()) {
+    for (RaftMessageType type : VALUES) {
       if (type.prototype.getClass() == message.getClass()) {
         return type;
       }

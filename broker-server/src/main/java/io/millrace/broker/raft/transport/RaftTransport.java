@@ -4,7 +4,7 @@ import com.alipay.sofa.jraft.error.RaftError;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import io.millrace.broker.peer.PeerNetwork;
-import io.millrace.jraft.WorkerPool;
+import io.millrace.jraft.RaftPools;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.RaftHeader;
@@ -15,6 +15,7 @@ import io.netty.util.Timer;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.IntConsumer;
 import java.util.function.IntFunction;
@@ -36,11 +37,9 @@ public final class RaftTransport implements AutoCloseable {
   /** Votes block on a shared fsync, so many simultaneous elections briefly need many threads. */
   private static final int MAX_THREADS = 64;
 
-  private static final long CLOSE_MILLIS = 2000;
-
   private final IntConsumer heard;
   private final IntFunction<HeartbeatSender> senderFactory;
-  private final WorkerPool pool;
+  private final Executor pool;
   private final HeartbeatReceiver heartbeats;
   private final Map<String, GroupInbox> inboxes = new ConcurrentHashMap<>();
   private final Map<Integer, HeartbeatSender> senders = new ConcurrentHashMap<>();
@@ -60,7 +59,7 @@ public final class RaftTransport implements AutoCloseable {
     this.heard = heard;
     this.senderFactory = senderFactory;
     // The senders' replication windows bound the queue.
-    this.pool = new WorkerPool("raft-in-" + brokerId, MAX_THREADS);
+    this.pool = RaftPools.newPool(MAX_THREADS);
     this.heartbeats = new HeartbeatReceiver(inboxes::get, pool, timer, this::heartbeatsTo);
   }
 
@@ -154,14 +153,9 @@ public final class RaftTransport implements AutoCloseable {
     return parsed.sum();
   }
 
-  /** Waits up to two seconds for running requests. */
+  /** Stops sending heartbeats. The Raft groups must have stopped already. */
   @Override
   public void close() {
     senders.values().forEach(HeartbeatSender::close);
-    try {
-      pool.close(CLOSE_MILLIS);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-    }
   }
 }

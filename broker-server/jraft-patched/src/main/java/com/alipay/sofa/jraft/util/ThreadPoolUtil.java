@@ -3,6 +3,7 @@ package com.alipay.sofa.jraft.util;
 import io.millrace.jraft.RaftPools;
 import io.millrace.jraft.TickTimer;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.Executor;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionHandler;
@@ -27,6 +28,9 @@ public final class ThreadPoolUtil {
   /** The name of the pool on which JRaft sends heartbeats. */
   private static final String HEARTBEATS = "JRAFT_RPC_CLOSURE_EXECUTOR";
 
+  /** The name of the pool on which JRaft sends newly appended entries. */
+  private static final String REPLICATORS = "JRAFT_GROUP_DEFAULT_EXECUTOR";
+
   private static final RejectedExecutionHandler ABORT = new ThreadPoolExecutor.AbortPolicy();
 
   private ThreadPoolUtil() {}
@@ -37,6 +41,7 @@ public final class ThreadPoolUtil {
 
   private static final class Pool extends ThreadPoolExecutor {
     private final boolean sendsHeartbeats;
+    private final Executor target;
 
     Pool(int threads, PoolBuilder settings) {
       super(
@@ -48,6 +53,7 @@ public final class ThreadPoolUtil {
           settings.factory,
           settings.rejected);
       sendsHeartbeats = HEARTBEATS.equals(settings.name);
+      target = REPLICATORS.equals(settings.name) ? RaftPools.newPool(threads) : super::execute;
       allowCoreThreadTimeOut(true);
     }
 
@@ -58,7 +64,7 @@ public final class ThreadPoolUtil {
     @Override
     public void execute(Runnable task) {
       if (!sendsHeartbeats || !TickTimer.afterThisTask(task)) {
-        super.execute(task);
+        target.execute(task);
       }
     }
 
