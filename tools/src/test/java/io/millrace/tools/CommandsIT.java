@@ -393,6 +393,18 @@ class CommandsIT {
   }
 
   @Test
+  void groupCommitsExactlyThePrintedRecords() {
+    cluster.succeed("topic", "create", "resumed", "--partitions", "1");
+    cluster.succeedWith("a\nb\nc\nd\ne\nf\n", "produce", "resumed");
+    String[] consume = {
+      "consume", "resumed", "--group", "resuming", "--max", "2", "--timeout", "30s"
+    };
+
+    assertThat(cluster.succeed(consume).out()).isEqualTo("a\nb\n");
+    assertThat(cluster.succeed(consume).out()).isEqualTo("c\nd\n");
+  }
+
+  @Test
   void benchComparesWithAKafkaAddressAndCleansUp() throws IOException {
     Path report = cluster.home().resolve("report");
     LocalCluster local = LocalCluster.open(new ClusterHome(cluster.home()));

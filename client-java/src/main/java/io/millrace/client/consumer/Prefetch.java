@@ -11,6 +11,10 @@ import java.util.Objects;
  * <p>Partitions share the limits fairly. A partition that is the only busy one can use at least
  * seven eighths of {@code records}. The rest is reserved so that the others can always start.
  *
+ * <p>A consumer that processes several times {@code records} in 50 ms also reads ahead by that
+ * amount, within {@code bytes}. Those records are only buffered, not delivered. Setting {@code
+ * perPartition}, or {@code records} below the default, turns this off.
+ *
  * @param records the maximum number of delivered but unacknowledged records over all partitions,
  *     including those queued for a worker. Keep it well above the number of workers. Default:
  *     1,000.

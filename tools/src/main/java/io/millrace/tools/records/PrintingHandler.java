@@ -8,6 +8,7 @@ import io.millrace.tools.cli.CommandException;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
@@ -85,6 +86,39 @@ final class PrintingHandler implements RecordHandler<byte[], byte[]> {
     if (behaviour.maxRecords() > 0 && written.incrementAndGet() >= behaviour.maxRecords()) {
       stop.countDown();
     }
+  }
+
+  boolean simulatesWork() {
+    return behaviour.workNanos() > 0 || behaviour.failShare() > 0;
+  }
+
+  /**
+   * Prints records with a single flush, and returns those that were certainly written. For use by
+   * one thread, instead of {@link #handle}.
+   */
+  List<ConsumerRecord<byte[], byte[]>> printAll(List<ConsumerRecord<byte[], byte[]>> records)
+      throws IOException {
+    long remaining =
+        behaviour.maxRecords() == 0 ? Long.MAX_VALUE : behaviour.maxRecords() - written.get();
+    var printed = records.subList(0, (int) Math.min(records.size(), remaining));
+    handling.incrementAndGet();
+    try {
+      for (var record : printed) {
+        format.write(record, null, out);
+      }
+      boolean failed = out.checkError();
+      if (failed || printed.size() == remaining) {
+        stop();
+      }
+      written.addAndGet(printed.size());
+      return failed ? List.of() : printed;
+    } finally {
+      handling.decrementAndGet();
+    }
+  }
+
+  boolean isStopped() {
+    return stop.getCount() == 0;
   }
 
   void stop() {

@@ -78,7 +78,7 @@ final class QueueConsumeRun {
       String status =
           error.isPresent() && idle.hasElapsed(OUTAGE_NOTICE)
               ? "retrying: " + error.get().getMessage()
-              : summary();
+              : "so far: " + summary();
       if (!status.equals(shown) && progress.due()) {
         shown = status;
         progress.show("%s", status);

@@ -202,6 +202,10 @@ final class Cursor {
     return bufferedRecords + unacknowledged;
   }
 
+  long bufferedRecords() {
+    return bufferedRecords;
+  }
+
   /** Returns how much credit the partition could use now. */
   long demand() {
     if (!isActive()) {

@@ -42,6 +42,9 @@ final class FetchCollector {
 
   /** Returns true if {@link #collect} would make progress. Requires the lock. */
   boolean hasDeliverableRecords() {
+    if (state.cursors.values().stream().noneMatch(Cursor::canDeliver)) {
+      return false;
+    }
     FairCredit credit = new FairCredit(state);
     return state.cursors.values().stream()
         .anyMatch(cursor -> cursor.canDeliver() && credit.availableTo(cursor) > 0);
@@ -49,9 +52,12 @@ final class FetchCollector {
 
   /** Must be called with the lock held exactly once. Releases it while reading each batch. */
   List<Fetcher.Delivery> collect(int maxRecords) {
-    FairCredit credit = new FairCredit(state);
     List<Cursor> ready =
         state.cursors.values().stream().filter(Cursor::canDeliver).sorted(DELIVERY_ORDER).toList();
+    if (ready.isEmpty()) {
+      return List.of();
+    }
+    FairCredit credit = new FairCredit(state);
     List<Fetcher.Delivery> out = new ArrayList<>();
     long free = Math.min(maxRecords, state.prefetch.records() - state.unacknowledged());
     try {

@@ -15,7 +15,8 @@ import java.util.Map;
  *
  * <p>A partition is fetched while its buffered and unacknowledged records are below its {@linkplain
  * FairCredit fair share}. Brokers send whole batches, so it can exceed the share by one batch. The
- * excess stays buffered until there is credit for it.
+ * excess stays buffered until there is credit for it. {@link ReadAhead} multiplies the shares of a
+ * fast consumer. To avoid tiny fetches, a buffer is refilled only when it is at most half full.
  *
  * <p>Normally one request per broker covers all of its partitions. A partition that becomes
  * fetchable during a long poll must not wait for it, so it goes into another request with a tenth
@@ -45,7 +46,8 @@ final class FetchPlanner {
 
   /** Returns the requests to send now and registers them as in flight. */
   List<InFlightFetch> plan(ClusterView view, long now) {
-    long share = new FairCredit(state).share();
+    long factor = state.readAhead.factor(now);
+    long share = factor * new FairCredit(state).share();
     long byteShare = byteShare();
     List<InFlightFetch> fetches = new ArrayList<>();
     for (var entry : fetchableByLeader(view, share, byteShare, now).entrySet()) {
@@ -59,6 +61,7 @@ final class FetchPlanner {
       long bytes = Math.min(sizeLimit.bytesFor(cursors), freeBytes / (view.brokers().size() + 1));
       FetchRequest request =
           request(cursors, share, byteShare)
+              .setPrefetchRecords(factor * state.prefetch.records())
               .setMaxWaitMillis(waitMillis)
               .setMaxBytes((int) Math.max(1, bytes))
               .build();
@@ -90,11 +93,15 @@ final class FetchPlanner {
   private Map<Integer, List<Cursor>> fetchableByLeader(
       ClusterView view, long share, long byteShare, long now) {
     List<Cursor> fetchable = new ArrayList<>();
+    state.awaitingCredit = false;
     for (Cursor cursor : state.cursors.values()) {
       if (cursor.fetch != null || !cursor.isActive() || cursor.retryAtNanos > now) {
         continue;
       }
-      if (cursor.inFlight() >= share || cursor.bufferedBytes >= byteShare) {
+      if (cursor.inFlight() >= share
+          || cursor.bufferedRecords() > share / 2
+          || cursor.bufferedBytes > byteShare / 2) {
+        state.awaitingCredit = true;
         // Records may accumulate unnoticed while the partition is not being fetched.
         cursor.mayHaveBacklog = true;
       } else if (cursor.leader(view) != TopicView.NO_LEADER) {
@@ -145,6 +152,6 @@ final class FetchPlanner {
       request.addPartitions(partition);
       inFlight += cursor.inFlight();
     }
-    return request.setPrefetchRecords(state.prefetch.records()).setInFlightRecords(inFlight);
+    return request.setInFlightRecords(inFlight);
   }
 }

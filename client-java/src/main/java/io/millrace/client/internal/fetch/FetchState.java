@@ -27,6 +27,7 @@ final class FetchState {
   final Condition changed = lock.newCondition();
 
   final Prefetch prefetch;
+  final ReadAhead readAhead;
   final Map<TopicPartition, Cursor> cursors = new LinkedHashMap<>();
   final Set<InFlightFetch> inFlight = Collections.newSetFromMap(new IdentityHashMap<>());
 
@@ -36,6 +37,9 @@ final class FetchState {
   /** Unacknowledged records of partitions that have been removed. They still use credit. */
   long orphaned;
 
+  /** Whether the last plan left out a partition that has used up its share. */
+  boolean awaitingCredit;
+
   int expectedPartitions;
   long recordsLost;
   boolean woken;
@@ -44,6 +48,7 @@ final class FetchState {
 
   FetchState(Prefetch prefetch) {
     this.prefetch = prefetch;
+    this.readAhead = new ReadAhead(prefetch);
   }
 
   <T> T withLock(Supplier<T> action) {
@@ -76,6 +81,16 @@ final class FetchState {
       sum += cursor.unacknowledged;
     }
     return sum;
+  }
+
+  /** Returns true if every partition awaits a response, so that there is nothing to send. */
+  boolean allFetching() {
+    for (Cursor cursor : cursors.values()) {
+      if (cursor.fetch == null) {
+        return false;
+      }
+    }
+    return true;
   }
 
   /** Limits paused partitions to half of the buffer, so that they cannot block the others. */

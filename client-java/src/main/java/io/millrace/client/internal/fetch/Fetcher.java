@@ -48,6 +48,16 @@ public final class Fetcher {
   /** A record and the handle through which its credit is released. */
   public record Delivery(Handle handle, ConsumerRecord<byte[], byte[]> record) {}
 
+  /**
+   * A snapshot of one partition.
+   *
+   * @param position the offset of the next record to deliver
+   * @param recordsLost how many records were skipped because of retention
+   * @param failure the error that has stopped the partition, or null
+   */
+  public record Status(
+      long position, boolean paused, long recordsLost, MillraceException failure) {}
+
   private final MetadataCache metadata;
   private final FetchState state;
   private final FetchSender sender;
@@ -108,10 +118,13 @@ public final class Fetcher {
         state.withLock(
             () -> {
               List<Delivery> collected = collector.collect(maxRecords);
+              state.readAhead.delivered(collected.size(), Ticks.now());
               checkCredit();
               return collected;
             });
-    sender.send();
+    if (!state.withLock(state::allFetching)) {
+      sender.send();
+    }
     return records;
   }
 
@@ -234,7 +247,7 @@ public final class Fetcher {
             cursor.unacknowledged -= own;
             state.orphaned -= Math.min(records - own, state.orphaned);
             // If records are buffered, the take that delivers them sends the next fetch.
-            if (cursor.batches.isEmpty()) {
+            if (state.awaitingCredit && cursor.batches.isEmpty()) {
               lingering = workersBusy && state.unacknowledged() > state.prefetch.records() * 3L / 4;
               sender.scheduleSend(lingering ? LINGER_NANOS : 0);
             }
@@ -287,23 +300,13 @@ public final class Fetcher {
     /** Returns true if the topic was not found, or has been deleted and created again. */
     boolean isTopicGone() {
       TopicView topic = metadata.view().topic(cursor.partition.topic());
-      return failure() instanceof UnknownTopicException
+      return status().failure() instanceof UnknownTopicException
           || (topic != null && state.withLock(() -> cursor.isRecreated(topic)));
     }
 
-    /** Returns the offset of the next record to deliver. */
-    public long position() {
-      return state.withLock(() -> cursor.position);
-    }
-
-    /** Returns how many of the partition's records were skipped because of retention. */
-    public long recordsLost() {
-      return state.withLock(() -> cursor.recordsLost);
-    }
-
-    /** Returns the error that has stopped the partition, or null. */
-    public MillraceException failure() {
-      return state.withLock(() -> cursor.failure);
+    public Status status() {
+      return state.withLock(
+          () -> new Status(cursor.position, cursor.paused, cursor.recordsLost, cursor.failure));
     }
 
     /** Returns one line with the position, the current activity and the last error. */

@@ -134,7 +134,7 @@ public final class ReaderImpl<K, V> implements Reader<K, V> {
     Fetcher.Handle handle = handle(partition);
     try {
       if (handle.awaitPosition(TimeUnit.MILLISECONDS.toNanos(timeoutMillis()))) {
-        return handle.position();
+        return handle.status().position();
       }
     } catch (InterruptedException e) {
       throw interrupted("the position of " + partition);
@@ -142,7 +142,7 @@ public final class ReaderImpl<K, V> implements Reader<K, V> {
     checkOpen();
     String message = "no position after " + timeoutMillis() + " ms for " + handle.health();
     throw Objects.requireNonNullElse(
-        handle.failure(), new MillraceException(ErrorCode.NOT_READY, message));
+        handle.status().failure(), new MillraceException(ErrorCode.NOT_READY, message));
   }
 
   @Override
@@ -195,7 +195,7 @@ public final class ReaderImpl<K, V> implements Reader<K, V> {
   /** A failure is thrown at once the first time, and repeated only when no records are ready. */
   private void throwFailure(boolean repeat) {
     for (Fetcher.Handle handle : handles.values()) {
-      MillraceException failure = handle.failure();
+      MillraceException failure = handle.status().failure();
       if (failure != null
           && (reportedFailures.put(handle.partition(), failure) != failure || repeat)) {
         throw failure;

@@ -430,20 +430,21 @@ public final class GroupSession {
       return;
     }
     partition.gapLimitReached &= !partition.progress.mayTake();
-    if (!partition.gapLimitReached && !partition.paused) {
+    Fetcher.Status status = partition.fetch.status();
+    if (status.paused() && !partition.gapLimitReached && !partition.paused) {
       partition.fetch.resume();
     }
-    partition.progress.skipTo(partition.fetch.position());
+    partition.progress.skipTo(status.position());
     if (partition.skippedRecords) {
       partition.skippedRecords = false;
       commits.onProgress(partition);
     }
-    long recordsLost = partition.fetch.recordsLost() - partition.reportedRecordsLost;
+    long recordsLost = status.recordsLost() - partition.reportedRecordsLost;
     if (recordsLost > 0) {
       partition.reportedRecordsLost += recordsLost;
       reportRecordsLost(partition, recordsLost);
     }
-    MillraceException error = partition.fetch.failure();
+    MillraceException error = status.failure();
     if (error != null && partition.readError == null) {
       onFetchError(partition, error);
     }

@@ -3,11 +3,9 @@ package io.millrace.client.internal.group;
 import io.millrace.client.admin.ProcessedRange;
 import java.util.ArrayList;
 import java.util.Collection;
-import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.TreeSet;
 
 /**
  * Tracks which records of a partition are processed when they finish out of order.
@@ -27,7 +25,7 @@ import java.util.TreeSet;
 final class PartitionProgress {
 
   private final int maxRanges;
-  private final TreeSet<Long> open = new TreeSet<>();
+  private final OpenOffsets open = new OpenOffsets();
   private final TreeMap<Long, Long> inherited = new TreeMap<>();
   private long position;
   private long version;
@@ -67,7 +65,9 @@ final class PartitionProgress {
       throw new IllegalStateException(open.size() + " open records have reached the range limit");
     }
     open.add(offset);
-    inherited.headMap(offset).clear();
+    if (!inherited.isEmpty()) {
+      inherited.headMap(offset).clear();
+    }
     position = offset + 1;
     skipInherited();
     version++;
@@ -84,9 +84,9 @@ final class PartitionProgress {
 
   /** Undoes {@link #done}. Returns false without a change if that needs too many ranges. */
   boolean reopen(Collection<Long> offsets) {
-    open.addAll(offsets);
+    offsets.stream().sorted().forEach(open::add);
     if (current().above().size() > maxRanges) {
-      open.removeAll(offsets);
+      offsets.forEach(open::remove);
       return false;
     }
     version++;
@@ -126,11 +126,11 @@ final class PartitionProgress {
 
   /** Returns the lowest open offset, or -1. */
   long oldestOpen() {
-    return open.isEmpty() ? -1 : open.first();
+    return open.isEmpty() ? -1 : open.get(0);
   }
 
   long committed() {
-    return open.isEmpty() ? position : open.first();
+    return open.isEmpty() ? position : open.get(0);
   }
 
   /** Returns a counter that increases whenever {@link #current} may have changed. */
@@ -140,18 +140,11 @@ final class PartitionProgress {
 
   ProcessedOffsets current() {
     List<ProcessedRange> above = new ArrayList<>();
-    Iterator<Long> offsets = open.iterator();
-    if (offsets.hasNext()) {
-      long after = offsets.next() + 1;
-      while (offsets.hasNext()) {
-        long next = offsets.next();
-        if (next > after) {
-          above.add(new ProcessedRange(after, next));
-        }
-        after = next + 1;
-      }
-      if (position > after) {
-        above.add(new ProcessedRange(after, position));
+    for (int i = 0; i < open.size(); i++) {
+      long first = open.get(i) + 1;
+      long end = i + 1 < open.size() ? open.get(i + 1) : position;
+      if (first < end) {
+        above.add(new ProcessedRange(first, end));
       }
     }
     inherited.forEach((first, end) -> above.add(new ProcessedRange(first, end)));

@@ -52,6 +52,16 @@ class FetchPlannerTest {
   }
 
   @Test
+  void bufferIsRefilledOnlyWhenAtMostHalfFull() {
+    FetchFixture fixture = new FetchFixture(Prefetch.of(1000), 1, 1);
+    Cursor.Batch batch = FetchFixture.batch(0, 501, 5000);
+    fixture.cursor(0).add(batch);
+    assertThat(fixture.plan()).isEmpty();
+    fixture.cursor(0).setRemaining(batch, 500);
+    planOne(fixture, 0, 0);
+  }
+
+  @Test
   void onePartitionCannotFillTheBuffer() {
     FetchFixture fixture = new FetchFixture(Prefetch.of(1000).withBytes(1000), 2, 1);
     fixture.cursor(0).add(FetchFixture.batch(0, 1, 500));

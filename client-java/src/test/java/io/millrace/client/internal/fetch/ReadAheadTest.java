@@ -1,0 +1,33 @@
+package io.millrace.client.internal.fetch;
+
+import static io.millrace.client.internal.fetch.ReadAhead.PERIOD_NANOS;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.millrace.client.consumer.Prefetch;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class ReadAheadTest {
+  @Test
+  void windowFollowsTheSpeedOfTheApplication() {
+    var readAhead = new ReadAhead(Prefetch.of(1000));
+    readAhead.delivered(1000, 0);
+    assertThat(readAhead.factor(0)).isEqualTo(1);
+    readAhead.delivered(29_000, 1);
+    assertThat(readAhead.factor(1)).isEqualTo(30);
+    readAhead.delivered(5000, PERIOD_NANOS);
+    assertThat(readAhead.factor(PERIOD_NANOS)).isEqualTo(30);
+    readAhead.delivered(2000, 2 * PERIOD_NANOS);
+    assertThat(readAhead.factor(2 * PERIOD_NANOS)).isEqualTo(5);
+    assertThat(readAhead.factor(4 * PERIOD_NANOS)).isEqualTo(1);
+  }
+
+  @Test
+  void tightenedLimitsTurnItOff() {
+    for (Prefetch prefetch : List.of(Prefetch.of(999), Prefetch.of(1000).withPerPartition(10))) {
+      var readAhead = new ReadAhead(prefetch);
+      readAhead.delivered(30_000, 0);
+      assertThat(readAhead.factor(0)).isEqualTo(1);
+    }
+  }
+}
