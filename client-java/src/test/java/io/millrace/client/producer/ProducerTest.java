@@ -176,6 +176,24 @@ class ProducerTest {
     }
   }
 
+  /** The lower bound holds on any machine, however slow. */
+  @Test
+  void aPartialBatchWaitsForABusyBrokerButNotForever() {
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().linger(Duration.ZERO).build());
+    get(producer.send(to("t", 0, "connects")));
+    cluster.script(
+        (broker, kind, request) -> kind == ApiKind.PRODUCE ? new Fault.Silence(true) : Fault.NONE);
+    CompletableFuture<RecordMetadata> stuck = producer.send(to("t", 0, "gets no response"));
+    await().until(() -> cluster.values("t", 0).size() == 2);
+    cluster.script((broker, kind, request) -> Fault.NONE);
+
+    long start = System.nanoTime();
+    get(producer.send(to("t", 3, "same broker")));
+    assertThat(Duration.ofNanos(System.nanoTime() - start)).isGreaterThan(Duration.ofMillis(50));
+    assertThat(stuck).isNotDone();
+  }
+
   @Test
   void lingerEndsABatch() {
     // Far longer than it takes to send a hundred records, also on a busy machine.
