@@ -10,8 +10,10 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.broker.auth.AdminFile;
 import io.millrace.broker.config.ConfigException;
+import io.millrace.broker.config.HostPort;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.net.RawClient;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.auth.Scram;
 import io.millrace.protocol.frame.ApiKind;
@@ -146,8 +148,13 @@ class LoginIT {
             .admin("admin", PASSWORD)
             .setting("handshake.timeout.millis", 2000)
             .start();
-    try (RawSession idle = RawSession.open(cluster, 1)) {
-      assertThat(idle.client().isClosed()).isTrue();
+    try (RawClient idle = new RawClient(HostPort.parse(cluster.addressOf(1)).resolve())) {
+      new RawSession(idle).send(ApiKind.HELLO, "min_version: 1 max_version: 1");
+      // Each check skips one byte of the response.
+      await()
+          .pollInterval(Duration.ofMillis(1))
+          .atMost(Duration.ofMinutes(1))
+          .until(idle::isClosed);
     }
   }
 

@@ -85,7 +85,11 @@ final class Caller implements Scope {
 
   void requireWritableTopic() {
     if (!authorizer.canWriteAnyTopic(principal)) {
-      require(Permission.TOPIC_WRITE, "(any)");
+      authorizer.logDenial(principal, kind + " needs write access to a topic");
+      throw new RequestRejectedException(
+          ErrorCode.NOT_AUTHORIZED,
+          "User %s has no write access to any topic. See `acl grant`",
+          principal.name());
     }
   }
 

@@ -53,7 +53,7 @@ import java.util.function.Function;
 public record RequestRules(
     Authenticator authenticator, Authorizer authorizer, MetadataService metadata) {
 
-  /** Throws {@link RequestRejectedException} unless the caller may send the request. */
+  /** Throws unless the caller may send the request. */
   private interface Rule {
     void check(Caller caller, RequestContext request);
   }

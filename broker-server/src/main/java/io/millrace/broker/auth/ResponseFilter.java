@@ -54,12 +54,8 @@ record ResponseFilter(Caller caller, boolean namedTopics, Responder responder)
       return filterMetadata(metadata);
     } else if (response instanceof BrokerStatusResponse status && !caller.can(CLUSTER_READ, "")) {
       var replicas = visible(status.getReplicasList(), TOPIC_DESCRIBE, ReplicaStatus::getTopic);
-      return status.toBuilder()
-          .clearGauges()
-          .clearPid()
-          .clearReplicas()
-          .addAllReplicas(replicas)
-          .build();
+      return status.toBuilder().clearGauges().clearReplicas().addAllReplicas(replicas).build();
+
     } else if (response instanceof GroupListResponse list) {
       var groups = visible(list.getGroupsList(), GROUP_DESCRIBE, GroupListing::getGroup);
       return list.toBuilder().clearGroups().addAllGroups(groups).build();
