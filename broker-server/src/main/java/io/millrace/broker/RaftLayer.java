@@ -7,6 +7,7 @@ import io.millrace.broker.common.EventLog;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.io.RateThrottler;
 import io.millrace.broker.peer.BrokerAddresses;
 import io.millrace.broker.peer.FailureDetector;
 import io.millrace.broker.peer.KnownPeers;
@@ -83,12 +84,14 @@ final class RaftLayer {
         new ReplicaManager(
             new RaftContext(
                 context.executors,
+                context.scheduler,
                 context.disk,
                 hardState,
                 network,
                 transport,
                 RaftSettings.from(config),
                 context.diskSpace,
+                RateThrottler.ofSystem(config.get(BrokerConfig.CATCHUP_BYTES_PER_SECOND)),
                 directory.unsyncedBytesMayBeLost()),
             replicaLocator,
             context.meters);

@@ -34,6 +34,8 @@ public final class RaftPools {
   private static final Executor CALLBACKS = new WorkerPool("raft-callback", 64);
   private static final Executor HEARTBEATS = new WorkerPool("raft-heartbeat", 16);
   private static final Executor TIMERS = new WorkerPool("raft-timer", 16);
+  private static final Executor CATCH_UP = new WorkerPool("raft-catch-up", 8);
+  private static final Executor CHECKPOINTS = new WorkerPool("raft-checkpoint", 64);
 
   /** One single-threaded pool per follower broker id. */
   private static final Map<Integer, Executor> ENTRIES = new ConcurrentHashMap<>();
@@ -90,6 +92,16 @@ public final class RaftPools {
    */
   public static Executor entriesTo(int brokerId) {
     return ENTRIES.computeIfAbsent(brokerId, id -> newPool(1));
+  }
+
+  /** Reads old entries from disk and sends them to lagging followers. */
+  public static Executor catchUp() {
+    return CATCH_UP;
+  }
+
+  /** Fsyncs logs and writes their checkpoints. */
+  public static Executor checkpoints() {
+    return CHECKPOINTS;
   }
 
   static Executor timers() {

@@ -370,6 +370,14 @@ public final class BrokerConfig {
               + " of it, only operations that free space are accepted. Minimum: 1 MiB. Default:"
               + " 0, which means 10% of the disk, at most 1 GiB.");
 
+  public static final ConfigKey<Long> CATCHUP_BYTES_PER_SECOND =
+      define(
+          "catchup.bytes.per.second",
+          size(64 * KIB),
+          config -> 16L * MIB * Runtime.getRuntime().availableProcessors(),
+          "Rate at which this broker sends its backlog to lagging followers, in addition to new"
+              + " records. A follower that the quorum needs is exempt. Minimum: 64 KiB. Default:"
+              + " 16 MiB per processor.");
   public static final ConfigKey<Long> RESYNC_BYTES_PER_SECOND =
       define(
           "resync.bytes.per.second",

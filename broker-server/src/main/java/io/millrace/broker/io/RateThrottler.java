@@ -64,7 +64,7 @@ public final class RateThrottler implements Throttler {
   }
 
   /** Reserves the next free time slot and returns the nanoseconds until it starts. */
-  private synchronized long reserve(long bytes) {
+  public synchronized long reserve(long bytes) {
     long now = nanoClock.getAsLong();
     long waitNanos = Math.max(0, freeAtNanos - now);
     freeAtNanos = now + waitNanos + (long) (bytes * nanosPerByte);

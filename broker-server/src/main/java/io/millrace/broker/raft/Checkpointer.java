@@ -8,6 +8,8 @@ import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
 import java.io.IOException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Semaphore;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
@@ -17,7 +19,8 @@ import org.slf4j.LoggerFactory;
 /**
  * Writes a checkpoint of a replica's state machine after a configured number of bytes or interval.
  *
- * <p>Threading: runs on the group's state machine thread, between batches of applied entries.
+ * <p>Threading: runs on the group's state machine thread, between batches of applied entries. That
+ * thread also sends the acks, so it only captures a periodic checkpoint, and another one writes it.
  *
  * <p>Durability: the log is fsynced up to the checkpoint index first, under every fsync policy. A
  * checkpoint beyond the end of the log therefore always indicates corruption.
@@ -34,11 +37,16 @@ final class Checkpointer {
   private final DiskSpace diskSpace;
   private final Supplier<ByteString> image;
   private final LongSupplier clockMillis;
+  private final Executor background;
   private final Consumer<Exception> onFailure;
-  private long lastIndex;
+
+  /** Held while a checkpoint is queued or being written. */
+  private final Semaphore writing = new Semaphore(1);
+
+  private volatile long writtenIndex;
   private long lastMillis;
   private long bytesSince;
-  private boolean stopped;
+  private volatile boolean stopped;
 
   Checkpointer(
       String name,
@@ -50,6 +58,7 @@ final class Checkpointer {
       DiskSpace diskSpace,
       Supplier<ByteString> image,
       LongSupplier clockMillis,
+      Executor background,
       Consumer<Exception> onFailure) {
     this.name = name;
     this.log = log;
@@ -59,17 +68,20 @@ final class Checkpointer {
     this.diskSpace = diskSpace;
     this.image = image;
     this.clockMillis = clockMillis;
+    this.background = background;
     this.onFailure = onFailure;
-    this.lastIndex = restoredIndex;
+    this.writtenIndex = restoredIndex;
     this.lastMillis = clockMillis.getAsLong();
   }
 
-  /** Records applied entries and writes a checkpoint if one is due. */
+  /** Records applied entries and starts a checkpoint if one is due. Does not block. */
   void applied(long index, long term, long bytes) {
     bytesSince += bytes;
-    if (bytesSince >= settings.checkpointBytes()
-        || clockMillis.getAsLong() - lastMillis >= settings.checkpointMillis()) {
-      write(index, term);
+    boolean due =
+        bytesSince >= settings.checkpointBytes()
+            || clockMillis.getAsLong() - lastMillis >= settings.checkpointMillis();
+    if (due && hasFreeSpace() && writing.availablePermits() > 0) {
+      captureAndWrite(index, term, background);
     }
   }
 
@@ -79,11 +91,11 @@ final class Checkpointer {
    * @return false if no such checkpoint can be written now
    */
   boolean ensureCheckpointAt(long index, long appliedIndex, long appliedTerm) {
-    if (store.newestIndex() < index) {
+    if (writtenIndex < index) {
       // Write even on a full disk: the checkpoint allows segments to be deleted.
-      writeNow(appliedIndex, appliedTerm);
+      captureAndWrite(appliedIndex, appliedTerm, Runnable::run);
     }
-    return !stopped && store.newestIndex() >= index;
+    return !stopped && writtenIndex >= index;
   }
 
   /** Disables further checkpoints. */
@@ -91,43 +103,67 @@ final class Checkpointer {
     stopped = true;
   }
 
-  /** Writes a final checkpoint to shorten the replay at the next start. */
+  /** Finishes a background write, and adds a final checkpoint to shorten the next replay. */
   void shutdown(long index, long term) {
-    write(index, term);
+    if (!hasFreeSpace()) {
+      stop();
+    }
+    captureAndWrite(index, term, Runnable::run);
   }
 
-  private void write(long index, long term) {
-    if (diskSpace.level() == DiskSpace.Level.CRITICAL) {
-      return; // Keep the remaining space for retention. The next start replays more of the log.
-    }
-    writeNow(index, term);
+  /** The last free space is kept for retention. The next start then replays more of the log. */
+  private boolean hasFreeSpace() {
+    return diskSpace.level() != DiskSpace.Level.CRITICAL;
   }
 
-  private void writeNow(long index, long term) {
-    // A majority can commit an entry before the local log has written it. In that case, wait for
-    // the next batch of entries.
-    if (stopped || index <= lastIndex || log.lastIndex() < index || log.termAt(index) != term) {
-      return;
-    }
-    PendingIo.Operation wait = log.pendingIo().begin();
-    try {
-      log.sync();
-      store.write(
-          Checkpoint.newBuilder()
-              .setIndex(index)
-              .setTerm(term)
-              .addAllConfigurations(configurations.upTo(index))
-              .setState(image.get())
-              .build());
-      lastIndex = index;
+  private void captureAndWrite(long index, long term, Executor writer) {
+    Checkpoint checkpoint = capture(index, term);
+    writing.acquireUninterruptibly(); // Waits for the previous write.
+    if (checkpoint == null || stopped) {
+      writing.release();
+    } else {
       lastMillis = clockMillis.getAsLong();
       bytesSince = 0;
-      LOG.debug("{}: wrote checkpoint at index {}", name, index);
-    } catch (IOException | RuntimeException e) {
-      stopped = true;
-      onFailure.accept(e);
-    } finally {
-      wait.close();
+      writer.execute(() -> write(checkpoint));
     }
+  }
+
+  /** Returns null if no checkpoint can be taken at this index. */
+  private Checkpoint capture(long index, long term) {
+    // A majority can commit an entry before the local log has written it. In that case, wait for
+    // the next batch of entries.
+    if (stopped || index <= writtenIndex || log.lastIndex() < index || log.termAt(index) != term) {
+      return null;
+    }
+    try {
+      return Checkpoint.newBuilder()
+          .setIndex(index)
+          .setTerm(term)
+          .addAllConfigurations(configurations.upTo(index))
+          .setState(image.get())
+          .build();
+    } catch (RuntimeException e) {
+      fail(e);
+      return null;
+    }
+  }
+
+  private void write(Checkpoint checkpoint) {
+    PendingIo.Operation operation = log.pendingIo().begin();
+    try (operation) {
+      log.sync();
+      store.write(checkpoint);
+      writtenIndex = checkpoint.getIndex();
+      LOG.debug("{}: wrote checkpoint at index {}", name, writtenIndex);
+    } catch (IOException | RuntimeException e) {
+      fail(e);
+    } finally {
+      writing.release();
+    }
+  }
+
+  private void fail(Exception cause) {
+    stop();
+    onFailure.accept(cause);
   }
 }

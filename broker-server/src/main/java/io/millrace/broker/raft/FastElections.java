@@ -144,9 +144,14 @@ public final class FastElections implements AutoCloseable {
           (int) elections.values().stream().filter(election -> !election.settled()).count();
       int timeout = firstTimeoutMillis + waiting * MILLIS_PER_GROUP;
       for (Replica replica : affected) {
-        Election election =
-            new Election(deadBroker, now, timeout, rank(replica, deadBroker), 0, false);
-        replica.beginFastElection(timeout, election.firstTryMillis());
+        int rank = rank(replica, deadBroker);
+        // A new group has no leader to wait for, so its first candidate gets a head start.
+        int ownTimeout =
+            rank == 0 && replica.term() == 0
+                ? Math.max(CHECK_MILLIS, timeout - RANK_DELAY_MILLIS)
+                : timeout;
+        Election election = new Election(deadBroker, now, ownTimeout, rank, 0, false);
+        replica.beginFastElection(ownTimeout, election.firstTryMillis());
         elections.put(replica, election);
         timeout += MILLIS_PER_GROUP;
       }

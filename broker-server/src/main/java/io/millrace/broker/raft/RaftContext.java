@@ -1,8 +1,10 @@
 package io.millrace.broker.raft;
 
 import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.RateThrottler;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.transport.RaftTransport;
@@ -10,15 +12,18 @@ import io.millrace.broker.raft.transport.RaftTransport;
 /**
  * The services shared by all replicas of a broker.
  *
+ * @param catchUpRate the limit shared by all lagging followers of this broker's leaders
  * @param rebooted whether the machine has rebooted since the broker last ran, so that unsynced
  *     writes may be lost
  */
 public record RaftContext(
     BrokerExecutors executors,
+    Scheduler scheduler,
     Disk disk,
     HardStateStore hardState,
     PeerNetwork network,
     RaftTransport requests,
     RaftSettings settings,
     DiskSpace diskSpace,
+    RateThrottler catchUpRate,
     boolean rebooted) {}

@@ -4,6 +4,7 @@ import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.State;
 import com.alipay.sofa.jraft.entity.Task;
+import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import io.millrace.broker.log.LogFailedException;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.repair.LogSalvage;
@@ -22,10 +23,14 @@ import io.millrace.broker.raft.transport.GroupNodeOptions;
 import io.millrace.broker.raft.transport.InstallSnapshotGuard;
 import io.millrace.broker.raft.transport.NodeMessages;
 import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.jraft.RaftPools;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -57,6 +62,7 @@ public final class Replica implements RaftGroup {
   private final Consumer<String> onFailure;
   private final AtomicBoolean failed = new AtomicBoolean();
   private final ConfigurationHistory configurations = new ConfigurationHistory();
+  private final Map<Integer, CatchUpThrottle> throttlesByBroker = new ConcurrentHashMap<>();
   private final HardStateMetaStorage metaStorage;
   private final NodeImpl node;
   private final ReplicaMembers members;
@@ -126,6 +132,7 @@ public final class Replica implements RaftGroup {
             context.diskSpace(),
             stateMachine::checkpoint,
             System::currentTimeMillis,
+            RaftPools.checkpoints(),
             this::storageFailed);
 
     SegmentLogStorage storage =
@@ -175,7 +182,8 @@ public final class Replica implements RaftGroup {
                 node.getNodeState() == State.STATE_UNINITIALIZED
                     ? new Configuration()
                     : members.receivers(),
-            members::setReplicators);
+            members::setReplicators,
+            this::appendResponseExecutor);
     NodeOptionsFactory.apply(options, context.settings());
     options.setServiceFactory(new ReplicaStorages(storage, snapshots, metaStorage));
     options.setFsm(bridge);
@@ -187,6 +195,32 @@ public final class Replica implements RaftGroup {
     options.setRaftMetaUri("votes");
     options.setSnapshotUri("checkpoint");
     return options;
+  }
+
+  private Executor appendResponseExecutor(int follower, AppendEntriesRequest request) {
+    long lastIndex = log.lastIndex();
+    Executor throttled =
+        throttlesByBroker
+            .computeIfAbsent(
+                follower,
+                id ->
+                    new CatchUpThrottle(
+                        context.catchUpRate(), context.scheduler(), RaftPools.catchUp()))
+            .responseExecutor(request, () -> members.isNeededForQuorum(follower, lastIndex));
+    return handler ->
+        throttled.execute(
+            () -> {
+              handler.run();
+              // A heartbeat commits only the entries that its recipient has acknowledged.
+              announceCommitIndex();
+            });
+  }
+
+  /** See {@link ReplicaStateMachine#isReadOnFollowers}. */
+  void announceCommitIndex() {
+    if (stateMachine.isReadOnFollowers() && isLeader()) {
+      RaftPools.callbacks().execute(members::sendHeartbeats);
+    }
   }
 
   private final class GuardView implements AppendEntriesGuard.Applied, InstallSnapshotGuard.Log {

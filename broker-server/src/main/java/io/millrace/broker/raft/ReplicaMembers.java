@@ -7,6 +7,7 @@ import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.Replicator;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
+import com.alipay.sofa.jraft.rpc.RpcResponseClosureAdapter;
 import com.alipay.sofa.jraft.util.Utils;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.message.ConfigurationAt;
@@ -162,8 +163,40 @@ public final class ReplicaMembers {
     PeerId peer = voterOn(brokerId);
     return peer != null
         && respondedWithinLease(peer)
-        && appliedIndex - Replicator.getNextIndexUnsafe(replicators.getReplicator(peer))
-            < MAX_LAG_ENTRIES;
+        && appliedIndex - nextIndex(peer) < MAX_LAG_ENTRIES;
+  }
+
+  /**
+   * Returns false only if a majority of the voters, not counting the given broker, is in contact
+   * with this leader and has stored the entry at {@code index}.
+   */
+  boolean isNeededForQuorum(int brokerId, long index) {
+    Collection<PeerId> voters = voters();
+    long others =
+        voters.stream()
+            .filter(peer -> PeerIds.brokerOf(peer) != brokerId && isInContact(peer))
+            .filter(peer -> peer.equals(spec.self()) || nextIndex(peer) > index)
+            .count();
+    return others <= voters.size() / 2 || configurations.isJoint();
+  }
+
+  /** Sends extra heartbeats, which carry the commit index. Takes the replicators' locks. */
+  void sendHeartbeats() {
+    for (PeerId peer : voters()) {
+      replicators.sendHeartbeat(
+          peer,
+          new RpcResponseClosureAdapter<>() {
+            @Override
+            public void run(Status status) {
+              // The periodic heartbeats handle failures.
+            }
+          });
+    }
+  }
+
+  /** Returns the first index that a follower has not acknowledged, or -1 if it is unknown. */
+  private long nextIndex(PeerId peer) {
+    return Replicator.getNextIndexUnsafe(replicators.getReplicator(peer));
   }
 
   /** See {@link Replica#transferLeadership}. */

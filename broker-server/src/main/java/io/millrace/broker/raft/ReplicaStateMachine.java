@@ -62,6 +62,14 @@ public interface ReplicaStateMachine {
     return true;
   }
 
+  /**
+   * Returns whether followers act on this state. If so, the leader tells them of each commit at
+   * once, instead of with the next entry or periodic heartbeat. Called on any thread.
+   */
+  default boolean isReadOnFollowers() {
+    return false;
+  }
+
   /** Called on any thread when the replica fails. */
   void failed(String reason);
 }

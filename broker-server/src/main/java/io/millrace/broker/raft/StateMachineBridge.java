@@ -87,6 +87,7 @@ final class StateMachineBridge extends StateMachineAdapter {
     }
     stateMachine.applyBatchEnd(appliedIndex);
     observer.entriesApplied();
+    replica.announceCommitIndex();
     checkpointer.applied(appliedIndex, appliedTerm, bytes);
   }
 

@@ -192,6 +192,20 @@ class PartitionLogReadTest {
   }
 
   @Test
+  void lookupNearTheTailDoesNotReadTheIndexFile() throws IOException {
+    try (PartitionLog log = open(1 << 28, LogListener.NONE)) {
+      for (int index = 1; index <= 1000; index++) {
+        log.append(List.of(new BatchEntry(index, 1, records(1, 4096, 1, 1))));
+      }
+      long reads = disk.reads();
+      log.logTimeAt(990);
+      assertThat(disk.reads()).isEqualTo(reads);
+      log.logTimeAt(10);
+      assertThat(disk.reads()).isGreaterThan(reads);
+    }
+  }
+
+  @Test
   void rebuildsIndexDeletedWhileOpen() throws IOException {
     LogScript script = new LogScript(8, FsyncPolicy.ALWAYS, 1024);
     script.open();

@@ -1,6 +1,7 @@
 package io.millrace.broker.raft;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.config.TestConfigs;
@@ -18,10 +19,15 @@ import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Queue;
 import java.util.TreeMap;
 import java.util.UUID;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -29,13 +35,17 @@ import org.junit.jupiter.api.Timeout;
 class CheckpointerTest {
 
   private static final Path DIRECTORY = Path.of("/data/t-0");
+  private static final long DUE_BYTES = 64 << 20;
 
   private final SimulatedDisk disk = new SimulatedDisk(1);
+  private final Queue<Runnable> background = new ArrayDeque<>();
+  private String state = "first";
+  private PartitionLog log;
+  private Checkpointer checkpointer;
 
-  /** A blocked checkpoint stalls the state machine, so hung disk detection must see it. */
-  @Test
-  void reportsEveryFsyncAsDiskWait() throws IOException {
-    PartitionLog log =
+  @BeforeEach
+  void appendTwoEntries() throws IOException {
+    log =
         PartitionLog.open(
             disk,
             DIRECTORY,
@@ -43,7 +53,7 @@ class CheckpointerTest {
             new LogConfig(FsyncPolicy.OS, 0, 1 << 20),
             RecoveryHint.NONE,
             LogListener.NONE);
-    Checkpointer checkpointer =
+    checkpointer =
         new Checkpointer(
             "g",
             log,
@@ -52,19 +62,68 @@ class CheckpointerTest {
             RaftSettings.from(TestConfigs.defaults()),
             0,
             new DiskSpace(disk, Path.of("/data"), new DiskSpace.Limits(1 << 20, 1 << 19, 1 << 18)),
-            () -> ByteString.copyFromUtf8("state"),
+            () -> ByteString.copyFromUtf8(state),
             () -> 0,
+            background::add,
             cause -> {
               throw new AssertionError(cause);
             });
     log.append(List.of(new BatchEntry(1, 1, TestBatches.records(1, 300, 1000, 1))));
+    log.append(List.of(new BatchEntry(2, 1, TestBatches.records(1, 300, 1000, 1))));
+  }
+
+  @AfterEach
+  void closeLog() throws IOException {
+    log.close();
+  }
+
+  @Test
+  void capturesTheStateAtOnceAndFsyncsInTheBackground() throws IOException {
+    List<String> synced = new ArrayList<>();
+    disk.beforeSync(path -> synced.add(extension(path)));
+
+    checkpointer.applied(1, 1, DUE_BYTES);
+    state = "second";
+    checkpointer.applied(2, 1, DUE_BYTES);
+    assertThat(synced).isEmpty();
+    assertThat(background).hasSize(1);
+
+    background.remove().run();
+    assertThat(synced).containsSubsequence("log", "tmp");
+    assertThat(stored()).containsExactly("1 first");
+  }
+
+  @Test
+  void shutdownWaitsForTheBackgroundWrite() throws Exception {
+    checkpointer.applied(1, 1, DUE_BYTES);
+    state = "second";
+    var shutdown = new Thread(() -> checkpointer.shutdown(2, 1));
+    shutdown.start();
+    await().until(() -> shutdown.getState() == Thread.State.WAITING);
+
+    background.remove().run();
+    shutdown.join();
+
+    assertThat(stored()).containsExactly("2 second", "1 first");
+  }
+
+  /** Without fsync on append, a checkpoint may be the only operation that notices a hung disk. */
+  @Test
+  void reportsEveryFsyncAsDiskWait() {
     Map<String, Boolean> waits = new TreeMap<>();
-    disk.beforeSync(
-        path ->
-            waits.put(path.toString().replaceAll(".*\\.", ""), log.pendingIo().longestNanos() > 0));
+    disk.beforeSync(path -> waits.put(extension(path), log.pendingIo().longestNanos() > 0));
     checkpointer.shutdown(1, 1);
     assertThat(waits).containsEntry("log", true).containsEntry("tmp", true);
     assertThat(log.pendingIo().longestNanos()).isZero();
-    log.close();
+  }
+
+  private static String extension(Path path) {
+    return path.toString().replaceAll(".*\\.", "");
+  }
+
+  private List<String> stored() throws IOException {
+    return CheckpointStore.open(disk, DIRECTORY).checkpoints().stream()
+        .map(each -> each.getIndex() + " " + each.getState().toStringUtf8())
+        .toList();
   }
 }

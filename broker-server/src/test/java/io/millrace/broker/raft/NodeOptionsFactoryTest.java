@@ -88,7 +88,8 @@ class NodeOptionsFactoryTest {
   @Test
   void derivesTimersFromElectionTimeout() {
     JRaftRuntime.ensureStarted();
-    GroupNodeOptions options = new GroupNodeOptions("g", null, null, Configuration::new, r -> {});
+    GroupNodeOptions options =
+        new GroupNodeOptions("g", null, null, Configuration::new, r -> {}, null);
     NodeOptionsFactory.apply(options, new RaftSettings(2000, 1, 1, 1, 0, 1));
     assertThat(options.getElectionTimeoutMs()).isEqualTo(2000);
     assertThat(options.getRaftOptions().getElectionHeartbeatFactor()).isEqualTo(4);
@@ -101,7 +102,8 @@ class NodeOptionsFactoryTest {
   @Test
   void retriesALostInstallSnapshotAsSoonAsOtherRequests() {
     JRaftRuntime.ensureStarted();
-    GroupNodeOptions options = new GroupNodeOptions("g", null, null, Configuration::new, r -> {});
+    GroupNodeOptions options =
+        new GroupNodeOptions("g", null, null, Configuration::new, r -> {}, null);
     NodeOptionsFactory.apply(options, new RaftSettings(2000, 1, 1, 1, 0, 1));
     assertThat(options.getRpcInstallSnapshotTimeout()).isEqualTo(options.getRpcDefaultTimeout());
   }

@@ -204,6 +204,7 @@ class PrefixTruncatorTest {
             space,
             () -> ByteString.copyFromUtf8("state"),
             () -> 0,
+            Runnable::run,
             this::failed);
     release =
         new PrefixTruncator(

@@ -229,6 +229,11 @@ public final class MetadataGroup implements ReplicaStateMachine {
   }
 
   @Override
+  public boolean isReadOnFollowers() {
+    return true;
+  }
+
+  @Override
   public ByteString checkpoint() {
     return applied.image();
   }

@@ -133,13 +133,15 @@ final class PeerRpcClient implements RpcClient {
   }
 
   /** Chooses the pool for the response callback, which may block. */
-  private static Executor poolOf(int brokerId, Object request) {
-    if (!(request instanceof AppendEntriesRequest)) {
+  private Executor poolOf(int brokerId, Object request) {
+    if (!(request instanceof AppendEntriesRequest append)) {
       return RaftPools.callbacks();
     }
-    return HeartbeatBatch.isHeartbeat(request)
-        ? RaftPools.heartbeats()
-        : RaftPools.entriesTo(brokerId);
+    if (HeartbeatBatch.isHeartbeat(append)) {
+      return RaftPools.heartbeats();
+    }
+    Executor throttled = group.appendResponses.executorFor(brokerId, append);
+    return handler -> RaftPools.entriesTo(brokerId).execute(() -> throttled.execute(handler));
   }
 
   private void send(int brokerId, Object request, InvokeCallback callback, long timeoutMs)
