@@ -441,6 +441,8 @@
         <version>3.14.0</version>
         <configuration>
           <parameters>true</parameters>
+          <!-- By default, each string concatenation generates code when it first runs. -->
+          <compilerArgument>-XDstringConcat=inline</compilerArgument>
         </configuration>
       </plugin>
       <plugin>

@@ -9,6 +9,7 @@ COPY --from=build /src/tools/target/lib /opt/millrace/lib
 COPY bin/millrace docker/start-broker docker/check-health /opt/millrace/bin/
 COPY docker/broker.properties /etc/millrace/
 ENV PATH=/opt/millrace/bin:$PATH
+RUN MILLRACE_CDS=wait millrace --version
 WORKDIR /var/lib/millrace
 RUN useradd --system --create-home millrace && mkdir data shared && chown -R millrace .
 USER millrace

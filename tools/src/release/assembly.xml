@@ -12,6 +12,9 @@
     <fileSet>
       <directory>target/lib</directory>
       <outputDirectory>lib</outputDirectory>
+      <excludes>
+        <exclude>classes-*/**</exclude>
+      </excludes>
     </fileSet>
     <fileSet>
       <directory>src/release/conf</directory>

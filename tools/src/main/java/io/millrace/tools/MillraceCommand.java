@@ -51,8 +51,6 @@ import picocli.CommandLine.Spec;
     scope = ScopeType.INHERIT,
     synopsisSubcommandLabel = "COMMAND")
 public final class MillraceCommand {
-  private static final String LOGGING_PROPERTY = "logback.configurationFile";
-
   private static final List<Class<?>> COMMANDS =
       List.of(
           QuickstartCommand.class,
@@ -80,9 +78,8 @@ public final class MillraceCommand {
 
   public static void main(String[] args) {
     boolean broker = args.length > 1 && args[0].equals("broker") && args[1].equals("start");
-    if (!broker && System.getProperty(LOGGING_PROPERTY) == null) {
-      // Must be set before the first logger is created. A broker uses logback.xml instead.
-      System.setProperty(LOGGING_PROPERTY, "millrace-tools-logback.xml");
+    if (!broker) {
+      LogConfigurator.useCommandLogging();
     }
     System.exit(execute(Terminal.system(), args));
   }

@@ -148,6 +148,7 @@ class DeploymentIT {
     environment.put("ROOT", ROOT.toString());
     environment.put("PATH", ROOT + "/bin:" + ROOT + "/docker:" + System.getenv("PATH"));
     environment.put("MILLRACE_APP", ROOT + "/tools/target/lib");
+    environment.put("MILLRACE_CDS", "off");
     environment.put("MILLRACE_JAVA_OPTIONS", "-Xmx256m -XX:TieredStopAtLevel=1");
     Process process = builder.start();
     processes.add(process);

@@ -20,7 +20,7 @@ import java.util.function.Predicate;
  */
 public final class ClusterProbe {
   static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
-  private static final long POLL_MILLIS = 150;
+  private static final long POLL_MILLIS = 50;
 
   private final MillraceClient client;
   private final List<ClusterHealth.Broker> brokers;

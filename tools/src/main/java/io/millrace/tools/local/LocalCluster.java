@@ -53,6 +53,7 @@ public final class LocalCluster {
   public static final String DEFAULT_HEAP = "512m";
   static final int DEFAULT_BROKERS = 3;
   static final String DEFAULT_HOST = "127.0.0.1";
+  private static final long READY_POLL_MILLIS = 50;
   private static final long MIN_HEAP_BYTES = 64L << 20;
 
   private final ClusterHome home;
@@ -240,7 +241,7 @@ public final class LocalCluster {
     var elapsed = Stopwatch.start();
     for (BrokerProcess broker : launch(ids, javaOptions)) {
       int id = broker.id();
-      if (!Waits.until(timeout.minusNanos(elapsed.nanos()), broker::isReady)) {
+      if (!Waits.until(timeout.minusNanos(elapsed.nanos()), READY_POLL_MILLIS, broker::isReady)) {
         throw new CommandException(
             "broker %d is still starting after %s; see %s", id, elapsed, home.logFile(id));
       }
@@ -259,14 +260,27 @@ public final class LocalCluster {
         if (broker.isDown()) {
           requireFreePorts(file.member(id), "stop the program that uses the port");
           prepareDataDirectory(file.member(id));
-          int javaVersion = Runtime.version().feature();
           broker.start(
-              BrokerProcess.javaCommand(javaVersion, file.heap(), javaOptions, writeConfig(id)));
+              BrokerProcess.javaCommand(
+                  file.heap(), withCompilerChoice(javaOptions), writeConfig(id)));
           launched.add(broker);
         }
       }
     }
     return launched;
+  }
+
+  /**
+   * Disables the optimizing compiler on a small machine, where it would compete with the brokers
+   * for minutes. TLS needs its AES intrinsics. The user's options come last, so they take
+   * precedence.
+   */
+  private List<String> withCompilerChoice(List<String> javaOptions) {
+    var options = new ArrayList<>(javaOptions);
+    if (!file.secure() && Runtime.getRuntime().availableProcessors() < 2 * file.brokers().size()) {
+      options.add(0, "-XX:TieredStopAtLevel=1");
+    }
+    return options;
   }
 
   /** Creates a missing secret, unless running brokers still use the old one. */

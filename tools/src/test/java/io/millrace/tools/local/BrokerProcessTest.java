@@ -91,8 +91,7 @@ class BrokerProcessTest {
     await()
         .until(
             () ->
-                ProcessHandle.current()
-                    .children()
+                ProcessHandle.allProcesses()
                     .noneMatch(
                         child -> child.info().commandLine().orElse("").contains(mark.toString())));
     assertThat(mark).doesNotExist();
@@ -157,14 +156,9 @@ class BrokerProcessTest {
   }
 
   @Test
-  void userOptionsOverrideDefaultsAndNewFlagsNeedANewJvm() {
-    Path config = Path.of("broker.properties");
-
-    assertThat(BrokerProcess.javaCommand(17, "1g", List.of("-Dx=y"), config))
-        .contains("-Xmx1g")
-        .containsSequence("-Dx=y", "-cp")
-        .noneMatch(option -> option.contains("-access="));
-    assertThat(BrokerProcess.javaCommand(25, "1g", List.of(), config))
-        .contains("--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow");
+  void userOptionsOverrideDefaults() throws IOException {
+    assertThat(BrokerProcess.javaCommand("1g", List.of("-Dx=y"), Path.of("broker.properties")))
+        .containsSubsequence("-Xmx1g", "-XX:+ExitOnOutOfMemoryError", "-Dx=y", "-cp")
+        .noneMatch(option -> option.startsWith("#"));
   }
 }
