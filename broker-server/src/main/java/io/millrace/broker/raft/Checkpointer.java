@@ -7,6 +7,7 @@ import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
+import io.millrace.jraft.RaftPools;
 import java.io.IOException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
@@ -93,7 +94,7 @@ final class Checkpointer {
   boolean ensureCheckpointAt(long index, long appliedIndex, long appliedTerm) {
     if (writtenIndex < index) {
       // Write even on a full disk: the checkpoint allows segments to be deleted.
-      captureAndWrite(appliedIndex, appliedTerm, Runnable::run);
+      writeNow(appliedIndex, appliedTerm);
     }
     return !stopped && writtenIndex >= index;
   }
@@ -108,12 +109,17 @@ final class Checkpointer {
     if (!hasFreeSpace()) {
       stop();
     }
-    captureAndWrite(index, term, Runnable::run);
+    writeNow(index, term);
   }
 
   /** The last free space is kept for retention. The next start then replays more of the log. */
   private boolean hasFreeSpace() {
     return diskSpace.level() != DiskSpace.Level.CRITICAL;
+  }
+
+  private void writeNow(long index, long term) {
+    RaftPools.beforeBlocking();
+    captureAndWrite(index, term, Runnable::run);
   }
 
   private void captureAndWrite(long index, long term, Executor writer) {
