@@ -33,7 +33,8 @@ public final class TemporaryPostgres implements AutoCloseable {
 
   private TemporaryPostgres(Process script, String port, String password) {
     this.script = script;
-    this.jdbcUrl = "jdbc:postgresql://127.0.0.1:" + port + "/postgres?user=postgres&password=" + password;
+    this.jdbcUrl =
+        "jdbc:postgresql://127.0.0.1:" + port + "/postgres?user=postgres&password=" + password;
   }
 
   /** Returns whether the server's binaries were found. */
@@ -43,10 +44,16 @@ public final class TemporaryPostgres implements AutoCloseable {
 
   private static Optional<File> binaries() {
     String[] path = System.getenv().getOrDefault("PATH", "").split(File.pathSeparator);
-    Stream<File> debian = Stream.ofNullable(new File("/usr/lib/postgresql").listFiles()).flatMap(Stream::of)
-            .sorted(Comparator.reverseOrder()).map(version -> new File(version, "bin"));
+    Stream<File> debian =
+        Stream.ofNullable(new File("/usr/lib/postgresql").listFiles())
+            .flatMap(Stream::of)
+            .sorted(Comparator.reverseOrder())
+            .map(version -> new File(version, "bin"));
     return Stream.concat(debian, Stream.of(path).map(File::new))
-        .filter(bin -> Stream.of("initdb", "pg_ctl", "postgres").allMatch(program -> new File(bin, program).canExecute()))
+        .filter(
+            bin ->
+                Stream.of("initdb", "pg_ctl", "postgres")
+                    .allMatch(program -> new File(bin, program).canExecute()))
         .findFirst();
   }
 
@@ -56,7 +63,8 @@ public final class TemporaryPostgres implements AutoCloseable {
    * @throws IOException if PostgreSQL is not installed or does not start
    */
   public static TemporaryPostgres start() throws IOException {
-    String missing = "PostgreSQL is not installed; run `apt-get install postgresql` or put initdb on the PATH";
+    String missing =
+        "PostgreSQL is not installed; run `apt-get install postgresql` or put initdb on the PATH";
     String bin = binaries().orElseThrow(() -> new IOException(missing)).getAbsolutePath();
     String password = UUID.randomUUID().toString();
     // Another process may take a free port before the server binds it, so offer two.

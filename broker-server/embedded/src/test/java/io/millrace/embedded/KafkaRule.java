@@ -1,42 +1,43 @@
 package io.millrace.embedded;
 
 import static io.millrace.client.admin.Acl.Operation.ADMIN;
+import static io.millrace.client.admin.Acl.Operation.READ;
+import static io.millrace.client.admin.Acl.Operation.WRITE;
+
 import io.millrace.client.admin.Acl;
-import org.apache.kafka.common.message.AlterConfigsRequestData;
-import org.apache.kafka.common.message.IncrementalAlterConfigsRequestData.AlterableConfig;
-import org.apache.kafka.common.protocol.ApiKeys;
-import org.apache.kafka.common.protocol.ApiMessage;
+import java.util.List;
+import java.util.Set;
 import org.apache.kafka.common.compress.Compression;
 import org.apache.kafka.common.config.ConfigResource;
-import org.apache.kafka.common.message.CreateTopicsRequestData.CreatableTopic;
+import org.apache.kafka.common.message.AlterConfigsRequestData;
 import org.apache.kafka.common.message.CreatePartitionsRequestData;
 import org.apache.kafka.common.message.CreatePartitionsRequestData.CreatePartitionsTopic;
 import org.apache.kafka.common.message.CreateTopicsRequestData;
+import org.apache.kafka.common.message.CreateTopicsRequestData.CreatableTopic;
 import org.apache.kafka.common.message.DeleteGroupsRequestData;
-import org.apache.kafka.common.message.DeleteRecordsRequestData.DeleteRecordsPartition;
 import org.apache.kafka.common.message.DeleteRecordsRequestData;
+import org.apache.kafka.common.message.DeleteRecordsRequestData.DeleteRecordsPartition;
 import org.apache.kafka.common.message.DeleteRecordsRequestData.DeleteRecordsTopic;
-import org.apache.kafka.common.message.DeleteTopicsRequestData.DeleteTopicState;
 import org.apache.kafka.common.message.DeleteTopicsRequestData;
+import org.apache.kafka.common.message.DeleteTopicsRequestData.DeleteTopicState;
 import org.apache.kafka.common.message.DescribeClusterRequestData;
 import org.apache.kafka.common.message.DescribeConfigsRequestData;
 import org.apache.kafka.common.message.DescribeConfigsRequestData.DescribeConfigsResource;
 import org.apache.kafka.common.message.DescribeGroupsRequestData;
-import org.apache.kafka.common.message.FetchRequestData.FetchPartition;
 import org.apache.kafka.common.message.FetchRequestData;
+import org.apache.kafka.common.message.FetchRequestData.FetchPartition;
 import org.apache.kafka.common.message.FetchRequestData.FetchTopic;
 import org.apache.kafka.common.message.FindCoordinatorRequestData;
 import org.apache.kafka.common.message.HeartbeatRequestData;
 import org.apache.kafka.common.message.IncrementalAlterConfigsRequestData;
+import org.apache.kafka.common.message.IncrementalAlterConfigsRequestData.AlterableConfig;
 import org.apache.kafka.common.message.InitProducerIdRequestData;
 import org.apache.kafka.common.message.JoinGroupRequestData;
 import org.apache.kafka.common.message.LeaveGroupRequestData;
-import java.util.List;
 import org.apache.kafka.common.message.ListGroupsRequestData;
-import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsPartition;
 import org.apache.kafka.common.message.ListOffsetsRequestData;
+import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsPartition;
 import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsTopic;
-import org.apache.kafka.common.record.internal.MemoryRecords;
 import org.apache.kafka.common.message.MetadataRequestData;
 import org.apache.kafka.common.message.MetadataRequestData.MetadataRequestTopic;
 import org.apache.kafka.common.message.OffsetCommitRequestData;
@@ -50,14 +51,14 @@ import org.apache.kafka.common.message.OffsetFetchRequestData.OffsetFetchRequest
 import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData;
 import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData.OffsetForLeaderPartition;
 import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData.OffsetForLeaderTopic;
-import org.apache.kafka.common.message.ProduceRequestData.PartitionProduceData;
 import org.apache.kafka.common.message.ProduceRequestData;
-import static io.millrace.client.admin.Acl.Operation.READ;
-import java.util.Set;
-import org.apache.kafka.common.record.internal.SimpleRecord;
-import org.apache.kafka.common.message.SyncGroupRequestData;
+import org.apache.kafka.common.message.ProduceRequestData.PartitionProduceData;
 import org.apache.kafka.common.message.ProduceRequestData.TopicProduceData;
-import static io.millrace.client.admin.Acl.Operation.WRITE;
+import org.apache.kafka.common.message.SyncGroupRequestData;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.ApiMessage;
+import org.apache.kafka.common.record.internal.MemoryRecords;
+import org.apache.kafka.common.record.internal.SimpleRecord;
 
 /**
  * The expected access rule of a Kafka API.
@@ -66,142 +67,164 @@ import static io.millrace.client.admin.Acl.Operation.WRITE;
  * @param needs the weakest ACLs that together allow the request
  */
 record KafkaRule(ApiMessage request, List<Acl> needs) {
-/** The APIs that need no login. */
-static final Set<ApiKeys> PUBLIC = Set.of(ApiKeys.API_VERSIONS, ApiKeys.SASL_HANDSHAKE, ApiKeys.SASL_AUTHENTICATE);
+  /** The APIs that need no login. */
+  static final Set<ApiKeys> PUBLIC =
+      Set.of(ApiKeys.API_VERSIONS, ApiKeys.SASL_HANDSHAKE, ApiKeys.SASL_AUTHENTICATE);
 
-/** The APIs that any ACL on their resources allows. */
-static final Set<ApiKeys> DESCRIBING = Set.of(ApiKeys.METADATA, ApiKeys.LIST_OFFSETS, ApiKeys.OFFSET_FOR_LEADER_EPOCH, ApiKeys.DESCRIBE_CONFIGS, ApiKeys.FIND_COORDINATOR, ApiKeys.OFFSET_FETCH, ApiKeys.DESCRIBE_GROUPS);
+  /** The APIs that any ACL on their resources allows. */
+  static final Set<ApiKeys> DESCRIBING =
+      Set.of(
+          ApiKeys.METADATA,
+          ApiKeys.LIST_OFFSETS,
+          ApiKeys.OFFSET_FOR_LEADER_EPOCH,
+          ApiKeys.DESCRIBE_CONFIGS,
+          ApiKeys.FIND_COORDINATOR,
+          ApiKeys.OFFSET_FETCH,
+          ApiKeys.DESCRIBE_GROUPS);
 
-private static final byte TOPIC = ConfigResource.Type.TOPIC.id();
+  private static final byte TOPIC = ConfigResource.Type.TOPIC.id();
 
-/** Returns the rule for a user, a topic and a group that all have the given name. */
-static KafkaRule of(ApiKeys api, String name) {
- Acl read = Acl.topic(name, READ, name);
- Acl write = Acl.topic(name, WRITE, name);
- Acl admin = Acl.topic(name, ADMIN, name);
- Acl member = Acl.group(name, READ, name);
- Acl groupAdmin = Acl.group(name, ADMIN, name);
- return switch (api) {
-  case DESCRIBE_CLUSTER -> rule(new DescribeClusterRequestData());
-  case METADATA -> rule(metadata(new MetadataRequestTopic().setName(name)), read);
-  case INIT_PRODUCER_ID -> rule(new InitProducerIdRequestData().setTransactionalId(null), write);
-  case PRODUCE -> rule(produce(name), write);
-  case FETCH -> rule(fetch(name), read);
-  case LIST_OFFSETS -> rule(listOffsets(name), read);
-  case OFFSET_FOR_LEADER_EPOCH -> rule(endOffset(name), read);
-  case DELETE_RECORDS -> rule(deleteRecords(name), admin);
-  case CREATE_TOPICS -> rule(createTopic(name), admin);
-  case DELETE_TOPICS -> rule(deleteTopic(new DeleteTopicState().setName(name)), admin);
-  case CREATE_PARTITIONS -> rule(createPartitions(name), admin);
-  case DESCRIBE_CONFIGS -> rule(describeConfigs(ConfigResource.Type.TOPIC, name), read);
-  case ALTER_CONFIGS -> rule(alterConfigs(name), admin);
-  case INCREMENTAL_ALTER_CONFIGS -> rule(alterIncrementally(name), admin);
-  case FIND_COORDINATOR -> rule(new FindCoordinatorRequestData().setCoordinatorKeys(List.of(name)), member);
-  case JOIN_GROUP -> rule(new JoinGroupRequestData().setGroupId(name), member);
-  case SYNC_GROUP -> rule(new SyncGroupRequestData().setGroupId(name), member);
-  case HEARTBEAT -> rule(new HeartbeatRequestData().setGroupId(name), member);
-  case LEAVE_GROUP -> rule(new LeaveGroupRequestData().setGroupId(name), member);
-  case OFFSET_COMMIT -> rule(commit(name, name), member, read);
-  case OFFSET_FETCH -> rule(fetchOffset(name), member, read);
-  case OFFSET_DELETE -> rule(deleteOffset(name), groupAdmin, read);
-  case LIST_GROUPS -> rule(new ListGroupsRequestData());
-  case DESCRIBE_GROUPS -> rule(new DescribeGroupsRequestData().setGroups(List.of(name)), member);
-  case DELETE_GROUPS -> rule(new DeleteGroupsRequestData().setGroupsNames(List.of(name)), groupAdmin);
-  default -> throw new AssertionError(api + " has no rule. Authorize it and add it here");
- };
-}
+  /** Returns the rule for a user, a topic and a group that all have the given name. */
+  static KafkaRule of(ApiKeys api, String name) {
+    Acl read = Acl.topic(name, READ, name);
+    Acl write = Acl.topic(name, WRITE, name);
+    Acl admin = Acl.topic(name, ADMIN, name);
+    Acl member = Acl.group(name, READ, name);
+    Acl groupAdmin = Acl.group(name, ADMIN, name);
+    return switch (api) {
+      case DESCRIBE_CLUSTER -> rule(new DescribeClusterRequestData());
+      case METADATA -> rule(metadata(new MetadataRequestTopic().setName(name)), read);
+      case INIT_PRODUCER_ID ->
+          rule(new InitProducerIdRequestData().setTransactionalId(null), write);
+      case PRODUCE -> rule(produce(name), write);
+      case FETCH -> rule(fetch(name), read);
+      case LIST_OFFSETS -> rule(listOffsets(name), read);
+      case OFFSET_FOR_LEADER_EPOCH -> rule(endOffset(name), read);
+      case DELETE_RECORDS -> rule(deleteRecords(name), admin);
+      case CREATE_TOPICS -> rule(createTopic(name), admin);
+      case DELETE_TOPICS -> rule(deleteTopic(new DeleteTopicState().setName(name)), admin);
+      case CREATE_PARTITIONS -> rule(createPartitions(name), admin);
+      case DESCRIBE_CONFIGS -> rule(describeConfigs(ConfigResource.Type.TOPIC, name), read);
+      case ALTER_CONFIGS -> rule(alterConfigs(name), admin);
+      case INCREMENTAL_ALTER_CONFIGS -> rule(alterIncrementally(name), admin);
+      case FIND_COORDINATOR ->
+          rule(new FindCoordinatorRequestData().setCoordinatorKeys(List.of(name)), member);
+      case JOIN_GROUP -> rule(new JoinGroupRequestData().setGroupId(name), member);
+      case SYNC_GROUP -> rule(new SyncGroupRequestData().setGroupId(name), member);
+      case HEARTBEAT -> rule(new HeartbeatRequestData().setGroupId(name), member);
+      case LEAVE_GROUP -> rule(new LeaveGroupRequestData().setGroupId(name), member);
+      case OFFSET_COMMIT -> rule(commit(name, name), member, read);
+      case OFFSET_FETCH -> rule(fetchOffset(name), member, read);
+      case OFFSET_DELETE -> rule(deleteOffset(name), groupAdmin, read);
+      case LIST_GROUPS -> rule(new ListGroupsRequestData());
+      case DESCRIBE_GROUPS ->
+          rule(new DescribeGroupsRequestData().setGroups(List.of(name)), member);
+      case DELETE_GROUPS ->
+          rule(new DeleteGroupsRequestData().setGroupsNames(List.of(name)), groupAdmin);
+      default -> throw new AssertionError(api + " has no rule. Authorize it and add it here");
+    };
+  }
 
-private static KafkaRule rule(ApiMessage request, Acl... needs) { return new KafkaRule(request, List.of(needs)); }
+  private static KafkaRule rule(ApiMessage request, Acl... needs) {
+    return new KafkaRule(request, List.of(needs));
+  }
 
-static ApiMessage metadata(MetadataRequestTopic topic) { return new MetadataRequestData().setTopics(List.of(topic)); }
+  static ApiMessage metadata(MetadataRequestTopic topic) {
+    return new MetadataRequestData().setTopics(List.of(topic));
+  }
 
-static ApiMessage produce(String... topics) {
- var request = new ProduceRequestData().setAcks((short) -1).setTimeoutMs(60_000);
- for (String topic : topics) {
-  var records = MemoryRecords.withRecords(Compression.NONE, new SimpleRecord(1234, new byte[1]));
-  var partitions = List.of(new PartitionProduceData().setRecords(records));
-  request.topicData().add(new TopicProduceData().setName(topic).setPartitionData(partitions));
- }
- return request;
-}
+  static ApiMessage produce(String... topics) {
+    var request = new ProduceRequestData().setAcks((short) -1).setTimeoutMs(60_000);
+    for (String topic : topics) {
+      var records =
+          MemoryRecords.withRecords(Compression.NONE, new SimpleRecord(1234, new byte[1]));
+      var partitions = List.of(new PartitionProduceData().setRecords(records));
+      request.topicData().add(new TopicProduceData().setName(topic).setPartitionData(partitions));
+    }
+    return request;
+  }
 
-static FetchRequestData fetch(String... topics) {
- var request = new FetchRequestData();
- for (String topic : topics) {
-  request.topics().add(new FetchTopic().setTopic(topic).setPartitions(List.of(new FetchPartition())));
- }
- return request;
-}
+  static FetchRequestData fetch(String... topics) {
+    var request = new FetchRequestData();
+    for (String topic : topics) {
+      request
+          .topics()
+          .add(new FetchTopic().setTopic(topic).setPartitions(List.of(new FetchPartition())));
+    }
+    return request;
+  }
 
-private static ApiMessage listOffsets(String name) {
- var topic = new ListOffsetsTopic().setName(name);
- topic.partitions().add(new ListOffsetsPartition());
- return new ListOffsetsRequestData().setTopics(List.of(topic));
-}
+  private static ApiMessage listOffsets(String name) {
+    var topic = new ListOffsetsTopic().setName(name);
+    topic.partitions().add(new ListOffsetsPartition());
+    return new ListOffsetsRequestData().setTopics(List.of(topic));
+  }
 
-private static ApiMessage endOffset(String name) {
- var request = new OffsetForLeaderEpochRequestData();
- var partitions = List.of(new OffsetForLeaderPartition());
- request.topics().add(new OffsetForLeaderTopic().setTopic(name).setPartitions(partitions));
- return request;
-}
+  private static ApiMessage endOffset(String name) {
+    var request = new OffsetForLeaderEpochRequestData();
+    var partitions = List.of(new OffsetForLeaderPartition());
+    request.topics().add(new OffsetForLeaderTopic().setTopic(name).setPartitions(partitions));
+    return request;
+  }
 
-private static ApiMessage deleteRecords(String name) {
- var topic = new DeleteRecordsTopic().setName(name);
- topic.partitions().add(new DeleteRecordsPartition());
- return new DeleteRecordsRequestData().setTopics(List.of(topic));
-}
+  private static ApiMessage deleteRecords(String name) {
+    var topic = new DeleteRecordsTopic().setName(name);
+    topic.partitions().add(new DeleteRecordsPartition());
+    return new DeleteRecordsRequestData().setTopics(List.of(topic));
+  }
 
-private static ApiMessage createTopic(String name) {
- var request = new CreateTopicsRequestData();
- var topic = new CreatableTopic().setName(name);
- request.topics().add(topic.setNumPartitions(1).setReplicationFactor((short) 1));
- return request;
-}
+  private static ApiMessage createTopic(String name) {
+    var request = new CreateTopicsRequestData();
+    var topic = new CreatableTopic().setName(name);
+    request.topics().add(topic.setNumPartitions(1).setReplicationFactor((short) 1));
+    return request;
+  }
 
-static ApiMessage deleteTopic(DeleteTopicState topic) { return new DeleteTopicsRequestData().setTopics(List.of(topic)); }
+  static ApiMessage deleteTopic(DeleteTopicState topic) {
+    return new DeleteTopicsRequestData().setTopics(List.of(topic));
+  }
 
-private static ApiMessage createPartitions(String name) {
- var request = new CreatePartitionsRequestData();
- request.topics().add(new CreatePartitionsTopic().setName(name).setCount(2));
- return request;
-}
+  private static ApiMessage createPartitions(String name) {
+    var request = new CreatePartitionsRequestData();
+    request.topics().add(new CreatePartitionsTopic().setName(name).setCount(2));
+    return request;
+  }
 
-static ApiMessage describeConfigs(ConfigResource.Type type, String name) {
- var resource = new DescribeConfigsResource().setResourceType(type.id()).setResourceName(name);
- return new DescribeConfigsRequestData().setResources(List.of(resource));
-}
+  static ApiMessage describeConfigs(ConfigResource.Type type, String name) {
+    var resource = new DescribeConfigsResource().setResourceType(type.id()).setResourceName(name);
+    return new DescribeConfigsRequestData().setResources(List.of(resource));
+  }
 
-private static ApiMessage alterConfigs(String name) {
- var request = new AlterConfigsRequestData();
- var resource = new AlterConfigsRequestData.AlterConfigsResource();
- request.resources().add(resource.setResourceType(TOPIC).setResourceName(name));
- return request;
-}
+  private static ApiMessage alterConfigs(String name) {
+    var request = new AlterConfigsRequestData();
+    var resource = new AlterConfigsRequestData.AlterConfigsResource();
+    request.resources().add(resource.setResourceType(TOPIC).setResourceName(name));
+    return request;
+  }
 
-private static ApiMessage alterIncrementally(String name) {
- var request = new IncrementalAlterConfigsRequestData();
- var resource = new IncrementalAlterConfigsRequestData.AlterConfigsResource();
- resource.configs().add(new AlterableConfig().setName("retention.ms").setValue("3600000"));
- request.resources().add(resource.setResourceType(TOPIC).setResourceName(name));
- return request;
-}
+  private static ApiMessage alterIncrementally(String name) {
+    var request = new IncrementalAlterConfigsRequestData();
+    var resource = new IncrementalAlterConfigsRequestData.AlterConfigsResource();
+    resource.configs().add(new AlterableConfig().setName("retention.ms").setValue("3600000"));
+    request.resources().add(resource.setResourceType(TOPIC).setResourceName(name));
+    return request;
+  }
 
-static ApiMessage commit(String group, String name) {
- var topic = new OffsetCommitRequestTopic().setName(name);
- topic.partitions().add(new OffsetCommitRequestPartition());
- return new OffsetCommitRequestData().setGroupId(group).setTopics(List.of(topic));
-}
+  static ApiMessage commit(String group, String name) {
+    var topic = new OffsetCommitRequestTopic().setName(name);
+    topic.partitions().add(new OffsetCommitRequestPartition());
+    return new OffsetCommitRequestData().setGroupId(group).setTopics(List.of(topic));
+  }
 
-private static ApiMessage fetchOffset(String name) {
- var topic = new OffsetFetchRequestTopic().setName(name).setPartitionIndexes(List.of(0));
- return new OffsetFetchRequestData().setGroupId(name).setTopics(List.of(topic));
-}
+  private static ApiMessage fetchOffset(String name) {
+    var topic = new OffsetFetchRequestTopic().setName(name).setPartitionIndexes(List.of(0));
+    return new OffsetFetchRequestData().setGroupId(name).setTopics(List.of(topic));
+  }
 
-private static ApiMessage deleteOffset(String name) {
- var request = new OffsetDeleteRequestData().setGroupId(name);
- var partitions = List.of(new OffsetDeleteRequestPartition());
- request.topics().add(new OffsetDeleteRequestTopic().setName(name).setPartitions(partitions));
- return request;
-}
+  private static ApiMessage deleteOffset(String name) {
+    var request = new OffsetDeleteRequestData().setGroupId(name);
+    var partitions = List.of(new OffsetDeleteRequestPartition());
+    request.topics().add(new OffsetDeleteRequestTopic().setName(name).setPartitions(partitions));
+    return request;
+  }
 }

@@ -1,298 +1,382 @@
 package io.millrace.embedded;
 
 import static io.millrace.client.admin.Acl.Operation.ADMIN;
-import org.apache.kafka.common.requests.AbstractResponse;
-import io.millrace.client.admin.Acl;
-import org.apache.kafka.clients.admin.Admin;
-import org.junit.jupiter.api.AfterAll;
-import org.apache.kafka.common.protocol.ApiKeys;
-import org.apache.kafka.common.protocol.ApiMessage;
-import org.apache.kafka.common.message.ApiVersionsRequestData;
-import org.apache.kafka.common.message.ApiVersionsResponseData;
-import org.junit.jupiter.api.BeforeAll;
-import org.apache.kafka.common.config.ConfigResource;
-import org.apache.kafka.common.message.DeleteTopicsRequestData.DeleteTopicState;
-import org.apache.kafka.common.message.DescribeClusterRequestData;
-import java.time.Duration;
-import java.io.EOFException;
-import org.apache.kafka.common.protocol.Errors;
-import org.apache.kafka.common.message.FetchResponseData;
-import java.nio.file.Files;
-import java.io.IOException;
-import org.apache.kafka.common.errors.IllegalSaslStateException;
-import org.apache.kafka.clients.consumer.KafkaConsumer;
-import org.apache.kafka.clients.producer.KafkaProducer;
-import java.util.List;
-import org.apache.kafka.common.message.ListGroupsRequestData;
-import java.util.Map;
-import org.apache.kafka.common.message.MetadataRequestData;
-import org.apache.kafka.common.message.MetadataRequestData.MetadataRequestTopic;
-import org.apache.kafka.common.message.MetadataResponseData;
-import org.junit.jupiter.params.provider.MethodSource;
-import org.apache.kafka.common.message.OffsetFetchRequestData;
-import org.junit.jupiter.params.ParameterizedTest;
-import java.nio.file.Path;
-import org.apache.kafka.clients.producer.ProducerRecord;
-import java.util.Properties;
 import static io.millrace.client.admin.Acl.Operation.READ;
-import org.apache.kafka.common.message.SaslAuthenticateRequestData;
-import org.apache.kafka.common.errors.SaslAuthenticationException;
-import org.apache.kafka.common.message.SaslHandshakeRequestData;
-import io.millrace.client.admin.SecurityAdmin;
-import java.util.Set;
-import java.net.SocketTimeoutException;
-import java.util.stream.Stream;
-import org.apache.kafka.common.serialization.StringDeserializer;
-import org.apache.kafka.common.serialization.StringSerializer;
-import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
-import org.apache.kafka.common.errors.TopicAuthorizationException;
-import io.millrace.client.admin.TopicSpec;
-import org.apache.kafka.common.Uuid;
-import org.junit.jupiter.params.provider.ValueSource;
 import static io.millrace.client.admin.Acl.Operation.WRITE;
+import static io.millrace.embedded.SecureCluster.passwordOf;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
-import static io.millrace.embedded.SecureCluster.passwordOf;
+
+import io.millrace.client.admin.Acl;
+import io.millrace.client.admin.SecurityAdmin;
+import io.millrace.client.admin.TopicSpec;
+import java.io.EOFException;
+import java.io.IOException;
+import java.net.SocketTimeoutException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Properties;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.errors.IllegalSaslStateException;
+import org.apache.kafka.common.errors.SaslAuthenticationException;
+import org.apache.kafka.common.errors.TopicAuthorizationException;
+import org.apache.kafka.common.message.ApiVersionsRequestData;
+import org.apache.kafka.common.message.ApiVersionsResponseData;
+import org.apache.kafka.common.message.DeleteTopicsRequestData.DeleteTopicState;
+import org.apache.kafka.common.message.DescribeClusterRequestData;
+import org.apache.kafka.common.message.FetchResponseData;
+import org.apache.kafka.common.message.ListGroupsRequestData;
+import org.apache.kafka.common.message.MetadataRequestData;
+import org.apache.kafka.common.message.MetadataRequestData.MetadataRequestTopic;
+import org.apache.kafka.common.message.MetadataResponseData;
+import org.apache.kafka.common.message.OffsetFetchRequestData;
+import org.apache.kafka.common.message.SaslAuthenticateRequestData;
+import org.apache.kafka.common.message.SaslHandshakeRequestData;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.ApiMessage;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.requests.AbstractResponse;
+import org.apache.kafka.common.serialization.StringDeserializer;
+import org.apache.kafka.common.serialization.StringSerializer;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Checks logins and ACLs on the Kafka listener, with single requests and with real clients. */
 @Timeout(180)
 class KafkaSecurityIT {
-private static final Set<Errors> DENIALS = Set.of(Errors.TOPIC_AUTHORIZATION_FAILED, Errors.GROUP_AUTHORIZATION_FAILED, Errors.CLUSTER_AUTHORIZATION_FAILED);
-private static final Duration TIMEOUT = Duration.ofSeconds(90);
+  private static final Set<Errors> DENIALS =
+      Set.of(
+          Errors.TOPIC_AUTHORIZATION_FAILED,
+          Errors.GROUP_AUTHORIZATION_FAILED,
+          Errors.CLUSTER_AUTHORIZATION_FAILED);
+  private static final Duration TIMEOUT = Duration.ofSeconds(90);
 
-@TempDir private static Path directory;
-private static SecureCluster secure;
-private static SecurityAdmin security;
-private static ApiVersionsResponseData versions;
+  @TempDir private static Path directory;
+  private static SecureCluster secure;
+  private static SecurityAdmin security;
+  private static ApiVersionsResponseData versions;
 
-@BeforeAll
-static void start() throws Exception {
- secure = SecureCluster.start(directory, EmbeddedCluster.builder().brokers(1).kafka());
- security = secure.admin().admin().security();
- try (var anonymous = new KafkaSocket(secure)) {
-  versions = (ApiVersionsResponseData) anonymous.call(new ApiVersionsRequestData(), 0).data();
- }
- createTopicAndGroup("hidden");
-}
+  @BeforeAll
+  static void start() throws Exception {
+    secure = SecureCluster.start(directory, EmbeddedCluster.builder().brokers(1).kafka());
+    security = secure.admin().admin().security();
+    try (var anonymous = new KafkaSocket(secure)) {
+      versions = (ApiVersionsResponseData) anonymous.call(new ApiVersionsRequestData(), 0).data();
+    }
+    createTopicAndGroup("hidden");
+  }
 
-@AfterAll
-static void stop() throws IOException {
- secure.close();
- assertThat(secure.cluster().fatalErrors()).isEmpty();
-}
+  @AfterAll
+  static void stop() throws IOException {
+    secure.close();
+    assertThat(secure.cluster().fatalErrors()).isEmpty();
+  }
 
-static Stream<ApiKeys> advertisedApis() {
- return versions.apiKeys().stream().map(api -> ApiKeys.forId(api.apiKey())).filter(api -> !KafkaRule.PUBLIC.contains(api));
-}
+  static Stream<ApiKeys> advertisedApis() {
+    return versions.apiKeys().stream()
+        .map(api -> ApiKeys.forId(api.apiKey()))
+        .filter(api -> !KafkaRule.PUBLIC.contains(api));
+  }
 
-@ParameterizedTest
-@MethodSource("advertisedApis")
-void everyApiNeedsALoginAndEachOfItsAcls(ApiKeys api) throws Exception {
- String name = api.name;
- KafkaRule rule = KafkaRule.of(api, name);
- createTopicAndGroup(name);
- secure.addUser(name, rule.needs().toArray(Acl[]::new));
- String before = stateOf(name);
+  @ParameterizedTest
+  @MethodSource("advertisedApis")
+  void everyApiNeedsALoginAndEachOfItsAcls(ApiKeys api) throws Exception {
+    String name = api.name;
+    KafkaRule rule = KafkaRule.of(api, name);
+    createTopicAndGroup(name);
+    secure.addUser(name, rule.needs().toArray(Acl[]::new));
+    String before = stateOf(name);
 
- try (var anonymous = new KafkaSocket(secure)) { assertDisconnects(anonymous, rule.request()); }
- for (Acl needed : rule.needs()) {
-  security.revoke(needed).join();
-  security.grant(insufficient(api, needed)).join();
-  Errors denial = api == ApiKeys.INIT_PRODUCER_ID ? Errors.CLUSTER_AUTHORIZATION_FAILED : Errors.valueOf(needed.resource() + "_AUTHORIZATION_FAILED");
-  assertThat(errors(name, rule.request())).as("without %s", needed).containsExactly(denial);
-  security.grant(needed).join();
- }
- assertThat(stateOf(name)).isEqualTo(before);
- assertThat(errors(name, rule.request())).doesNotContainAnyElementsOf(DENIALS);
-}
+    try (var anonymous = new KafkaSocket(secure)) {
+      assertDisconnects(anonymous, rule.request());
+    }
+    for (Acl needed : rule.needs()) {
+      security.revoke(needed).join();
+      security.grant(insufficient(api, needed)).join();
+      Errors denial =
+          api == ApiKeys.INIT_PRODUCER_ID
+              ? Errors.CLUSTER_AUTHORIZATION_FAILED
+              : Errors.valueOf(needed.resource() + "_AUTHORIZATION_FAILED");
+      assertThat(errors(name, rule.request())).as("without %s", needed).containsExactly(denial);
+      security.grant(needed).join();
+    }
+    assertThat(stateOf(name)).isEqualTo(before);
+    assertThat(errors(name, rule.request())).doesNotContainAnyElementsOf(DENIALS);
+  }
 
-/** Returns ACLs that come close to the needed one but must not replace it. */
-private static Acl[] insufficient(ApiKeys api, Acl needed) {
- String name = needed.user();
- if (KafkaRule.DESCRIBING.contains(api)) { return new Acl[] {new Acl(name, ADMIN, needed.resource(), name + ".other")}; }
- return Stream.of(Acl.cluster(name, READ), Acl.group(name, READ, name), Acl.topic(name, READ, name), Acl.topic(name, WRITE, name)).filter(acl -> !acl.equals(needed)).toArray(Acl[]::new);
-}
+  /** Returns ACLs that come close to the needed one but must not replace it. */
+  private static Acl[] insufficient(ApiKeys api, Acl needed) {
+    String name = needed.user();
+    if (KafkaRule.DESCRIBING.contains(api)) {
+      return new Acl[] {new Acl(name, ADMIN, needed.resource(), name + ".other")};
+    }
+    return Stream.of(
+            Acl.cluster(name, READ),
+            Acl.group(name, READ, name),
+            Acl.topic(name, READ, name),
+            Acl.topic(name, WRITE, name))
+        .filter(acl -> !acl.equals(needed))
+        .toArray(Acl[]::new);
+  }
 
-/** Describes a topic's partitions, configs and records, and the offsets of its group. */
-private static String stateOf(String name) throws Exception {
- var state = new StringBuilder();
- try (var socket = login(SecureCluster.ADMIN)) {
-  for (ApiKeys api : KafkaRule.DESCRIBING) { state.append(call(socket, KafkaRule.of(api, name).request())); }
- }
- return state.toString();
-}
+  /** Describes a topic's partitions, configs and records, and the offsets of its group. */
+  private static String stateOf(String name) throws Exception {
+    var state = new StringBuilder();
+    try (var socket = login(SecureCluster.ADMIN)) {
+      for (ApiKeys api : KafkaRule.DESCRIBING) {
+        state.append(call(socket, KafkaRule.of(api, name).request()));
+      }
+    }
+    return state.toString();
+  }
 
-@Test
-void listingsAndErrorsRevealNothingElse() throws Exception {
- addApplication("lister");
- assertThat(errors(SecureCluster.ADMIN, KafkaRule.commit("lister", "hidden"))).isEmpty();
- for (ApiMessage listing : List.of(new MetadataRequestData().setTopics(null), new ListGroupsRequestData(), new OffsetFetchRequestData().setGroupId("lister").setTopics(null))) {
-  assertThat(call(SecureCluster.ADMIN, listing).toString()).contains("hidden");
-  assertThat(call("lister", listing).toString()).contains("lister").doesNotContain("hidden");
- }
- Uuid id = ((MetadataResponseData) call(SecureCluster.ADMIN, metadata("hidden")).data()).topics().find("hidden").topicId();
- for (ApiMessage request : List.of(metadata("missing"), KafkaRule.metadata(new MetadataRequestTopic().setName("lister").setTopicId(id)), KafkaRule.deleteTopic(new DeleteTopicState().setTopicId(id)))) {
-  AbstractResponse response = call("lister", request);
-  assertThat(response.errorCounts()).containsOnlyKeys(Errors.TOPIC_AUTHORIZATION_FAILED);
-  assertThat(response.toString()).doesNotContain("hidden");
- }
- assertThat(errors("lister", KafkaRule.describeConfigs(ConfigResource.Type.BROKER, "1"))).containsExactly(Errors.CLUSTER_AUTHORIZATION_FAILED);
-}
+  @Test
+  void listingsAndErrorsRevealNothingElse() throws Exception {
+    addApplication("lister");
+    assertThat(errors(SecureCluster.ADMIN, KafkaRule.commit("lister", "hidden"))).isEmpty();
+    for (ApiMessage listing :
+        List.of(
+            new MetadataRequestData().setTopics(null),
+            new ListGroupsRequestData(),
+            new OffsetFetchRequestData().setGroupId("lister").setTopics(null))) {
+      assertThat(call(SecureCluster.ADMIN, listing).toString()).contains("hidden");
+      assertThat(call("lister", listing).toString()).contains("lister").doesNotContain("hidden");
+    }
+    Uuid id =
+        ((MetadataResponseData) call(SecureCluster.ADMIN, metadata("hidden")).data())
+            .topics()
+            .find("hidden")
+            .topicId();
+    for (ApiMessage request :
+        List.of(
+            metadata("missing"),
+            KafkaRule.metadata(new MetadataRequestTopic().setName("lister").setTopicId(id)),
+            KafkaRule.deleteTopic(new DeleteTopicState().setTopicId(id)))) {
+      AbstractResponse response = call("lister", request);
+      assertThat(response.errorCounts()).containsOnlyKeys(Errors.TOPIC_AUTHORIZATION_FAILED);
+      assertThat(response.toString()).doesNotContain("hidden");
+    }
+    assertThat(errors("lister", KafkaRule.describeConfigs(ConfigResource.Type.BROKER, "1")))
+        .containsExactly(Errors.CLUSTER_AUTHORIZATION_FAILED);
+  }
 
-@Test
-void deniedTopicDoesNotFailTheRestOfARequest() throws Exception {
- addApplication("mixed");
- assertThat(call("mixed", KafkaRule.produce("hidden", "mixed")).errorCounts()).containsOnlyKeys(Errors.TOPIC_AUTHORIZATION_FAILED, Errors.NONE);
- assertThat(errors(SecureCluster.ADMIN, KafkaRule.produce("hidden"))).isEmpty();
- var fetched = (FetchResponseData) call("mixed", KafkaRule.fetch("hidden", "mixed")).data();
- assertThat(fetched.responses()).map(topic -> topic.partitions().get(0).records().sizeInBytes() > 0).containsExactly(false, true);
-}
+  @Test
+  void deniedTopicDoesNotFailTheRestOfARequest() throws Exception {
+    addApplication("mixed");
+    assertThat(call("mixed", KafkaRule.produce("hidden", "mixed")).errorCounts())
+        .containsOnlyKeys(Errors.TOPIC_AUTHORIZATION_FAILED, Errors.NONE);
+    assertThat(errors(SecureCluster.ADMIN, KafkaRule.produce("hidden"))).isEmpty();
+    var fetched = (FetchResponseData) call("mixed", KafkaRule.fetch("hidden", "mixed")).data();
+    assertThat(fetched.responses())
+        .map(topic -> topic.partitions().get(0).records().sizeInBytes() > 0)
+        .containsExactly(false, true);
+  }
 
-@Test
-void onlyAnAdminOfATopicCreatesItAutomatically() throws Exception {
- secure.addUser("auto", Acl.topic("auto", WRITE, "auto*"), Acl.topic("auto", ADMIN, "auto.own"));
- assertThat(errors("auto", metadata("auto.other"))).containsExactly(Errors.UNKNOWN_TOPIC_OR_PARTITION);
- await().atMost(TIMEOUT).until(() -> errors("auto", metadata("auto.own")).isEmpty());
-}
+  @Test
+  void onlyAnAdminOfATopicCreatesItAutomatically() throws Exception {
+    secure.addUser("auto", Acl.topic("auto", WRITE, "auto*"), Acl.topic("auto", ADMIN, "auto.own"));
+    assertThat(errors("auto", metadata("auto.other")))
+        .containsExactly(Errors.UNKNOWN_TOPIC_OR_PARTITION);
+    await().atMost(TIMEOUT).until(() -> errors("auto", metadata("auto.own")).isEmpty());
+  }
 
-@Test
-void revocationAppliesToOpenConnections() throws Exception {
- addApplication("revoked");
- try (var socket = login("revoked")) {
-  security.revoke(Acl.topic("revoked", WRITE, "revoked")).join();
-  awaitDisconnect(socket);
- }
- assertThat(errors("revoked", KafkaRule.produce("revoked"))).containsExactly(Errors.TOPIC_AUTHORIZATION_FAILED);
- try (var socket = login("revoked")) {
-  security.deleteUser("revoked").join();
-  awaitDisconnect(socket);
- }
-}
+  @Test
+  void revocationAppliesToOpenConnections() throws Exception {
+    addApplication("revoked");
+    try (var socket = login("revoked")) {
+      security.revoke(Acl.topic("revoked", WRITE, "revoked")).join();
+      awaitDisconnect(socket);
+    }
+    assertThat(errors("revoked", KafkaRule.produce("revoked")))
+        .containsExactly(Errors.TOPIC_AUTHORIZATION_FAILED);
+    try (var socket = login("revoked")) {
+      security.deleteUser("revoked").join();
+      awaitDisconnect(socket);
+    }
+  }
 
-private static void awaitDisconnect(KafkaSocket socket) {
- await().atMost(TIMEOUT).untilAsserted(() -> assertDisconnects(socket, new DescribeClusterRequestData()));
-}
+  private static void awaitDisconnect(KafkaSocket socket) {
+    await()
+        .atMost(TIMEOUT)
+        .untilAsserted(() -> assertDisconnects(socket, new DescribeClusterRequestData()));
+  }
 
-@Test
-void connectionHasOneLoginAttempt() throws Exception {
- secure.addUser("once");
- try (var socket = new KafkaSocket(secure)) {
-  assertThatThrownBy(() -> socket.authenticate(new byte[1])).isInstanceOf(IllegalSaslStateException.class);
-  assertThat(call(socket, new SaslHandshakeRequestData().setMechanism("PLAIN")).errorCounts()).containsOnlyKeys(Errors.UNSUPPORTED_SASL_MECHANISM);
-  assertThatThrownBy(() -> socket.login("once", "wrong", 1)).isInstanceOf(SaslAuthenticationException.class);
-  assertThatThrownBy(() -> socket.login("once", passwordOf("once"), 1)).isInstanceOf(IllegalSaslStateException.class);
-  assertDisconnects(socket, new DescribeClusterRequestData());
- }
-}
+  @Test
+  void connectionHasOneLoginAttempt() throws Exception {
+    secure.addUser("once");
+    try (var socket = new KafkaSocket(secure)) {
+      assertThatThrownBy(() -> socket.authenticate(new byte[1]))
+          .isInstanceOf(IllegalSaslStateException.class);
+      assertThat(call(socket, new SaslHandshakeRequestData().setMechanism("PLAIN")).errorCounts())
+          .containsOnlyKeys(Errors.UNSUPPORTED_SASL_MECHANISM);
+      assertThatThrownBy(() -> socket.login("once", "wrong", 1))
+          .isInstanceOf(SaslAuthenticationException.class);
+      assertThatThrownBy(() -> socket.login("once", passwordOf("once"), 1))
+          .isInstanceOf(IllegalSaslStateException.class);
+      assertDisconnects(socket, new DescribeClusterRequestData());
+    }
+  }
 
-@Test
-void framesAreSmallBeforeTheLogin() throws Exception {
- try (var socket = new KafkaSocket(secure)) {
-  assertDisconnects(socket, new SaslAuthenticateRequestData().setAuthBytes(new byte[8192]));
- }
-}
+  @Test
+  void framesAreSmallBeforeTheLogin() throws Exception {
+    try (var socket = new KafkaSocket(secure)) {
+      assertDisconnects(socket, new SaslAuthenticateRequestData().setAuthBytes(new byte[8192]));
+    }
+  }
 
-@Test
-void oldClientsLogInWithBareTokens() throws Exception {
- addApplication("old");
- try (var good = new KafkaSocket(secure); var bad = new KafkaSocket(secure)) {
-  good.login("old", passwordOf("old"), 0);
-  assertThat(call(good, metadata("old")).errorCounts()).containsOnlyKeys(Errors.NONE);
-  assertThatThrownBy(() -> bad.login("old", "wrong", 0)).isInstanceOf(EOFException.class);
- }
-}
+  @Test
+  void oldClientsLogInWithBareTokens() throws Exception {
+    addApplication("old");
+    try (var good = new KafkaSocket(secure);
+        var bad = new KafkaSocket(secure)) {
+      good.login("old", passwordOf("old"), 0);
+      assertThat(call(good, metadata("old")).errorCounts()).containsOnlyKeys(Errors.NONE);
+      assertThatThrownBy(() -> bad.login("old", "wrong", 0)).isInstanceOf(EOFException.class);
+    }
+  }
 
-@ParameterizedTest
-@ValueSource(strings = {"SCRAM-SHA-256", "SCRAM-SHA-512", "certificate"})
-void javaClientsProduceConsumeAndAdminister(String name) throws Exception {
- addApplication(name);
- Properties config = name.equals("certificate") ? withCertificate(name) : secure.kafkaProperties(name);
- config.putAll(Map.of("sasl.mechanism", name, "group.id", name));
- try (var admin = Admin.create(config);
-  var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
-  var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
-  String large = "x".repeat(500_000);
-  producer.send(new ProducerRecord<>(name, large)).get();
-  consumer.subscribe(List.of(name));
-  assertThat(consumer.poll(TIMEOUT)).map(record -> record.value()).containsExactly(large);
-  consumer.commitSync();
-  assertThat(admin.listTopics().names().get()).containsExactly(name);
-  assertThatThrownBy(producer.send(new ProducerRecord<>("hidden", "x"))::get).hasCauseInstanceOf(TopicAuthorizationException.class);
-  assertThatThrownBy(admin.deleteTopics(List.of(name)).all()::get).hasCauseInstanceOf(TopicAuthorizationException.class);
- }
-}
+  @ParameterizedTest
+  @ValueSource(strings = {"SCRAM-SHA-256", "SCRAM-SHA-512", "certificate"})
+  void javaClientsProduceConsumeAndAdminister(String name) throws Exception {
+    addApplication(name);
+    Properties config =
+        name.equals("certificate") ? withCertificate(name) : secure.kafkaProperties(name);
+    config.putAll(Map.of("sasl.mechanism", name, "group.id", name));
+    try (var admin = Admin.create(config);
+        var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
+        var consumer =
+            new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
+      String large = "x".repeat(500_000);
+      producer.send(new ProducerRecord<>(name, large)).get();
+      consumer.subscribe(List.of(name));
+      assertThat(consumer.poll(TIMEOUT)).map(record -> record.value()).containsExactly(large);
+      consumer.commitSync();
+      assertThat(admin.listTopics().names().get()).containsExactly(name);
+      assertThatThrownBy(producer.send(new ProducerRecord<>("hidden", "x"))::get)
+          .hasCauseInstanceOf(TopicAuthorizationException.class);
+      assertThatThrownBy(admin.deleteTopics(List.of(name)).all()::get)
+          .hasCauseInstanceOf(TopicAuthorizationException.class);
+    }
+  }
 
-private static Properties withCertificate(String user) throws IOException {
- var files = secure.issueClientCertificate(user);
- Properties config = secure.kafkaProperties(user);
- config.put("security.protocol", "SSL");
- config.put("ssl.keystore.type", "PEM");
- config.put("ssl.keystore.key", Files.readString(files.key()));
- config.put("ssl.keystore.certificate.chain", Files.readString(files.certificate()));
- return config;
-}
+  private static Properties withCertificate(String user) throws IOException {
+    var files = secure.issueClientCertificate(user);
+    Properties config = secure.kafkaProperties(user);
+    config.put("security.protocol", "SSL");
+    config.put("ssl.keystore.type", "PEM");
+    config.put("ssl.keystore.key", Files.readString(files.key()));
+    config.put("ssl.keystore.certificate.chain", Files.readString(files.certificate()));
+    return config;
+  }
 
-@Test
-void javaClientReportsAWrongPassword() {
- security.createUser("forgetful", "another-password").join();
- try (var admin = Admin.create(secure.kafkaProperties("forgetful"))) {
-  assertThatThrownBy(admin.listTopics().names()::get).hasCauseInstanceOf(SaslAuthenticationException.class).hasMessageContaining("wrong user name or password");
- }
-}
+  @Test
+  void javaClientReportsAWrongPassword() {
+    security.createUser("forgetful", "another-password").join();
+    try (var admin = Admin.create(secure.kafkaProperties("forgetful"))) {
+      assertThatThrownBy(admin.listTopics().names()::get)
+          .hasCauseInstanceOf(SaslAuthenticationException.class)
+          .hasMessageContaining("wrong user name or password");
+    }
+  }
 
-@Test
-@Tag("compat")
-void kcatNeedsTlsAndThePassword() throws Exception {
- addApplication("kcat");
- assertThat(kcat(1, "-P -t kcat -X sasl.password=wrong")).contains("wrong user name or password");
- assertThat(kcat(1, "-P -t kcat -X security.protocol=SASL_PLAINTEXT")).contains("SSL");
- kcat(0, "-P -t kcat");
- assertThat(kcat(0, "-q -e -G kcat kcat")).isEqualTo("hello\n");
-}
+  @Test
+  @Tag("compat")
+  void kcatNeedsTlsAndThePassword() throws Exception {
+    addApplication("kcat");
+    assertThat(kcat(1, "-P -t kcat -X sasl.password=wrong"))
+        .contains("wrong user name or password");
+    assertThat(kcat(1, "-P -t kcat -X security.protocol=SASL_PLAINTEXT")).contains("SSL");
+    kcat(0, "-P -t kcat");
+    assertThat(kcat(0, "-q -e -G kcat kcat")).isEqualTo("hello\n");
+  }
 
-private static String kcat(int exitCode, String arguments) throws Exception {
- String command = "kcat -b %s -X security.protocol=SASL_SSL -X ssl.ca.location=%s -X sasl.mechanism=SCRAM-SHA-512 -X sasl.username=kcat -X sasl.password=%s %s".formatted(secure.cluster().kafkaBootstrapServers(), secure.caFile(), passwordOf("kcat"), arguments);
- Path input = Files.writeString(directory.resolve("input"), "hello\n");
- Path output = directory.resolve("output");
- Process process = new ProcessBuilder(command.split(" ")).redirectInput(input.toFile()).redirectOutput(output.toFile()).redirectErrorStream(true).start();
- try {
-  assertThat(process.waitFor()).as(Files.readString(output)).isEqualTo(exitCode);
-  return Files.readString(output);
- } finally { process.destroyForcibly(); }
-}
+  private static String kcat(int exitCode, String arguments) throws Exception {
+    String command =
+        "kcat -b %s -X security.protocol=SASL_SSL -X ssl.ca.location=%s -X sasl.mechanism=SCRAM-SHA-512 -X sasl.username=kcat -X sasl.password=%s %s"
+            .formatted(
+                secure.cluster().kafkaBootstrapServers(),
+                secure.caFile(),
+                passwordOf("kcat"),
+                arguments);
+    Path input = Files.writeString(directory.resolve("input"), "hello\n");
+    Path output = directory.resolve("output");
+    Process process =
+        new ProcessBuilder(command.split(" "))
+            .redirectInput(input.toFile())
+            .redirectOutput(output.toFile())
+            .redirectErrorStream(true)
+            .start();
+    try {
+      assertThat(process.waitFor()).as(Files.readString(output)).isEqualTo(exitCode);
+      return Files.readString(output);
+    } finally {
+      process.destroyForcibly();
+    }
+  }
 
-/** Creates a topic, a group and a user who may produce and consume, all with the same name. */
-private static void addApplication(String name) {
- createTopicAndGroup(name);
- secure.addUser(name, Acl.topic(name, READ, name), Acl.topic(name, WRITE, name), Acl.group(name, READ, name));
-}
+  /** Creates a topic, a group and a user who may produce and consume, all with the same name. */
+  private static void addApplication(String name) {
+    createTopicAndGroup(name);
+    secure.addUser(
+        name,
+        Acl.topic(name, READ, name),
+        Acl.topic(name, WRITE, name),
+        Acl.group(name, READ, name));
+  }
 
-private static void createTopicAndGroup(String name) {
- secure.admin().admin().createTopic(TopicSpec.of(name, 1, 1)).join();
- await().pollDelay(Duration.ZERO).atMost(TIMEOUT).until(() -> errors(SecureCluster.ADMIN, KafkaRule.commit(name, name)).isEmpty());
-}
+  private static void createTopicAndGroup(String name) {
+    secure.admin().admin().createTopic(TopicSpec.of(name, 1, 1)).join();
+    await()
+        .pollDelay(Duration.ZERO)
+        .atMost(TIMEOUT)
+        .until(() -> errors(SecureCluster.ADMIN, KafkaRule.commit(name, name)).isEmpty());
+  }
 
-private static ApiMessage metadata(String topic) { return KafkaRule.of(ApiKeys.METADATA, topic).request(); }
+  private static ApiMessage metadata(String topic) {
+    return KafkaRule.of(ApiKeys.METADATA, topic).request();
+  }
 
-private static void assertDisconnects(KafkaSocket socket, ApiMessage request) {
- assertThatThrownBy(() -> call(socket, request)).isInstanceOf(IOException.class).isNotInstanceOf(SocketTimeoutException.class);
-}
+  private static void assertDisconnects(KafkaSocket socket, ApiMessage request) {
+    assertThatThrownBy(() -> call(socket, request))
+        .isInstanceOf(IOException.class)
+        .isNotInstanceOf(SocketTimeoutException.class);
+  }
 
-private static List<Errors> errors(String user, ApiMessage request) throws Exception {
- return call(user, request).errorCounts().keySet().stream().filter(error -> error != Errors.NONE).toList();
-}
+  private static List<Errors> errors(String user, ApiMessage request) throws Exception {
+    return call(user, request).errorCounts().keySet().stream()
+        .filter(error -> error != Errors.NONE)
+        .toList();
+  }
 
-private static AbstractResponse call(String user, ApiMessage request) throws Exception {
- try (var socket = login(user)) { return call(socket, request); }
-}
+  private static AbstractResponse call(String user, ApiMessage request) throws Exception {
+    try (var socket = login(user)) {
+      return call(socket, request);
+    }
+  }
 
-private static AbstractResponse call(KafkaSocket socket, ApiMessage request) throws IOException {
- return socket.call(request, versions.apiKeys().find(request.apiKey()).maxVersion());
-}
+  private static AbstractResponse call(KafkaSocket socket, ApiMessage request) throws IOException {
+    return socket.call(request, versions.apiKeys().find(request.apiKey()).maxVersion());
+  }
 
-private static KafkaSocket login(String user) throws Exception { return new KafkaSocket(secure).login(user, passwordOf(user), 1); }
+  private static KafkaSocket login(String user) throws Exception {
+    return new KafkaSocket(secure).login(user, passwordOf(user), 1);
+  }
 }

@@ -28,7 +28,8 @@ final class BankProcess {
       CREATE TABLE applied (position serial, account int, version int);
       INSERT INTO accounts SELECT generate_series(0, %s - 1);
       INSERT INTO copies SELECT id FROM accounts;
-      """.formatted(ACCOUNTS);
+      """
+          .formatted(ACCOUNTS);
 
   private static final Serde<String> TEXT = Serdes.string();
   private static final int THREADS = 4;
@@ -39,17 +40,23 @@ final class BankProcess {
   record Transfer(int payer, int payee, int amount) {}
 
   public static void main(String[] args) throws Exception {
-    Thread.setDefaultUncaughtExceptionHandler((thread, error) -> {
-      error.printStackTrace();
-      System.exit(1);
-    });
+    Thread.setDefaultUncaughtExceptionHandler(
+        (thread, error) -> {
+          error.printStackTrace();
+          System.exit(1);
+        });
     var bank = new BankProcess();
     bank.pool.setJdbcUrl(args[1]);
     bank.pool.setMinimumIdle(0);
     switch (args[0]) {
-      case "application" -> IntStream.range(0, THREADS).forEach(i -> new Thread(bank::serve).start());
+      case "application" ->
+          IntStream.range(0, THREADS).forEach(i -> new Thread(bank::serve).start());
       case "consumer" -> bank.consume(MillraceClient.connect(args[2]));
-      default -> OutboxRelay.start(bank.pool, MillraceClient.connect(args[2]), new OutboxRelay.Config(Duration.ofMillis(20), Duration.ofSeconds(3)));
+      default ->
+          OutboxRelay.start(
+              bank.pool,
+              MillraceClient.connect(args[2]),
+              new OutboxRelay.Config(Duration.ofMillis(20), Duration.ofSeconds(3)));
     }
     System.in.read(); // Ends with the test's JVM.
     System.exit(0);
@@ -65,7 +72,9 @@ final class BankProcess {
     try (Connection connection = pool.getConnection()) {
       connection.setAutoCommit(false);
       while (true) {
-        List<Transfer> taken = Sql.query(connection, take, row -> new Transfer(row.getInt(1), row.getInt(2), row.getInt(3)));
+        List<Transfer> taken =
+            Sql.query(
+                connection, take, row -> new Transfer(row.getInt(1), row.getInt(2), row.getInt(3)));
         if (taken.isEmpty()) {
           Thread.sleep(20);
         } else {
@@ -79,11 +88,16 @@ final class BankProcess {
   }
 
   private void execute(Connection connection, Transfer transfer) throws SQLException {
-    String update = "UPDATE accounts SET balance = balance + ?, version = version + 1 WHERE id = ? RETURNING version";
+    String update =
+        "UPDATE accounts SET balance = balance + ?, version = version + 1 WHERE id = ? RETURNING version";
     for (int account : IntStream.of(transfer.payer(), transfer.payee()).sorted().toArray()) {
       int change = account == transfer.payer() ? -transfer.amount() : transfer.amount();
       int version = Sql.query(connection, update, row -> row.getInt(1), change, account).get(0);
-      outbox.add(connection, ProducerRecord.of(TOPIC, String.valueOf(account), version + " " + change), TEXT, TEXT);
+      outbox.add(
+          connection,
+          ProducerRecord.of(TOPIC, String.valueOf(account), version + " " + change),
+          TEXT,
+          TEXT);
     }
   }
 
@@ -93,10 +107,19 @@ final class BankProcess {
     client.subscribe(config, TEXT, TEXT, once.handler(pool, BankProcess::apply));
   }
 
-  private static void apply(Connection connection, ConsumerRecord<String, String> entry) throws SQLException {
+  private static void apply(Connection connection, ConsumerRecord<String, String> entry)
+      throws SQLException {
     int account = Integer.parseInt(entry.key());
     String[] fields = entry.value().split(" ");
-    Sql.execute(connection, "UPDATE copies SET balance = balance + ?::int WHERE id = ?", fields[1], account);
-    Sql.execute(connection, "INSERT INTO applied (account, version) VALUES (?, ?::int)", account, fields[0]);
+    Sql.execute(
+        connection,
+        "UPDATE copies SET balance = balance + ?::int WHERE id = ?",
+        fields[1],
+        account);
+    Sql.execute(
+        connection,
+        "INSERT INTO applied (account, version) VALUES (?, ?::int)",
+        account,
+        fields[0]);
   }
 }

@@ -67,7 +67,8 @@ class JdbcIT {
   private static final ConditionFactory WAIT = await().atMost(Duration.ofMinutes(2));
 
   /** A slow machine cannot cause duplicates, because leases end only when a test says so. */
-  private static final OutboxRelay.Config LONG_LEASE = new OutboxRelay.Config(Duration.ofMillis(20), Duration.ofHours(1));
+  private static final OutboxRelay.Config LONG_LEASE =
+      new OutboxRelay.Config(Duration.ofMillis(20), Duration.ofHours(1));
 
   private static final PGSimpleDataSource database = new PGSimpleDataSource();
   @AutoClose private static TemporaryPostgres postgres;
@@ -93,7 +94,8 @@ class JdbcIT {
 
   @AfterAll
   static void closingStopsAndDeletesTheServer() throws IOException {
-    Path data = Path.of(new JdbcTemplate(database).queryForObject("SHOW data_directory", String.class));
+    Path data =
+        Path.of(new JdbcTemplate(database).queryForObject("SHOW data_directory", String.class));
     postgres.close();
     assertThat(data.getParent()).doesNotExist();
     assertThatThrownBy(database::getConnection).isInstanceOf(SQLException.class);
@@ -104,40 +106,54 @@ class JdbcIT {
     pool.setDataSource(database);
     pool.setMinimumIdle(0);
     sql.execute("TRUNCATE millrace_outbox, millrace_processed, millrace_versions");
-    client.admin().createTopic(TopicSpec.builder(topic).partitions(1).maxRecordBytes(1024).build()).join();
+    client
+        .admin()
+        .createTopic(TopicSpec.builder(topic).partitions(1).maxRecordBytes(1024).build())
+        .join();
     new JdbcMetrics(meters).monitor(outbox, "test");
     new JdbcMetrics(meters).monitor(once);
   }
 
   @Test
   void publishesCommittedRecordsUnchanged() throws Exception {
-    List<Header> headers = List.of(new Header("ключ", new byte[] {0, -1}), new Header("ключ", null));
+    List<Header> headers =
+        List.of(new Header("ключ", new byte[] {0, -1}), new Header("ключ", null));
     var record = new ProducerRecord<String, String>(topic, 0, null, null, headers, 42L);
     String id = commit(connection -> outbox.add(connection, record, TEXT, TEXT));
-    assertThatThrownBy(() -> commit(connection -> {
-      add(connection, "a", "rolled back");
-      throw new ArithmeticException();
-    })).isInstanceOf(ArithmeticException.class);
+    assertThatThrownBy(
+            () ->
+                commit(
+                    connection -> {
+                      add(connection, "a", "rolled back");
+                      throw new ArithmeticException();
+                    }))
+        .isInstanceOf(ArithmeticException.class);
 
     drain();
 
-    assertThat(published()).containsExactly(new ConsumerRecord<>(topic, 0, 0, 42, null, null, record.withMessageId(id).headers()));
+    assertThat(published())
+        .containsExactly(
+            new ConsumerRecord<>(topic, 0, 0, 42, null, null, record.withMessageId(id).headers()));
   }
 
   @Test
   void rejectsMisuseWithoutWriting() throws Exception {
     try (Connection connection = pool.getConnection()) {
       assertThatThrownBy(() -> add(connection, "a", "1")).hasMessageContaining("auto-commit");
-      assertThatThrownBy(() -> once.markProcessed(connection, "1")).hasMessageContaining("auto-commit");
-      assertThatThrownBy(() -> new VersionGuard("test").advance(connection, "a", 1)).hasMessageContaining("auto-commit");
+      assertThatThrownBy(() -> once.markProcessed(connection, "1"))
+          .hasMessageContaining("auto-commit");
+      assertThatThrownBy(() -> new VersionGuard("test").advance(connection, "a", 1))
+          .hasMessageContaining("auto-commit");
     }
-    assertThatThrownBy(() -> add("a", "x".repeat(16 << 20))).isInstanceOf(RecordTooLargeException.class);
+    assertThatThrownBy(() -> add("a", "x".repeat(16 << 20)))
+        .isInstanceOf(RecordTooLargeException.class);
     assertThat(outbox.backlog()).isEqualTo(new Outbox.Backlog(0, 0, Duration.ZERO));
   }
 
   @Test
   void sendsARowThatCommitsAfterAHigherId() throws Exception {
-    try (OutboxRelay relay = relay(); Connection slow = begin()) {
+    try (OutboxRelay relay = relay();
+        Connection slow = begin()) {
       add(slow, "a", "lower id");
       add("b", "higher id");
       awaitBacklog(0);
@@ -164,7 +180,9 @@ class JdbcIT {
   @Test
   void severalRelaysSendEachRowOnceAndInKeyOrder() throws Exception {
     Map<String, List<String>> expected = new HashMap<>();
-    try (OutboxRelay one = relay(); OutboxRelay two = relay(); Connection connection = begin()) {
+    try (OutboxRelay one = relay();
+        OutboxRelay two = relay();
+        Connection connection = begin()) {
       for (int i = 0; i < 2000; i++) {
         String key = "key-" + (i % 2 == 0 ? i % 20 : i); // Busy keys, and more keys than one scan.
         add(connection, key, "v" + i);
@@ -174,7 +192,10 @@ class JdbcIT {
       awaitBacklog(0);
     }
     Map<String, List<String>> actual = new HashMap<>();
-    published().forEach(record -> actual.computeIfAbsent(record.key(), k -> new ArrayList<>()).add(record.value()));
+    published()
+        .forEach(
+            record ->
+                actual.computeIfAbsent(record.key(), k -> new ArrayList<>()).add(record.value()));
     assertThat(actual).isEqualTo(expected);
   }
 
@@ -183,11 +204,14 @@ class JdbcIT {
     add("a", "1", "2", "3");
     var paused = new CountDownLatch(1);
     var resumed = new CompletableFuture<Void>();
-    try (OutboxRelay relay = relay((producer, record) -> {
-      paused.countDown();
-      resumed.join();
-      return producer.send(record);
-    }); AutoCloseable resume = () -> resumed.complete(null)) {
+    try (OutboxRelay relay =
+            relay(
+                (producer, record) -> {
+                  paused.countDown();
+                  resumed.join();
+                  return producer.send(record);
+                });
+        AutoCloseable resume = () -> resumed.complete(null)) {
       paused.await();
       sql.update("UPDATE millrace_outbox SET next_attempt_at = now()"); // The lease expires.
       drain();
@@ -201,10 +225,14 @@ class JdbcIT {
   void unknownOutcomeIsRetriedBeforeTheKeyContinues() throws Exception {
     add("a", "1", "2");
     var loseAck = new AtomicBoolean(true);
-    try (OutboxRelay relay = relay((producer, record) -> {
-      CompletableFuture<RecordMetadata> ack = producer.send(record);
-      return loseAck.getAndSet(false) ? CompletableFuture.failedFuture(new DeliveryTimeoutException(true, "no ack")) : ack;
-    })) {
+    try (OutboxRelay relay =
+        relay(
+            (producer, record) -> {
+              CompletableFuture<RecordMetadata> ack = producer.send(record);
+              return loseAck.getAndSet(false)
+                  ? CompletableFuture.failedFuture(new DeliveryTimeoutException(true, "no ack"))
+                  : ack;
+            })) {
       awaitBacklog(0);
     }
     assertThat(values()).containsExactly("1", "1", "2");
@@ -219,7 +247,8 @@ class JdbcIT {
         """
         INSERT INTO millrace_outbox (%s)
         SELECT %<s FROM millrace_outbox, generate_series(1, 50000) WHERE value = 'waiting'
-        """.formatted(columns));
+        """
+            .formatted(columns));
     try (OutboxRelay relay = relay()) {
       Outbox.Failure failure = awaitFailures(1).get(0);
       assertThat(failure.key()).isEqualTo("a");
@@ -289,12 +318,17 @@ class JdbcIT {
 
   @Test
   void failedEffectLeavesTheRecordUnprocessed() throws Exception {
-    assertThatThrownBy(() -> handle((connection, record) -> Sql.execute(connection, "SELECT pg_terminate_backend(pg_backend_pid())")))
+    assertThatThrownBy(
+            () ->
+                handle(
+                    (connection, record) ->
+                        Sql.execute(connection, "SELECT pg_terminate_backend(pg_backend_pid())")))
         .isInstanceOf(PostponedException.class);
-    IdempotentHandler.Effect<String, String> swallowsError = (connection, record) -> {
-      add(connection, "a", "rolled back");
-      assertThatThrownBy(() -> Sql.execute(connection, "SELECT 1 / 0"));
-    };
+    IdempotentHandler.Effect<String, String> swallowsError =
+        (connection, record) -> {
+          add(connection, "a", "rolled back");
+          assertThatThrownBy(() -> Sql.execute(connection, "SELECT 1 / 0"));
+        };
     assertThatThrownBy(() -> handle(swallowsError)).hasMessageContaining("aborted");
 
     handle((connection, record) -> add(connection, "a", "applied"));
@@ -310,10 +344,12 @@ class JdbcIT {
     assertThat(mark(brief, "1")).isTrue();
     WAIT.until(() -> mark(brief, "1"));
 
-    WAIT.until(() -> {
-      IntStream.range(0, 100).forEach(i -> assertThat(mark(once, "1")).isFalse());
-      return sql.queryForList("SELECT name FROM millrace_processed", String.class);
-    }, List.of("test")::equals);
+    WAIT.until(
+        () -> {
+          IntStream.range(0, 100).forEach(i -> assertThat(mark(once, "1")).isFalse());
+          return sql.queryForList("SELECT name FROM millrace_processed", String.class);
+        },
+        List.of("test")::equals);
   }
 
   @Test
@@ -342,7 +378,8 @@ class JdbcIT {
   }
 
   private <T> T commit(ConnectionCallback<T> work) {
-    return new TransactionTemplate(new DataSourceTransactionManager(pool)).execute(status -> sql.execute(work));
+    return new TransactionTemplate(new DataSourceTransactionManager(pool))
+        .execute(status -> sql.execute(work));
   }
 
   private Connection begin() throws SQLException {
@@ -375,15 +412,21 @@ class JdbcIT {
   }
 
   private interface SendInterceptor {
-    CompletableFuture<RecordMetadata> send(Producer<byte[], byte[]> producer, ProducerRecord<byte[], byte[]> record);
+    CompletableFuture<RecordMetadata> send(
+        Producer<byte[], byte[]> producer, ProducerRecord<byte[], byte[]> record);
   }
 
   @SuppressWarnings("unchecked")
   private OutboxRelay relay(SendInterceptor interceptor) {
     Producer<byte[], byte[]> real = client.producer();
-    Object proxy = Proxy.newProxyInstance(getClass().getClassLoader(), new Class<?>[] {Producer.class},
-        (self, method, arguments) -> method.getName().equals("send")
-            ? interceptor.send(real, (ProducerRecord<byte[], byte[]>) arguments[0]) : method.invoke(real, arguments));
+    Object proxy =
+        Proxy.newProxyInstance(
+            getClass().getClassLoader(),
+            new Class<?>[] {Producer.class},
+            (self, method, arguments) ->
+                method.getName().equals("send")
+                    ? interceptor.send(real, (ProducerRecord<byte[], byte[]>) arguments[0])
+                    : method.invoke(real, arguments));
     return new OutboxRelay(pool, (Producer<byte[], byte[]>) proxy, LONG_LEASE);
   }
 
@@ -426,6 +469,9 @@ class JdbcIT {
   }
 
   private List<String> deduplicatedValues() {
-    return published().stream().filter(record -> commit(connection -> once.markProcessed(connection, record))).map(ConsumerRecord::value).toList();
+    return published().stream()
+        .filter(record -> commit(connection -> once.markProcessed(connection, record)))
+        .map(ConsumerRecord::value)
+        .toList();
   }
 }

@@ -46,8 +46,10 @@ class TransfersIT {
   private static final int ROUNDS = 25;
   private static final int TRANSFERS_PER_ROUND = 400;
   private static final int ENTRIES_PER_ROUND = 2 * TRANSFERS_PER_ROUND;
-  private static final List<String> VICTIMS = List.of("relay-1", "application", "relay-2", "consumer", "broker");
-  private static final ConditionFactory WAIT = await().pollInterval(Duration.ofMillis(20)).atMost(Duration.ofMinutes(3));
+  private static final List<String> VICTIMS =
+      List.of("relay-1", "application", "relay-2", "consumer", "broker");
+  private static final ConditionFactory WAIT =
+      await().pollInterval(Duration.ofMillis(20)).atMost(Duration.ofMinutes(3));
 
   @TempDir private Path home;
   @AutoClose private TemporaryPostgres postgres;
@@ -64,7 +66,12 @@ class TransfersIT {
   @BeforeEach
   void startEverything() throws Exception {
     int port = FreePorts.find(3);
-    millrace("cluster", "up", "--base-port=" + port, "--timeout=3m", "--java-option=-XX:TieredStopAtLevel=1");
+    millrace(
+        "cluster",
+        "up",
+        "--base-port=" + port,
+        "--timeout=3m",
+        "--java-option=-XX:TieredStopAtLevel=1");
     bootstrap = "127.0.0.1:%s,127.0.0.1:%s,127.0.0.1:%s".formatted(port, port + 1, port + 2);
     client = MillraceClient.connect(bootstrap);
     client.admin().createTopic(TopicSpec.of(BankProcess.TOPIC, 3, 3)).join();
@@ -100,13 +107,16 @@ class TransfersIT {
       awaitApplied((round + 1) * ENTRIES_PER_ROUND);
     }
     WAIT.until(outbox::backlog, backlog -> backlog.rows() == 2);
-    WAIT.until(() -> client.admin().groups().describe("bank").join().partitions().values(), lags -> lags.stream().filter(lag -> lag.lagRecords() == 0).count() == 3);
+    WAIT.until(
+        () -> client.admin().groups().describe("bank").join().partitions().values(),
+        lags -> lags.stream().filter(lag -> lag.lagRecords() == 0).count() == 3);
 
     assertThat(balances("accounts")).isEqualTo(expectedBalances);
     assertThat(balances("copies")).isEqualTo(expectedBalances);
     String versions = "SELECT version FROM applied WHERE account = ? ORDER BY position";
     for (int account = 0; account < BankProcess.ACCOUNTS; account++) {
-      assertThat(sql.queryForList(versions, Integer.class, account)).as("entries of account %s", account)
+      assertThat(sql.queryForList(versions, Integer.class, account))
+          .as("entries of account %s", account)
           .isEqualTo(IntStream.rangeClosed(1, expectedEntries[account]).boxed().toList());
     }
     assertThat(outbox.failures(10)).extracting(Outbox.Failure::key).containsExactly("unsendable");
@@ -142,8 +152,18 @@ class TransfersIT {
 
   private void start(String role) throws IOException {
     String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
-    var builder = new ProcessBuilder(java, "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", System.getProperty("java.class.path"),
-        BankProcess.class.getName(), role, postgres.jdbcUrl(), bootstrap);
+    var builder =
+        new ProcessBuilder(
+            java,
+            "-Xmx128m",
+            "-XX:TieredStopAtLevel=1",
+            "-XX:+UseSerialGC",
+            "-cp",
+            System.getProperty("java.class.path"),
+            BankProcess.class.getName(),
+            role,
+            postgres.jdbcUrl(),
+            bootstrap);
     Process process = builder.redirectErrorStream(true).start();
     new Thread(new FutureTask<>(() -> process.getInputStream().transferTo(System.out))).start();
     processes.put(role, process);
@@ -155,11 +175,15 @@ class TransfersIT {
   }
 
   private void awaitApplied(int entries) {
-    WAIT.until(() -> sql.queryForObject("SELECT count(*) FROM applied", Integer.class), applied -> applied >= entries);
+    WAIT.until(
+        () -> sql.queryForObject("SELECT count(*) FROM applied", Integer.class),
+        applied -> applied >= entries);
   }
 
   private long[] balances(String table) {
-    return sql.queryForList("SELECT balance FROM " + table + " ORDER BY id", Long.class).stream().mapToLong(Long::longValue).toArray();
+    return sql.queryForList("SELECT balance FROM " + table + " ORDER BY id", Long.class).stream()
+        .mapToLong(Long::longValue)
+        .toArray();
   }
 
   private long recordsInTopic() {

@@ -1,6 +1,5 @@
 package io.millrace.http;
 
-import io.millrace.http.server.HttpLogin;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
@@ -11,6 +10,7 @@ import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
 import io.millrace.http.console.WebConsole;
 import io.millrace.http.server.AllowedHosts;
+import io.millrace.http.server.HttpLogin;
 import io.millrace.http.server.HttpServer;
 import io.millrace.http.server.Response;
 import io.millrace.http.server.Route;
@@ -44,8 +44,12 @@ public final class HttpListener implements Listener {
   public InetSocketAddress start(BrokerServices broker) throws IOException {
     metrics = new PrometheusRoute(registry, broker.sampler());
     var login = new HttpLogin(broker.authorizer(), broker.authenticator());
-Route securedMetrics = request -> { login.requireClusterRead(login.identify(request), request); return metrics.handle(request); };
-Map<String, Route> monitoring =
+    Route securedMetrics =
+        request -> {
+          login.requireClusterRead(login.identify(request), request);
+          return metrics.handle(request);
+        };
+    Map<String, Route> monitoring =
         Map.of(
             "/metrics", securedMetrics,
             "/health/live", request -> Response.text(200, "live"),

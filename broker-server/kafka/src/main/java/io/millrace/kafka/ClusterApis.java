@@ -1,8 +1,7 @@
 package io.millrace.kafka;
 
-import io.millrace.kafka.protocol.Caller;
-import io.millrace.broker.auth.Permission;
 import io.millrace.broker.BrokerServices;
+import io.millrace.broker.auth.Permission;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataState;
@@ -10,6 +9,7 @@ import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.HostPort;
 import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.CloseConnectionException;
 import io.millrace.kafka.protocol.KafkaRequest;
 import java.util.HashMap;
@@ -54,12 +54,13 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
   private CompletableFuture<MetadataResponseData> metadata(
       KafkaRequest<MetadataRequestData> request) {
     Caller caller = request.caller();
-MetadataState state = broker.metadata().state();
+    MetadataState state = broker.metadata().state();
     List<MetadataRequestTopic> named = request.data().topics();
     boolean all = named == null || (request.version() == 0 && named.isEmpty());
     List<MetadataRequestTopic> requested =
         all
-            ? state.topics().stream().filter(topic -> caller.allows(Permission.TOPIC_DESCRIBE, topic.name()))
+            ? state.topics().stream()
+                .filter(topic -> caller.allows(Permission.TOPIC_DESCRIBE, topic.name()))
                 .map(topic -> new MetadataRequestTopic().setName(topic.name()))
                 .toList()
             : named;
@@ -73,7 +74,8 @@ MetadataState state = broker.metadata().state();
           && topic.topicId().equals(Uuid.ZERO_UUID)
           && topic.name() != null
           && state.topic(topic.name()) == null
-          && creations.size() < MAX_AUTO_CREATIONS && caller.authorize(Permission.TOPIC_ADMIN, topic.name())) {
+          && creations.size() < MAX_AUTO_CREATIONS
+          && caller.authorize(Permission.TOPIC_ADMIN, topic.name())) {
         creations.computeIfAbsent(
             topic.name(), name -> topics.autoCreate(caller, name, AUTO_CREATE_MILLIS));
       }
@@ -112,7 +114,8 @@ MetadataState state = broker.metadata().state();
   }
 
   /** Any broker can act as the controller, because it forwards changes to the metadata leader. */
-  private MetadataResponseData toResponse(Caller caller,
+  private MetadataResponseData toResponse(
+      Caller caller,
       Map<Integer, HostPort> live,
       List<MetadataRequestTopic> requested,
       Map<String, CompletableFuture<ApiError>> creations) {
@@ -134,8 +137,11 @@ MetadataState state = broker.metadata().state();
     for (MetadataRequestTopic item : requested) {
       TopicEntry topic = topics.find(item.name(), item.topicId());
       boolean denied = isDenied(caller, item, topic);
-if (denied || topic == null) {
-Errors error = denied ? Errors.TOPIC_AUTHORIZATION_FAILED : whyMissing(item, creations.get(item.name()));
+      if (denied || topic == null) {
+        Errors error =
+            denied
+                ? Errors.TOPIC_AUTHORIZATION_FAILED
+                : whyMissing(item, creations.get(item.name()));
         response
             .topics()
             .add(
@@ -150,13 +156,15 @@ Errors error = denied ? Errors.TOPIC_AUTHORIZATION_FAILED : whyMissing(item, cre
     return response;
   }
 
-  /** Also checks the name of a missing topic, so that the error does not reveal which ones exist. */
-private static boolean isDenied(Caller caller, MetadataRequestTopic item, TopicEntry topic) {
-String name = topic == null ? item.name() : topic.name();
-return name != null && !name.isEmpty() && !caller.authorize(Permission.TOPIC_DESCRIBE, name);
-}
+  /**
+   * Also checks the name of a missing topic, so that the error does not reveal which ones exist.
+   */
+  private static boolean isDenied(Caller caller, MetadataRequestTopic item, TopicEntry topic) {
+    String name = topic == null ? item.name() : topic.name();
+    return name != null && !name.isEmpty() && !caller.authorize(Permission.TOPIC_DESCRIBE, name);
+  }
 
-private static Errors whyMissing(
+  private static Errors whyMissing(
       MetadataRequestTopic topic, CompletableFuture<ApiError> creation) {
     if (creation != null) {
       return creation.join().is(Errors.INVALID_TOPIC_EXCEPTION)

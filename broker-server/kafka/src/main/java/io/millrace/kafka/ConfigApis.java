@@ -1,11 +1,11 @@
 package io.millrace.kafka;
 
-import io.millrace.kafka.protocol.Caller;
-import io.millrace.broker.auth.Permission;
 import io.millrace.broker.BrokerServices;
+import io.millrace.broker.auth.Permission;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.message.ResponseContext;
 import io.millrace.protocol.message.TopicSettings;
@@ -50,7 +50,8 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
       var resource =
           new ConfigResource(ConfigResource.Type.forId(item.resourceType()), item.resourceName());
       if (seen.add(resource)) {
-        DescribeConfigsResult result = describe(request.caller(), resource, item.configurationKeys());
+        DescribeConfigsResult result =
+            describe(request.caller(), resource, item.configurationKeys());
         response
             .results()
             .add(result.setResourceType(item.resourceType()).setResourceName(item.resourceName()));
@@ -59,7 +60,8 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
     return CompletableFuture.completedFuture(response);
   }
 
-  private DescribeConfigsResult describe(Caller caller, ConfigResource resource, List<String> names) {
+  private DescribeConfigsResult describe(
+      Caller caller, ConfigResource resource, List<String> names) {
     var result = new DescribeConfigsResult();
     try {
       for (TopicConfigs.Entry config : configsOf(caller, resource)) {
@@ -82,8 +84,13 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
 
   private List<TopicConfigs.Entry> configsOf(Caller caller, ConfigResource resource) {
     return switch (resource.type()) {
-      case TOPIC -> TopicConfigs.describe(topics.require(caller, Permission.TOPIC_DESCRIBE, resource.name()).settings());
-      case BROKER -> {caller.require(Permission.CLUSTER_READ, ""); yield resource.isDefault() ? List.of() : brokerConfigs(resource.name());}
+      case TOPIC ->
+          TopicConfigs.describe(
+              topics.require(caller, Permission.TOPIC_DESCRIBE, resource.name()).settings());
+      case BROKER -> {
+        caller.require(Permission.CLUSTER_READ, "");
+        yield resource.isDefault() ? List.of() : brokerConfigs(resource.name());
+      }
       default -> throw new InvalidRequestException("Only topics and brokers have configs");
     };
   }
@@ -134,13 +141,14 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
   }
 
   /** AlterConfigs resets every config that the request leaves out. */
-  private CompletableFuture<ResponseContext> replace(Caller caller,
-      AlterConfigsRequestData.AlterConfigsResource resource, boolean validateOnly) {
+  private CompletableFuture<ResponseContext> replace(
+      Caller caller, AlterConfigsRequestData.AlterConfigsResource resource, boolean validateOnly) {
     TopicEntry topic = requireTopic(caller, resource.resourceType(), resource.resourceName());
     Map<String, String> configs = new HashMap<>();
     TopicConfigs.values(topic.settings()).keySet().forEach(name -> configs.put(name, null));
     resource.configs().forEach(config -> configs.put(config.name(), config.value()));
-    return topics.alter(caller, topic, TopicConfigs.changes(topic.settings(), configs), validateOnly, 0);
+    return topics.alter(
+        caller, topic, TopicConfigs.changes(topic.settings(), configs), validateOnly, 0);
   }
 
   private CompletableFuture<IncrementalAlterConfigsResponseData> alterIncrementally(
@@ -162,12 +170,15 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
         .thenApply(done -> response);
   }
 
-  private CompletableFuture<ResponseContext> update(Caller caller,
-      IncrementalAlterConfigsRequestData.AlterConfigsResource resource, boolean validateOnly) {
+  private CompletableFuture<ResponseContext> update(
+      Caller caller,
+      IncrementalAlterConfigsRequestData.AlterConfigsResource resource,
+      boolean validateOnly) {
     TopicEntry topic = requireTopic(caller, resource.resourceType(), resource.resourceName());
     Map<String, String> configs = new HashMap<>();
     resource.configs().forEach(config -> configs.put(config.name(), newValue(topic, config)));
-    return topics.alter(caller, topic, TopicConfigs.changes(topic.settings(), configs), validateOnly, 0);
+    return topics.alter(
+        caller, topic, TopicConfigs.changes(topic.settings(), configs), validateOnly, 0);
   }
 
   /** Returns the value after an operation, or null for the default. */

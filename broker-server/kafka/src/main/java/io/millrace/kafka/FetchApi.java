@@ -1,9 +1,8 @@
 package io.millrace.kafka;
 
-import io.millrace.kafka.protocol.Caller;
-import io.millrace.broker.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.FetchHandler;
+import io.millrace.broker.auth.Permission;
 import io.millrace.broker.partition.FetchParams;
 import io.millrace.broker.partition.FetchedData;
 import io.millrace.common.ErrorCode;
@@ -46,7 +45,13 @@ record FetchApi(BrokerServices broker, Partitions partitions) {
     List<FetchParams.Target> targets = new ArrayList<>();
     for (FetchTopic topic : data.topics()) {
       for (FetchPartition item : topic.partitions()) {
-        var leader = partitions.leader(request.caller(), Permission.TOPIC_READ, topic.topic(), item.partition(), item.currentLeaderEpoch());
+        var leader =
+            partitions.leader(
+                request.caller(),
+                Permission.TOPIC_READ,
+                topic.topic(),
+                item.partition(),
+                item.currentLeaderEpoch());
         leaders.add(leader);
         int maxBytes = maxBytes(item.partitionMaxBytes());
         targets.add(

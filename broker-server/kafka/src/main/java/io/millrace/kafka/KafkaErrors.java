@@ -1,7 +1,5 @@
 package io.millrace.kafka;
 
-import io.millrace.kafka.protocol.Caller;
-import io.millrace.broker.auth.Permission;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 import org.apache.kafka.common.protocol.Errors;
@@ -23,7 +21,7 @@ final class KafkaErrors {
       case PRODUCER_FENCED -> Errors.INVALID_PRODUCER_EPOCH;
       case RECORD_TOO_LARGE -> Errors.MESSAGE_TOO_LARGE;
       case NOT_AUTHORIZED -> Errors.TOPIC_AUTHORIZATION_FAILED;
-case CORRUPT_BATCH -> Errors.CORRUPT_MESSAGE;
+      case CORRUPT_BATCH -> Errors.CORRUPT_MESSAGE;
       case INVALID_BATCH, UNSUPPORTED_MAGIC -> Errors.INVALID_RECORD;
       case UNSUPPORTED_COMPRESSION -> Errors.UNSUPPORTED_COMPRESSION_TYPE;
       default -> code.outcome() == Outcome.UNKNOWN ? Errors.REQUEST_TIMED_OUT : ofRead(code);

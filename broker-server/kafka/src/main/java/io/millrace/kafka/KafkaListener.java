@@ -1,6 +1,5 @@
 package io.millrace.kafka;
 
-import io.millrace.kafka.protocol.KafkaLogin;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Listener;
 import io.millrace.broker.common.ByteBudget;
@@ -9,6 +8,7 @@ import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
 import io.millrace.kafka.group.KafkaGroups;
 import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.KafkaLogin;
 import io.millrace.kafka.protocol.KafkaProtocol;
 import java.io.IOException;
 import java.net.InetSocketAddress;
@@ -37,7 +37,7 @@ public final class KafkaListener implements Listener {
     groups = new KafkaGroups(broker, apis);
     var budget = new ByteBudget(broker.config().get(BrokerConfig.NETWORK_IN_BYTES));
     var login = new KafkaLogin(broker.authorizer(), broker.authenticator());
-var protocol = new KafkaProtocol(apis, login, budget, broker.meters());
+    var protocol = new KafkaProtocol(apis, login, budget, broker.meters());
     HostPort forwarded = broker.config().get(BrokerConfig.KAFKA_FORWARDED_LISTEN);
     if (forwarded != null) {
       broker.server().listen(forwarded.resolve(), true, protocol);

@@ -1,12 +1,12 @@
 package io.millrace.kafka;
 
-import io.millrace.kafka.protocol.Caller;
-import io.millrace.broker.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionWrites;
+import io.millrace.broker.auth.Permission;
 import io.millrace.broker.partition.Partition;
 import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.KafkaRequest;
 import java.util.Iterator;
 import java.util.concurrent.CompletableFuture;
@@ -47,13 +47,15 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
   /** Runs off the event loop, because a lookup by timestamp reads files. */
   private CompletableFuture<ListOffsetsResponseData> listOffsets(
       KafkaRequest<ListOffsetsRequestData> request) {
-    return CompletableFuture.supplyAsync(() -> lookUp(request.caller(), request.data()), broker.readPool());
+    return CompletableFuture.supplyAsync(
+        () -> lookUp(request.caller(), request.data()), broker.readPool());
   }
 
   private ListOffsetsResponseData lookUp(Caller caller, ListOffsetsRequestData request) {
     var response = new ListOffsetsResponseData();
     for (ListOffsetsTopic topic : request.topics()) {
-      var results = topic.partitions().stream().map(item -> lookUp(caller, topic.name(), item)).toList();
+      var results =
+          topic.partitions().stream().map(item -> lookUp(caller, topic.name(), item)).toList();
       response
           .topics()
           .add(new ListOffsetsTopicResponse().setName(topic.name()).setPartitions(results));
@@ -61,9 +63,16 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
     return response;
   }
 
-  private ListOffsetsPartitionResponse lookUp(Caller caller, String topic, ListOffsetsPartition item) {
+  private ListOffsetsPartitionResponse lookUp(
+      Caller caller, String topic, ListOffsetsPartition item) {
     var result = new ListOffsetsPartitionResponse().setPartitionIndex(item.partitionIndex());
-    var leader = partitions.leader(caller, Permission.TOPIC_DESCRIBE, topic, item.partitionIndex(), item.currentLeaderEpoch());
+    var leader =
+        partitions.leader(
+            caller,
+            Permission.TOPIC_DESCRIBE,
+            topic,
+            item.partitionIndex(),
+            item.currentLeaderEpoch());
     if (leader.partition() == null) {
       return result.setErrorCode(leader.error().code());
     }
@@ -92,7 +101,9 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
     var response = new OffsetForLeaderEpochResponseData();
     for (OffsetForLeaderTopic topic : request.data().topics()) {
       var results =
-          topic.partitions().stream().map(item -> endOffset(request.caller(), topic.topic(), item)).toList();
+          topic.partitions().stream()
+              .map(item -> endOffset(request.caller(), topic.topic(), item))
+              .toList();
       response
           .topics()
           .add(new OffsetForLeaderTopicResult().setTopic(topic.topic()).setPartitions(results));
@@ -102,7 +113,9 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
 
   private EpochEndOffset endOffset(Caller caller, String topic, OffsetForLeaderPartition item) {
     var result = new EpochEndOffset().setPartition(item.partition());
-    var leader = partitions.leader(caller, Permission.TOPIC_DESCRIBE, topic, item.partition(), item.currentLeaderEpoch());
+    var leader =
+        partitions.leader(
+            caller, Permission.TOPIC_DESCRIBE, topic, item.partition(), item.currentLeaderEpoch());
     if (leader.partition() == null) {
       return result.setErrorCode(leader.error().code());
     }
@@ -121,11 +134,11 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
     PartitionWrites<DeleteRecordsPartitionResult> writes =
         partitions.newWrites(request.data().timeoutMs());
     for (DeleteRecordsTopic topic : request.data().topics()) {
-if (!request.caller().authorize(Permission.TOPIC_ADMIN, topic.name())) {
-topic.partitions().forEach(item -> writes.reject(deletion(ErrorCode.NOT_AUTHORIZED, -1)));
-continue;
-}
-request.caller().audit("delete records of topic " + topic.name());
+      if (!request.caller().authorize(Permission.TOPIC_ADMIN, topic.name())) {
+        topic.partitions().forEach(item -> writes.reject(deletion(ErrorCode.NOT_AUTHORIZED, -1)));
+        continue;
+      }
+      request.caller().audit("delete records of topic " + topic.name());
       for (DeleteRecordsPartition item : topic.partitions()) {
         writes.start(
             partitions.topicId(topic.name()),

@@ -1,13 +1,13 @@
 package io.millrace.kafka;
 
-import io.millrace.kafka.protocol.Caller;
-import io.millrace.broker.auth.Permission;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionWrites;
+import io.millrace.broker.auth.Permission;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionId;
+import io.millrace.kafka.protocol.Caller;
 import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.RequestContext;
 import org.apache.kafka.common.protocol.Errors;
@@ -18,9 +18,14 @@ record Partitions(BrokerServices broker) {
   /** The result of a lookup. The partition is null unless the error is NONE. */
   record Leader(Partition partition, Errors error) {}
 
-  /** Finds a partition that this broker leads and the caller may use. A negative epoch matches any term. */
+  /**
+   * Finds a partition that this broker leads and the caller may use. A negative epoch matches any
+   * term.
+   */
   Leader leader(Caller caller, Permission permission, String topicName, int number, int epoch) {
-if (!caller.authorize(permission, topicName)) { return new Leader(null, Errors.TOPIC_AUTHORIZATION_FAILED); }
+    if (!caller.authorize(permission, topicName)) {
+      return new Leader(null, Errors.TOPIC_AUTHORIZATION_FAILED);
+    }
     TopicEntry topic = broker.metadata().state().topic(topicName);
     if (topic == null || topic.partition(number) == null) {
       return new Leader(null, Errors.UNKNOWN_TOPIC_OR_PARTITION);

@@ -1,10 +1,9 @@
 package io.millrace.kafka;
 
-import io.millrace.kafka.protocol.Caller;
-import io.millrace.broker.auth.Permission;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionWrites;
+import io.millrace.broker.auth.Permission;
 import io.millrace.broker.partition.AppendOptions;
 import io.millrace.broker.partition.AppendResult;
 import io.millrace.broker.partition.Partition;
@@ -61,7 +60,8 @@ final class ProduceApis {
   /** Always issues a new id, as Kafka does for a producer without a transactional id. */
   private CompletableFuture<InitProducerIdResponseData> initProducerId(
       KafkaRequest<InitProducerIdRequestData> request) {
-    rejectTransaction(request.data().transactionalId()); request.caller().requireAnyTopicWrite();
+    rejectTransaction(request.data().transactionalId());
+    request.caller().requireAnyTopicWrite();
     var response = new InitProducerIdResponseData();
     return broker
         .metadataApis()
@@ -81,10 +81,10 @@ final class ProduceApis {
     PartitionWrites<PartitionProduceResponse> writes = partitions.newWrites(data.timeoutMs());
     for (TopicProduceData topic : data.topicData()) {
       if (!request.caller().authorize(Permission.TOPIC_WRITE, topic.name())) {
-topic.partitionData().forEach(item -> writes.reject(denied(topic.name(), item)));
-continue;
-}
-ByteString topicId = partitions.topicId(topic.name());
+        topic.partitionData().forEach(item -> writes.reject(denied(topic.name(), item)));
+        continue;
+      }
+      ByteString topicId = partitions.topicId(topic.name());
       for (PartitionProduceData item : topic.partitionData()) {
         ByteBuffer batch = takeBatch(item);
         BatchId id = batch.remaining() < BatchHeader.SIZE ? null : BatchId.of(batch, 0);
@@ -108,10 +108,10 @@ ByteString topicId = partitions.topicId(topic.name());
   }
 
   private PartitionProduceResponse denied(String topic, PartitionProduceData item) {
-return toResult(new Target(topic, item.index(), null), ErrorCode.NOT_AUTHORIZED, null);
-}
+    return toResult(new Target(topic, item.index(), null), ErrorCode.NOT_AUTHORIZED, null);
+  }
 
-/** Uses the one error that all clients treat as fatal instead of retrying. */
+  /** Uses the one error that all clients treat as fatal instead of retrying. */
   private static void rejectTransaction(String transactionalId) {
     if (transactionalId != null && !transactionalId.isEmpty()) {
       throw new TransactionalIdAuthorizationException(

@@ -1,11 +1,10 @@
 package io.millrace.kafka;
 
-import io.millrace.kafka.protocol.Caller;
-import io.millrace.broker.auth.Permission;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.auth.Permission;
 import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
@@ -13,6 +12,7 @@ import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.AlterTopicResponse;
@@ -86,7 +86,8 @@ record TopicApis(BrokerServices broker) {
   }
 
   private CompletableFuture<ResponseContext> create(
-      Caller caller, CreatableTopic topic, CreateTopicsRequestData request) { caller.require(Permission.TOPIC_ADMIN, topic.name());
+      Caller caller, CreatableTopic topic, CreateTopicsRequestData request) {
+    caller.require(Permission.TOPIC_ADMIN, topic.name());
     TopicSettingsRules.checkName(topic.name());
     TopicEntry existing = broker.metadata().state().topic(topic.name());
     if (existing != null && request.validateOnly()) {
@@ -103,7 +104,8 @@ record TopicApis(BrokerServices broker) {
   }
 
   private CompletableFuture<ResponseContext> create(
-      Caller caller, String name, TopicSettings settings, int timeoutMillis) { caller.audit("create topic " + name);
+      Caller caller, String name, TopicSettings settings, int timeoutMillis) {
+    caller.audit("create topic " + name);
     var request =
         CreateTopicRequest.newBuilder()
             .setContext(context(timeoutMillis))
@@ -195,7 +197,8 @@ record TopicApis(BrokerServices broker) {
         .thenApply(done -> response);
   }
 
-  private CompletableFuture<ResponseContext> delete(Caller caller, DeleteTopicState target, int timeoutMillis) {
+  private CompletableFuture<ResponseContext> delete(
+      Caller caller, DeleteTopicState target, int timeoutMillis) {
     var request = DeleteTopicRequest.newBuilder().setContext(context(timeoutMillis));
     if (target.name() != null) {
       request.setName(target.name());
@@ -207,11 +210,11 @@ record TopicApis(BrokerServices broker) {
       request.setName(topic.name()).setTopicId(PartitionId.toBytes(topic.id()));
     }
     if (!caller.authorize(Permission.TOPIC_ADMIN, request.getName())) {
-// The default message does not reveal the name that belongs to an id.
-throw Errors.TOPIC_AUTHORIZATION_FAILED.exception();
-}
-caller.audit("delete topic " + request.getName());
-return broker
+      // The default message does not reveal the name that belongs to an id.
+      throw Errors.TOPIC_AUTHORIZATION_FAILED.exception();
+    }
+    caller.audit("delete topic " + request.getName());
+    return broker
         .metadata()
         .deleteTopic(request.build())
         .thenApply(DeleteTopicResponse::getContext);
@@ -251,14 +254,18 @@ return broker
 
   /** Changes a topic for an authorized caller. A timeout of 0 selects the default. */
   CompletableFuture<ResponseContext> alter(
-      Caller caller, TopicEntry topic, TopicChanges changes, boolean validateOnly, int timeoutMillis) {
+      Caller caller,
+      TopicEntry topic,
+      TopicChanges changes,
+      boolean validateOnly,
+      int timeoutMillis) {
     if (validateOnly) {
       TopicSettingsRules.checkChanges(
           topic.settings(), TopicSettingsRules.completeChanges(topic.settings(), changes));
       return completedFuture(ResponseContext.getDefaultInstance());
     }
     caller.audit("alter topic " + topic.name());
-var request =
+    var request =
         AlterTopicRequest.newBuilder()
             .setContext(context(timeoutMillis))
             .setName(topic.name())
@@ -322,7 +329,8 @@ var request =
   }
 
   /** Returns a topic, or throws if the caller lacks the permission or the topic does not exist. */
-TopicEntry require(Caller caller, Permission permission, String name) { caller.require(permission, name);
+  TopicEntry require(Caller caller, Permission permission, String name) {
+    caller.require(permission, name);
     TopicEntry topic = broker.metadata().state().topic(name);
     if (topic == null) {
       throw Errors.UNKNOWN_TOPIC_OR_PARTITION.exception();

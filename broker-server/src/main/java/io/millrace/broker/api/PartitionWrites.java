@@ -65,9 +65,11 @@ public final class PartitionWrites<R> {
   }
 
   /** Adds the result of a write that must not start. */
-public void reject(R result) { writes.add(new Write<>(CompletableFuture.completedFuture(result), error -> result)); }
+  public void reject(R result) {
+    writes.add(new Write<>(CompletableFuture.completedFuture(result), error -> result));
+  }
 
-/** Responds when every write has a result. The results are in request order. */
+  /** Responds when every write has a result. The results are in request order. */
   void respond(Responder responder, Function<List<R>, Message> toResponse) {
     responder.respondWhenDone(results().thenApply(toResponse));
   }

@@ -31,7 +31,10 @@ public final class Readiness {
     this.diskSpace = diskSpace;
   }
 
-  /** Returns the reasons why the broker is not ready, or an empty list if it is. Anyone can read them without a login, so they contain no names or numbers. */
+  /**
+   * Returns the reasons why the broker is not ready, or an empty list if it is. Anyone can read
+   * them without a login, so they contain no names or numbers.
+   */
   public List<String> problems() {
     List<String> problems = new ArrayList<>();
     // Checked only until it first holds, so that creating a topic does not make a broker unready.
@@ -47,8 +50,7 @@ public final class Readiness {
       problems.add("no contact with a metadata quorum");
     }
     if (diskSpace.level() != DiskSpace.Level.NORMAL) {
-      problems.add(
-          "the disk is full (see disk.low.bytes)");
+      problems.add("the disk is full (see disk.low.bytes)");
     }
     if (diskHangs.getAsBoolean()) {
       problems.add("the disk does not respond");

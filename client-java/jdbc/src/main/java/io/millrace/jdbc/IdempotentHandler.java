@@ -66,7 +66,8 @@ public final class IdempotentHandler {
    */
   public IdempotentHandler(String name, Duration retention) {
     this.name = Sql.requireText("name", name);
-    this.retention = Sql.requireBetween("retention", retention, Duration.ofMillis(1), Duration.ofDays(36_525));
+    this.retention =
+        Sql.requireBetween("retention", retention, Duration.ofMillis(1), Duration.ofDays(36_525));
   }
 
   /**
@@ -86,7 +87,8 @@ public final class IdempotentHandler {
     };
   }
 
-  private <K, V> void applyOnce(Connection connection, ConsumerRecord<K, V> record, Effect<K, V> effect) throws Exception {
+  private <K, V> void applyOnce(
+      Connection connection, ConsumerRecord<K, V> record, Effect<K, V> effect) throws Exception {
     connection.setAutoCommit(false);
     try (AutoCloseable rollbackUnlessCommitted = connection::rollback) {
       if (markProcessed(connection, record)) {
@@ -98,7 +100,9 @@ public final class IdempotentHandler {
     }
   }
 
-  /** SQLSTATE 08 is a connection error, 53300 too many connections, 57P a shutdown, 40 a conflict. */
+  /**
+   * SQLSTATE 08 is a connection error, 53300 too many connections, 57P a shutdown, 40 a conflict.
+   */
   private static Exception classify(SQLException e) {
     String state = String.valueOf(e.getSQLState());
     if (e instanceof SQLTransientConnectionException || state.matches("08...|53300|57P..")) {
@@ -112,11 +116,15 @@ public final class IdempotentHandler {
    * record without one is identified by its position, which detects a redelivery but not a record
    * that was sent twice.
    */
-  public boolean markProcessed(Connection connection, ConsumerRecord<?, ?> record) throws SQLException {
+  public boolean markProcessed(Connection connection, ConsumerRecord<?, ?> record)
+      throws SQLException {
     String id = StandardHeaders.of(record.headers()).messageId();
     if (id == null || id.isEmpty()) {
       // The timestamp distinguishes the records of a topic that was deleted and created again.
-      id = "%s/%s/%s/%s".formatted(record.topic(), record.partition(), record.offset(), record.timestampMillis());
+      id =
+          "%s/%s/%s/%s"
+              .formatted(
+                  record.topic(), record.partition(), record.offset(), record.timestampMillis());
     }
     return markProcessed(connection, id);
   }

@@ -37,15 +37,20 @@ public final class JdbcMetrics {
 
   /** Publishes {@link IdempotentHandler#duplicates}. */
   public void monitor(IdempotentHandler handler) {
-    FunctionCounter.builder(PREFIX + "duplicates", handler, IdempotentHandler::duplicates).tag("name", handler.name()).register(registry);
+    FunctionCounter.builder(PREFIX + "duplicates", handler, IdempotentHandler::duplicates)
+        .tag("name", handler.name())
+        .register(registry);
   }
 
   /** Publishes {@link VersionGuard#staleUpdates}. */
   public void monitor(VersionGuard guard) {
-    FunctionCounter.builder(PREFIX + "stale.updates", guard, VersionGuard::staleUpdates).tag("name", guard.name()).register(registry);
+    FunctionCounter.builder(PREFIX + "stale.updates", guard, VersionGuard::staleUpdates)
+        .tag("name", guard.name())
+        .register(registry);
   }
 
-  private void gauge(String meter, String name, Outbox outbox, ToDoubleFunction<Outbox.Backlog> value) {
+  private void gauge(
+      String meter, String name, Outbox outbox, ToDoubleFunction<Outbox.Backlog> value) {
     Gauge.builder(PREFIX + meter, () -> read(outbox, value)).tag("name", name).register(registry);
   }
 

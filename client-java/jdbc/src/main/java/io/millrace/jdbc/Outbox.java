@@ -63,10 +63,20 @@ public final class Outbox {
   }
 
   /** Serializes a record and calls {@link #add(Connection, ProducerRecord)}. */
-  public <K, V> String add(Connection connection, ProducerRecord<K, V> record, Serde<K> keySerde, Serde<V> valueSerde) throws SQLException {
+  public <K, V> String add(
+      Connection connection, ProducerRecord<K, V> record, Serde<K> keySerde, Serde<V> valueSerde)
+      throws SQLException {
     byte[] key = keySerde.serialize(record.key());
     byte[] value = valueSerde.serialize(record.value());
-    return add(connection, new ProducerRecord<>(record.topic(), record.partition(), key, value, record.headers(), record.timestampMillis()));
+    return add(
+        connection,
+        new ProducerRecord<>(
+            record.topic(),
+            record.partition(),
+            key,
+            value,
+            record.headers(),
+            record.timestampMillis()));
   }
 
   /**
@@ -77,7 +87,8 @@ public final class Outbox {
    * @throws IllegalStateException if the connection is in auto-commit mode
    * @throws RecordTooLargeException if the record exceeds 16 MiB
    */
-  public String add(Connection connection, ProducerRecord<byte[], byte[]> record) throws SQLException {
+  public String add(Connection connection, ProducerRecord<byte[], byte[]> record)
+      throws SQLException {
     Sql.requireTransaction(connection);
     String messageId = StandardHeaders.of(record.headers()).messageId();
     if (messageId == null || messageId.isEmpty()) {
@@ -89,13 +100,19 @@ public final class Outbox {
       // Lock before the insert draws an id, so that the ids of a key are in commit order.
       Sql.lock(connection, keyHash);
     }
-    Sql.execute(connection,
+    Sql.execute(
+        connection,
         """
         INSERT INTO millrace_outbox (key_hash, size_bytes, topic, partition, key, value,
                                      header_keys, header_values, timestamp_millis)
         VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
         """,
-        keyHash, size, record.topic(), record.partition(), record.key(), record.value(),
+        keyHash,
+        size,
+        record.topic(),
+        record.partition(),
+        record.key(),
+        record.value(),
         record.headers().stream().map(Header::key).toArray(String[]::new),
         record.headers().stream().map(Header::value).toArray(byte[][]::new),
         Objects.requireNonNullElse(record.timestampMillis(), System.currentTimeMillis()));
@@ -119,7 +136,9 @@ public final class Outbox {
       size += header.key().length() + length(header.value());
     }
     if (size > MAX_RECORD_BYTES) {
-      throw new RecordTooLargeException("the record is %s bytes but the limit is %s; send a smaller record".formatted(size, MAX_RECORD_BYTES));
+      throw new RecordTooLargeException(
+          "the record is %s bytes but the limit is %s; send a smaller record"
+              .formatted(size, MAX_RECORD_BYTES));
     }
     return (int) size;
   }
@@ -136,7 +155,10 @@ public final class Outbox {
                (extract(epoch FROM clock_timestamp() - min(created_at)) * 1000)::bigint
         FROM millrace_outbox
         """;
-    return query(sql, row -> new Backlog(row.getLong(1), row.getLong(2), Duration.ofMillis(row.getLong(3)))).get(0);
+    return query(
+            sql,
+            row -> new Backlog(row.getLong(1), row.getLong(2), Duration.ofMillis(row.getLong(3))))
+        .get(0);
   }
 
   /** Returns up to {@code limit} failed rows, oldest first. */
@@ -151,7 +173,12 @@ public final class Outbox {
 
   private static Failure failure(ResultSet row) throws SQLException {
     byte[] key = row.getBytes("key");
-    return new Failure(row.getLong("id"), row.getString("topic"), key == null ? null : new String(key, UTF_8), row.getInt("attempts"), row.getString("last_error"));
+    return new Failure(
+        row.getLong("id"),
+        row.getString("topic"),
+        key == null ? null : new String(key, UTF_8),
+        row.getInt("attempts"),
+        row.getString("last_error"));
   }
 
   /**
@@ -179,7 +206,8 @@ public final class Outbox {
     }
   }
 
-  private <T> List<T> query(String sql, Sql.RowMapper<T> mapper, Object... parameters) throws SQLException {
+  private <T> List<T> query(String sql, Sql.RowMapper<T> mapper, Object... parameters)
+      throws SQLException {
     try (Connection connection = dataSource.getConnection()) {
       return Sql.query(connection, sql, mapper, parameters);
     }

@@ -25,10 +25,10 @@ import org.slf4j.LoggerFactory;
  * share the table. Each uses one thread, one producer and one database connection until it is
  * closed.
  *
- * <p><b>Ordering.</b> A relay sends only the oldest row of a key, its <em>head</em>, and deletes
- * it only after the ack. The first copies of a key's records are therefore in order, whichever
- * relay crashes or pauses. A duplicate has the same message id and can arrive at any later time.
- * The relay keeps no position in the id sequence, so it cannot skip a row that commits late.
+ * <p><b>Ordering.</b> A relay sends only the oldest row of a key, its <em>head</em>, and deletes it
+ * only after the ack. The first copies of a key's records are therefore in order, whichever relay
+ * crashes or pauses. A duplicate has the same message id and can arrive at any later time. The
+ * relay keeps no position in the id sequence, so it cannot skip a row that commits late.
  *
  * <p><b>Leases.</b> A relay leases a head before sending it, and another relay takes over when the
  * lease expires. Leases only avoid duplicates; the order does not depend on them.
@@ -91,7 +91,8 @@ public final class OutboxRelay implements AutoCloseable {
   }
 
   /** Starts a relay with {@link Config#DEFAULT}. */
-  public static OutboxRelay start(DataSource dataSource, MillraceClient client) throws SQLException {
+  public static OutboxRelay start(DataSource dataSource, MillraceClient client)
+      throws SQLException {
     return start(dataSource, client, Config.DEFAULT);
   }
 
@@ -100,14 +101,19 @@ public final class OutboxRelay implements AutoCloseable {
    *
    * @throws SQLException if the database is unreachable or lacks the {@link Schema}
    */
-  public static OutboxRelay start(DataSource dataSource, MillraceClient client, Config config) throws SQLException {
+  public static OutboxRelay start(DataSource dataSource, MillraceClient client, Config config)
+      throws SQLException {
     try (Connection connection = dataSource.getConnection()) {
       Sql.execute(connection, "SELECT FROM millrace_outbox LIMIT 0");
     }
     Duration timeout = config.lease().dividedBy(2);
-    ProducerConfig producerConfig = ProducerConfig.builder().linger(Duration.ZERO)
+    ProducerConfig producerConfig =
+        ProducerConfig.builder()
+            .linger(Duration.ZERO)
             .bufferBytes(2L * (MAX_IN_FLIGHT_BYTES + Outbox.MAX_RECORD_BYTES))
-            .requestTimeout(timeout).deliveryTimeout(timeout).build();
+            .requestTimeout(timeout)
+            .deliveryTimeout(timeout)
+            .build();
     return new OutboxRelay(dataSource, client.producer(producerConfig), config);
   }
 
@@ -144,7 +150,9 @@ public final class OutboxRelay implements AutoCloseable {
   }
 
   private long nanosUntilScan() {
-    return inFlightBytes < MAX_IN_FLIGHT_BYTES ? nextScanNanos - System.nanoTime() : config.pollInterval().toNanos();
+    return inFlightBytes < MAX_IN_FLIGHT_BYTES
+        ? nextScanNanos - System.nanoTime()
+        : config.pollInterval().toNanos();
   }
 
   /** Visits the keys round-robin, and pauses after the last one. */
@@ -212,8 +220,12 @@ public final class OutboxRelay implements AutoCloseable {
 
   private void report(RelayQueries table, List<Result> failed) throws SQLException {
     Result first = failed.get(0);
-    LOG.warn("Cannot send {} outbox row(s), whose keys wait for a retry. Row {} for topic '{}': {}",
-        failed.size(), first.row().id(), first.row().record().topic(), first.error().toString());
+    LOG.warn(
+        "Cannot send {} outbox row(s), whose keys wait for a retry. Row {} for topic '{}': {}",
+        failed.size(),
+        first.row().id(),
+        first.row().record().topic(),
+        first.error().toString());
     if (first.error() instanceof ClientClosedException) {
       LOG.error("Stopping the outbox relay because its client is closed");
       running = false;

@@ -51,7 +51,8 @@ final class RelayQueries {
         """
         WITH RECURSIVE heads AS (%s UNION ALL SELECT head.* FROM heads, LATERAL %s head)
         SELECT * FROM heads LIMIT ?
-        """.formatted(HEAD_AFTER.formatted("?"), HEAD_AFTER.formatted("heads.key_hash"));
+        """
+            .formatted(HEAD_AFTER.formatted("?"), HEAD_AFTER.formatted("heads.key_hash"));
     return Sql.query(connection, SETTINGS + sql, RelayQueries::head, afterHash, limit);
   }
 
@@ -74,7 +75,8 @@ final class RelayQueries {
         """;
     List<Long> leased = query(sql.formatted(lease.toMillis()), row -> row.getLong(1), ids);
     // Read separately: an update with a large result stays uncommitted until the client reads it.
-    return query("SELECT * FROM millrace_outbox WHERE id = ANY (?) ORDER BY id", RelayQueries::row, leased);
+    return query(
+        "SELECT * FROM millrace_outbox WHERE id = ANY (?) ORDER BY id", RelayQueries::row, leased);
   }
 
   /** Deletes rows and returns their key hashes. */
@@ -94,7 +96,8 @@ final class RelayQueries {
     Sql.execute(connection, SETTINGS + sql, error, row.id(), row.attempts());
   }
 
-  private <T> List<T> query(String sql, Sql.RowMapper<T> mapper, List<Long> values) throws SQLException {
+  private <T> List<T> query(String sql, Sql.RowMapper<T> mapper, List<Long> values)
+      throws SQLException {
     long[] array = values.stream().mapToLong(Long::longValue).toArray();
     return values.isEmpty() ? List.of() : Sql.query(connection, SETTINGS + sql, mapper, array);
   }
@@ -106,8 +109,15 @@ final class RelayQueries {
   private static Row row(ResultSet row) throws SQLException {
     String[] keys = (String[]) row.getArray("header_keys").getArray();
     byte[][] values = (byte[][]) row.getArray("header_values").getArray();
-    return new Row(row.getLong("id"), row.getInt("size_bytes"), row.getInt("attempts"),
-        new ProducerRecord<>(row.getString("topic"), row.getObject("partition", Integer.class), row.getBytes("key"), row.getBytes("value"),
+    return new Row(
+        row.getLong("id"),
+        row.getInt("size_bytes"),
+        row.getInt("attempts"),
+        new ProducerRecord<>(
+            row.getString("topic"),
+            row.getObject("partition", Integer.class),
+            row.getBytes("key"),
+            row.getBytes("value"),
             IntStream.range(0, keys.length).mapToObj(i -> new Header(keys[i], values[i])).toList(),
             row.getLong("timestamp_millis")));
   }

@@ -40,7 +40,9 @@ final class Sql {
   }
 
   /** Runs one or more queries and returns the rows of the last one. */
-  static <T> List<T> query(Connection connection, String sql, RowMapper<T> mapper, Object... parameters) throws SQLException {
+  static <T> List<T> query(
+      Connection connection, String sql, RowMapper<T> mapper, Object... parameters)
+      throws SQLException {
     try (PreparedStatement statement = connection.prepareStatement(sql)) {
       run(statement, parameters);
       ResultSet rows = statement.getResultSet();
@@ -84,7 +86,8 @@ final class Sql {
 
   static Duration requireBetween(String name, Duration value, Duration min, Duration max) {
     if (value == null || value.compareTo(min) < 0 || value.compareTo(max) > 0) {
-      throw new IllegalArgumentException("%s must be from %s to %s, but is %s".formatted(name, min, max, value));
+      throw new IllegalArgumentException(
+          "%s must be from %s to %s, but is %s".formatted(name, min, max, value));
     }
     return value;
   }

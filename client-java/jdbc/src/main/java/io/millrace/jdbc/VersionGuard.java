@@ -38,7 +38,8 @@ public final class VersionGuard {
   /**
    * Raises an entity's version in the caller's transaction, and locks it until that ends.
    *
-   * @return true if the caller must apply the update, or false if the stored version is equal or higher
+   * @return true if the caller must apply the update, or false if the stored version is equal or
+   *     higher
    * @throws IllegalStateException if the connection is in auto-commit mode
    */
   public boolean advance(Connection connection, String entity, long version) throws SQLException {

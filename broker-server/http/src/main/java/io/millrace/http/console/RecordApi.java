@@ -71,7 +71,8 @@ final class RecordApi {
   private final Semaphore reading;
 
   /** The instances of all users share the single permit of {@code reading}. */
-RecordApi(MillraceClient client, Semaphore reading) { this.reading = reading;
+  RecordApi(MillraceClient client, Semaphore reading) {
+    this.reading = reading;
     this.client = client;
     this.admin = client.admin();
   }

@@ -1,63 +1,77 @@
 package io.millrace.http.console;
 
-import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.BrokerServices;
+import io.millrace.broker.auth.Principal;
+import io.millrace.broker.config.BrokerConfig;
 import io.millrace.client.ClientConfig;
+import io.millrace.client.MillraceClient;
 import io.millrace.http.server.Credentials;
-import java.time.Duration;
 import io.millrace.http.server.HttpException;
+import java.nio.file.Path;
+import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import io.millrace.client.MillraceClient;
-import java.nio.file.Path;
-import io.millrace.broker.auth.Principal;
 import java.util.concurrent.Semaphore;
 
 /** Keeps a client for each recent user of the console, or just one without logins. Thread-safe. */
 final class Sessions implements AutoCloseable {
-/** Each client has its own threads and connections. */
-private static final int MAX_SESSIONS = 16;
+  /** Each client has its own threads and connections. */
+  private static final int MAX_SESSIONS = 16;
 
-/** A client and the endpoints that use it. */
-record Session(MillraceClient client, ClusterApi cluster, ConsumerApi consumers, RecordApi records) {}
+  /** A client and the endpoints that use it. */
+  record Session(
+      MillraceClient client, ClusterApi cluster, ConsumerApi consumers, RecordApi records) {}
 
-private final BrokerServices broker;
-private final Semaphore reading = new Semaphore(1, true);
+  private final BrokerServices broker;
+  private final Semaphore reading = new Semaphore(1, true);
 
-/** Least recently used first. A new password results in a new principal. */
-private final Map<Principal, Session> sessions = new LinkedHashMap<>(MAX_SESSIONS, 0.75f, true);
+  /** Least recently used first. A new password results in a new principal. */
+  private final Map<Principal, Session> sessions = new LinkedHashMap<>(MAX_SESSIONS, 0.75f, true);
 
-private boolean closed;
+  private boolean closed;
 
-Sessions(BrokerServices broker) { this.broker = broker; }
-
-/** Returns the session of an authenticated user, who is null if authentication is disabled. */
-synchronized Session get(Principal user, Credentials credentials) {
- if (closed) { throw new HttpException(503, "The broker is shutting down"); }
- Session session = sessions.computeIfAbsent(user, absent -> connect(credentials));
- for (Principal other : List.copyOf(sessions.keySet())) {
-  if (sessions.size() > MAX_SESSIONS || !broker.authorizer().isValid(other)) {
-   sessions.remove(other).client.close(Duration.ZERO);
+  Sessions(BrokerServices broker) {
+    this.broker = broker;
   }
- }
- return session;
-}
 
-private Session connect(Credentials credentials) {
- var config = ClientConfig.builder(broker.address().getHostString() + ":" + broker.address().getPort()).clientId("millrace-console").requestTimeout(Calls.TIMEOUT);
- if (broker.authorizer().enabled()) { config.credentials(credentials.user(), credentials.password()); }
- if (broker.tls() != null) {
-  Path trust = broker.config().get(BrokerConfig.TLS_TRUST);
-config = trust == null ? config.tls() : config.tls(trust);
- }
- MillraceClient client = MillraceClient.connect(config.build());
- return new Session(client, new ClusterApi(client.admin(), broker.identity().id()), new ConsumerApi(client), new RecordApi(client, reading));
-}
+  /** Returns the session of an authenticated user, who is null if authentication is disabled. */
+  synchronized Session get(Principal user, Credentials credentials) {
+    if (closed) {
+      throw new HttpException(503, "The broker is shutting down");
+    }
+    Session session = sessions.computeIfAbsent(user, absent -> connect(credentials));
+    for (Principal other : List.copyOf(sessions.keySet())) {
+      if (sessions.size() > MAX_SESSIONS || !broker.authorizer().isValid(other)) {
+        sessions.remove(other).client.close(Duration.ZERO);
+      }
+    }
+    return session;
+  }
 
-@Override
-public synchronized void close() {
- closed = true;
- sessions.values().forEach(session -> session.client.close(Duration.ZERO));
-}
+  private Session connect(Credentials credentials) {
+    var config =
+        ClientConfig.builder(broker.address().getHostString() + ":" + broker.address().getPort())
+            .clientId("millrace-console")
+            .requestTimeout(Calls.TIMEOUT);
+    if (broker.authorizer().enabled()) {
+      config.credentials(credentials.user(), credentials.password());
+    }
+    if (broker.tls() != null) {
+      Path trust = broker.config().get(BrokerConfig.TLS_TRUST);
+      config = trust == null ? config.tls() : config.tls(trust);
+    }
+    MillraceClient client = MillraceClient.connect(config.build());
+    return new Session(
+        client,
+        new ClusterApi(client.admin(), broker.identity().id()),
+        new ConsumerApi(client),
+        new RecordApi(client, reading));
+  }
+
+  @Override
+  public synchronized void close() {
+    closed = true;
+    sessions.values().forEach(session -> session.client.close(Duration.ZERO));
+  }
 }

@@ -1,19 +1,16 @@
 package io.millrace.http.console;
 
-import io.millrace.broker.auth.Principal;
-import io.millrace.http.server.HttpLogin;
 import io.millrace.broker.BrokerServices;
-import io.millrace.client.ClientConfig;
-import io.millrace.client.MillraceClient;
+import io.millrace.broker.auth.Principal;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.http.server.HttpException;
+import io.millrace.http.server.HttpLogin;
 import io.millrace.http.server.Request;
 import io.millrace.http.server.Response;
 import io.millrace.http.server.Route;
 import java.io.IOException;
-import java.time.Duration;
 
 /**
  * Serves the console's files and its JSON endpoints. Connects to the cluster on first use.
@@ -22,29 +19,32 @@ import java.time.Duration;
 public final class WebConsole implements Route, AutoCloseable {
 
   private final BrokerServices broker;
-private final HttpLogin login;
-private final Sessions sessions;
+  private final HttpLogin login;
+  private final Sessions sessions;
 
   public WebConsole(BrokerServices broker, HttpLogin login) {
-    this.broker = broker; this.login = login; sessions = new Sessions(broker);
+    this.broker = broker;
+    this.login = login;
+    sessions = new Sessions(broker);
   }
 
   @Override
   public Response handle(Request request) throws IOException, InterruptedException {
     if (broker.authorizer().enabled() && request.credentials().user() == null) {
-// A certificate is not enough, because the console cannot present it to the other brokers.
-throw new HttpException(401, "The console requires a user name and password");
-}
-Principal user = login.identify(request);
-if (!request.path().startsWith("/api/")) {
+      // A certificate is not enough, because the console cannot present it to the other brokers.
+      throw new HttpException(401, "The console requires a user name and password");
+    }
+    Principal user = login.identify(request);
+    if (!request.path().startsWith("/api/")) {
       return StaticFiles.get(request.path());
     }
     if (request.path().equals("/api/events")) {
-// The only endpoint that reads the broker directly instead of using the user's client.
-login.requireClusterRead(user, request);
-return Json.response(broker.events().recent());
-}
-try { return Json.response(query(sessions.get(user, request.credentials()), request));
+      // The only endpoint that reads the broker directly instead of using the user's client.
+      login.requireClusterRead(user, request);
+      return Json.response(broker.events().recent());
+    }
+    try {
+      return Json.response(query(sessions.get(user, request.credentials()), request));
     } catch (IllegalArgumentException e) {
       throw new HttpException(400, e.getMessage());
     } catch (MillraceException e) {
@@ -52,7 +52,8 @@ try { return Json.response(query(sessions.get(user, request.credentials()), requ
     }
   }
 
-  private static Object query(Sessions.Session session, Request request) throws InterruptedException {
+  private static Object query(Sessions.Session session, Request request)
+      throws InterruptedException {
     return switch (request.path()) {
       case "/api/cluster" -> session.cluster().describe();
       case "/api/groups" -> session.consumers().groups();
@@ -69,7 +70,7 @@ try { return Json.response(query(sessions.get(user, request.credentials()), requ
     return switch (code) {
       case INVALID_TOPIC_NAME, INVALID_GROUP_NAME, WRONG_GROUP_TYPE -> 400;
       case NOT_AUTHORIZED -> 403;
-case UNKNOWN_TOPIC, UNKNOWN_PARTITION, UNKNOWN_GROUP, UNKNOWN_QUEUE -> 404;
+      case UNKNOWN_TOPIC, UNKNOWN_PARTITION, UNKNOWN_GROUP, UNKNOWN_QUEUE -> 404;
       case UNREADABLE_BATCH -> 422;
       default -> 503;
     };
@@ -102,6 +103,8 @@ case UNKNOWN_TOPIC, UNKNOWN_PARTITION, UNKNOWN_GROUP, UNKNOWN_QUEUE -> 404;
         : number(request, "offset", 18);
   }
 
-@Override
-public void close() { sessions.close(); }
+  @Override
+  public void close() {
+    sessions.close();
+  }
 }

@@ -1,11 +1,11 @@
 package io.millrace.http.server;
 
+import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.auth.Authenticator;
 import io.millrace.broker.auth.Authorizer;
-import io.millrace.common.ErrorCode;
 import io.millrace.broker.auth.Permission;
 import io.millrace.broker.auth.Principal;
-import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.common.ErrorCode;
 
 /**
  * Checks the credentials of each request with the broker's {@link Authenticator}. There are no
@@ -14,27 +14,30 @@ import io.millrace.broker.api.RequestRejectedException;
  */
 public record HttpLogin(Authorizer authorizer, Authenticator authenticator) {
 
-/**
- * Returns the user, or null if authentication is disabled. It hashes the password, so call it from a {@link Route} and not on the event loop.
- *
- * @throws HttpException with 401, or with 503 if the broker does not know the users yet
- */
-public Principal identify(Request request) {
- if (!authorizer.enabled()) { return null; }
- Credentials given = request.credentials();
- try {
-  return given.user() == null
-   ? authenticator.loginWithCertificate(given.certificateName(), given.address())
-   : authenticator.login(given.user(), given.password().toCharArray(), given.address());
- } catch (RequestRejectedException e) {
-  throw new HttpException(e.code() == ErrorCode.NOT_READY ? 503 : 401, e.getMessage());
- }
-}
+  /**
+   * Returns the user, or null if authentication is disabled. It hashes the password, so call it
+   * from a {@link Route} and not on the event loop.
+   *
+   * @throws HttpException with 401, or with 503 if the broker does not know the users yet
+   */
+  public Principal identify(Request request) {
+    if (!authorizer.enabled()) {
+      return null;
+    }
+    Credentials given = request.credentials();
+    try {
+      return given.user() == null
+          ? authenticator.loginWithCertificate(given.certificateName(), given.address())
+          : authenticator.login(given.user(), given.password().toCharArray(), given.address());
+    } catch (RequestRejectedException e) {
+      throw new HttpException(e.code() == ErrorCode.NOT_READY ? 503 : 401, e.getMessage());
+    }
+  }
 
-/** Throws {@link HttpException} with 403 unless the user may monitor the whole cluster. */
-public void requireClusterRead(Principal user, Request request) {
- if (!authorizer.authorize(user, Permission.CLUSTER_READ, "", "GET " + request.path())) {
-  throw new HttpException(403, Authorizer.explain(user, Permission.CLUSTER_READ, ""));
- }
-}
+  /** Throws {@link HttpException} with 403 unless the user may monitor the whole cluster. */
+  public void requireClusterRead(Principal user, Request request) {
+    if (!authorizer.authorize(user, Permission.CLUSTER_READ, "", "GET " + request.path())) {
+      throw new HttpException(403, Authorizer.explain(user, Permission.CLUSTER_READ, ""));
+    }
+  }
 }

@@ -96,7 +96,8 @@ public final class HttpServer implements AutoCloseable {
   }
 
   /** Every request passes through here. Throws {@link HttpException} to reject it. */
-  private void dispatch(HttpRequest raw, Credentials credentials, Function<Response, ChannelFuture> sender) {
+  private void dispatch(
+      HttpRequest raw, Credentials credentials, Function<Response, ChannelFuture> sender) {
     Request request = Request.parse(raw, credentials);
     Route route = monitoring.get(request.path());
     if (route != null) {

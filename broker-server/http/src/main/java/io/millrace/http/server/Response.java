@@ -31,6 +31,9 @@ public record Response(int status, String contentType, byte[] body) {
         .set("Cache-Control", "no-store")
         .set("X-Content-Type-Options", "nosniff")
         .set("Content-Security-Policy", "default-src 'self'; frame-ancestors 'none'");
-    if (status == 401) { response.headers().set("WWW-Authenticate", "Basic realm=\"Millrace\", charset=\"UTF-8\""); } return response;
+    if (status == 401) {
+      response.headers().set("WWW-Authenticate", "Basic realm=\"Millrace\", charset=\"UTF-8\"");
+    }
+    return response;
   }
 }

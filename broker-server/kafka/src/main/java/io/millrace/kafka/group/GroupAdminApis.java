@@ -1,10 +1,10 @@
 package io.millrace.kafka.group;
 
-import io.millrace.kafka.protocol.Caller;
-import io.millrace.broker.auth.Permission;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
+import io.millrace.broker.auth.Permission;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.KafkaRequest;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -38,14 +38,16 @@ record GroupAdminApis(KafkaCoordinator coordinator, int brokerId) {
     if (coordinatorId != brokerId || !matches(request.data().typesFilter(), GROUP_TYPE)) {
       return completedFuture(new ListGroupsResponseData());
     }
-    return coordinator.submit(() -> completedFuture(listInStates(request.caller(), request.data().statesFilter())));
+    return coordinator.submit(
+        () -> completedFuture(listInStates(request.caller(), request.data().statesFilter())));
   }
 
   private ListGroupsResponseData listInStates(Caller caller, List<String> states) {
     var response = new ListGroupsResponseData();
     for (ConsumerGroupEntry entry : coordinator.state().groups().values()) {
       DescribedGroup group = description(entry);
-      if (matches(states, group.groupState()) && caller.allows(Permission.GROUP_DESCRIBE, entry.name())) {
+      if (matches(states, group.groupState())
+          && caller.allows(Permission.GROUP_DESCRIBE, entry.name())) {
         var listed = new ListedGroup().setGroupId(entry.name()).setGroupType(GROUP_TYPE);
         listed.setProtocolType(group.protocolType()).setGroupState(group.groupState());
         response.groups().add(listed);
@@ -58,19 +60,20 @@ record GroupAdminApis(KafkaCoordinator coordinator, int brokerId) {
     return filter.isEmpty() || filter.stream().anyMatch(value::equalsIgnoreCase);
   }
 
-  
   CompletableFuture<DescribeGroupsResponseData> describe(
       KafkaRequest<DescribeGroupsRequestData> request) {
-    return coordinator.submit(() -> completedFuture(describeAll(request)));}
+    return coordinator.submit(() -> completedFuture(describeAll(request)));
+  }
 
-private DescribeGroupsResponseData describeAll(KafkaRequest<DescribeGroupsRequestData> request) {var response = new DescribeGroupsResponseData();
+  private DescribeGroupsResponseData describeAll(KafkaRequest<DescribeGroupsRequestData> request) {
+    var response = new DescribeGroupsResponseData();
     for (String name : new LinkedHashSet<>(request.data().groups())) {
       if (!request.caller().authorize(Permission.GROUP_DESCRIBE, name)) {
-short denied = Errors.GROUP_AUTHORIZATION_FAILED.code();
-response.groups().add(new DescribedGroup().setGroupId(name).setErrorCode(denied));
-continue;
-}
-ConsumerGroupEntry entry = coordinator.entry(name);
+        short denied = Errors.GROUP_AUTHORIZATION_FAILED.code();
+        response.groups().add(new DescribedGroup().setGroupId(name).setErrorCode(denied));
+        continue;
+      }
+      ConsumerGroupEntry entry = coordinator.entry(name);
       response.groups().add(entry == null ? missing(name, request.version()) : description(entry));
     }
     return response;
@@ -107,9 +110,9 @@ ConsumerGroupEntry entry = coordinator.entry(name);
     return previous.thenApply(done -> response);
   }
 
-private CompletableFuture<Void> deleteGroup(Caller caller, String name) {
-caller.require(Permission.GROUP_ADMIN, name);
-caller.audit("delete group " + name);
-return coordinator.submit(() -> coordinator.delete(name));
-}
+  private CompletableFuture<Void> deleteGroup(Caller caller, String name) {
+    caller.require(Permission.GROUP_ADMIN, name);
+    caller.audit("delete group " + name);
+    return coordinator.submit(() -> coordinator.delete(name));
+  }
 }

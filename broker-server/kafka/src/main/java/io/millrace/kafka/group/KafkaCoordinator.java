@@ -108,7 +108,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   private long term;
 
   /** Whether {@link #expire} is in progress for some group. */
-private boolean expiring;
+  private boolean expiring;
 
   KafkaCoordinator(BrokerServices services) {
     this.services = services;
@@ -198,7 +198,9 @@ private boolean expiring;
     return group;
   }
 
-  /** Loads a group unless its cached state is current. Returns null if Kafka clients do not use it. */
+  /**
+   * Loads a group unless its cached state is current. Returns null if Kafka clients do not use it.
+   */
   private Group load(String name) {
     ConsumerGroupEntry entry = entry(name);
     if (groups.containsKey(name) && groups.get(name).replicated.isStale(entry)) {
@@ -299,7 +301,7 @@ private boolean expiring;
       return;
     }
     // Reload stale groups and load stored ones, so that sessions expire even without requests.
-List.copyOf(groups.keySet()).forEach(this::load);
+    List.copyOf(groups.keySet()).forEach(this::load);
     state().groups().keySet().forEach(this::load);
     groups.values().removeIf(group -> group.isIdle() && !isStored(group.name));
     for (Group group : groups.values()) {

@@ -1,17 +1,13 @@
 package io.millrace.kafka.group;
 
-import org.apache.kafka.common.message.OffsetDeleteRequestData;
-import org.apache.kafka.common.message.OffsetFetchRequestData;
-import org.apache.kafka.common.message.OffsetCommitRequestData;
 import static io.millrace.broker.auth.Permission.GROUP_ADMIN;
 import static io.millrace.broker.auth.Permission.GROUP_DESCRIBE;
 import static io.millrace.broker.auth.Permission.GROUP_READ;
-import io.millrace.kafka.protocol.Caller;
-import io.millrace.broker.auth.Permission;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.BrokerServices;
+import io.millrace.broker.auth.Permission;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
 import io.millrace.broker.config.HostPort;
@@ -32,6 +28,9 @@ import org.apache.kafka.common.message.JoinGroupResponseData;
 import org.apache.kafka.common.message.LeaveGroupRequestData;
 import org.apache.kafka.common.message.LeaveGroupRequestData.MemberIdentity;
 import org.apache.kafka.common.message.LeaveGroupResponseData;
+import org.apache.kafka.common.message.OffsetCommitRequestData;
+import org.apache.kafka.common.message.OffsetDeleteRequestData;
+import org.apache.kafka.common.message.OffsetFetchRequestData;
 import org.apache.kafka.common.message.SyncGroupRequestData;
 import org.apache.kafka.common.message.SyncGroupResponseData;
 import org.apache.kafka.common.protocol.ApiKeys;
@@ -56,12 +55,36 @@ public final class KafkaGroups implements AutoCloseable {
     var admin = new GroupAdminApis(coordinator, services.identity().id());
     apis.add(ApiKeys.FIND_COORDINATOR, 0, 4, this::findCoordinator);
     apis.add(ApiKeys.JOIN_GROUP, 0, 9, this::join);
-    apis.add(ApiKeys.SYNC_GROUP, 0, 5, coordinated(GROUP_READ, SyncGroupRequestData::groupId, this::sync));
-    apis.add(ApiKeys.HEARTBEAT, 0, 4, coordinated(GROUP_READ, HeartbeatRequestData::groupId, this::heartbeat));
-    apis.add(ApiKeys.LEAVE_GROUP, 0, 5, coordinated(GROUP_READ, LeaveGroupRequestData::groupId, this::leave));
-    apis.add(ApiKeys.OFFSET_COMMIT, 2, 8, coordinated(GROUP_READ, OffsetCommitRequestData::groupId, offsets::commit));
-    apis.add(ApiKeys.OFFSET_FETCH, 1, 7, coordinated(GROUP_DESCRIBE, OffsetFetchRequestData::groupId, offsets::fetch));
-    apis.add(ApiKeys.OFFSET_DELETE, 0, 0, coordinated(GROUP_ADMIN, OffsetDeleteRequestData::groupId, offsets::delete));
+    apis.add(
+        ApiKeys.SYNC_GROUP,
+        0,
+        5,
+        coordinated(GROUP_READ, SyncGroupRequestData::groupId, this::sync));
+    apis.add(
+        ApiKeys.HEARTBEAT,
+        0,
+        4,
+        coordinated(GROUP_READ, HeartbeatRequestData::groupId, this::heartbeat));
+    apis.add(
+        ApiKeys.LEAVE_GROUP,
+        0,
+        5,
+        coordinated(GROUP_READ, LeaveGroupRequestData::groupId, this::leave));
+    apis.add(
+        ApiKeys.OFFSET_COMMIT,
+        2,
+        8,
+        coordinated(GROUP_READ, OffsetCommitRequestData::groupId, offsets::commit));
+    apis.add(
+        ApiKeys.OFFSET_FETCH,
+        1,
+        7,
+        coordinated(GROUP_DESCRIBE, OffsetFetchRequestData::groupId, offsets::fetch));
+    apis.add(
+        ApiKeys.OFFSET_DELETE,
+        0,
+        0,
+        coordinated(GROUP_ADMIN, OffsetDeleteRequestData::groupId, offsets::delete));
     apis.add(ApiKeys.LIST_GROUPS, 0, 5, admin::list);
     apis.add(ApiKeys.DESCRIBE_GROUPS, 0, 6, admin::describe);
     apis.add(ApiKeys.DELETE_GROUPS, 0, 2, admin::delete);
@@ -69,9 +92,14 @@ public final class KafkaGroups implements AutoCloseable {
   }
 
   /** Authorizes a request for one group, and then runs its handler on the coordinator thread. */
-private <Q extends ApiMessage, R extends ApiMessage> ApiTable.Handler<Q> coordinated(Permission permission, Function<Q, String> group,
+  private <Q extends ApiMessage, R extends ApiMessage> ApiTable.Handler<Q> coordinated(
+      Permission permission,
+      Function<Q, String> group,
       Function<KafkaRequest<Q>, CompletableFuture<R>> handler) {
-    return request -> {request.caller().require(permission, group.apply(request.data())); return coordinator.submit(() -> handler.apply(request));};
+    return request -> {
+      request.caller().require(permission, group.apply(request.data()));
+      return coordinator.submit(() -> handler.apply(request));
+    };
   }
 
   private CompletableFuture<FindCoordinatorResponseData> findCoordinator(
@@ -91,7 +119,9 @@ private <Q extends ApiMessage, R extends ApiMessage> ApiTable.Handler<Q> coordin
   private Coordinator locate(KafkaRequest<FindCoordinatorRequestData> request, String key) {
     Coordinator result = new Coordinator().setKey(key);
     try {
-      requireGroupKey(request.data().keyType()); request.caller().require(GROUP_DESCRIBE, key); coordinator.checkName(key);
+      requireGroupKey(request.data().keyType());
+      request.caller().require(GROUP_DESCRIBE, key);
+      coordinator.checkName(key);
       BrokerEntry broker = coordinator.state().broker(coordinator.brokerId());
       if (broker == null) {
         throw Errors.COORDINATOR_NOT_AVAILABLE.exception("The metadata leader is unknown");
@@ -118,7 +148,8 @@ private <Q extends ApiMessage, R extends ApiMessage> ApiTable.Handler<Q> coordin
 
   private CompletableFuture<JoinGroupResponseData> join(
       KafkaRequest<JoinGroupRequestData> request) {
-    JoinGroupRequestData data = request.data(); request.caller().require(GROUP_READ, data.groupId());
+    JoinGroupRequestData data = request.data();
+    request.caller().require(GROUP_READ, data.groupId());
     var member =
         ClassicMemberImage.newBuilder()
             .setMember(data.memberId())

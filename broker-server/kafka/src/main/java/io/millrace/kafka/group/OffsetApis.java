@@ -1,10 +1,10 @@
 package io.millrace.kafka.group;
 
-import io.millrace.kafka.protocol.Caller;
 import io.millrace.broker.auth.Permission;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.partition.GroupOffsetManager;
+import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.KafkaRequest;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -37,7 +37,10 @@ import org.apache.kafka.common.message.OffsetFetchResponseData.OffsetFetchRespon
 import org.apache.kafka.common.message.OffsetFetchResponseData.OffsetFetchResponseTopic;
 import org.apache.kafka.common.protocol.Errors;
 
-/** Handles OffsetCommit, OffsetFetch and OffsetDelete on the coordinator thread. The caller is already authorized for the group, but not for the topics. */
+/**
+ * Handles OffsetCommit, OffsetFetch and OffsetDelete on the coordinator thread. The caller is
+ * already authorized for the group, but not for the topics.
+ */
 record OffsetApis(KafkaCoordinator coordinator) {
 
   private static final long NO_OFFSET = -1;
@@ -75,7 +78,9 @@ record OffsetApis(KafkaCoordinator coordinator) {
     Writes writes = new Writes();
     for (var topic : data.topics()) {
       var results =
-          topic.partitions().stream().map(item -> commit(request.caller(), topic.name(), item, writes)).toList();
+          topic.partitions().stream()
+              .map(item -> commit(request.caller(), topic.name(), item, writes))
+              .toList();
       response
           .topics()
           .add(new OffsetCommitResponseTopic().setName(topic.name()).setPartitions(results));
@@ -88,8 +93,10 @@ record OffsetApis(KafkaCoordinator coordinator) {
     var result = new OffsetCommitResponsePartition().setPartitionIndex(item.partitionIndex());
     GroupPartition partition = resolve(topic, item.partitionIndex());
     String metadata = Objects.requireNonNullElse(item.committedMetadata(), "");
-    long offset = item.committedOffset(); if (!caller.authorize(Permission.TOPIC_READ, topic)) { result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code()); } else
-    if (partition == null) {
+    long offset = item.committedOffset();
+    if (!caller.authorize(Permission.TOPIC_READ, topic)) {
+      result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code());
+    } else if (partition == null) {
       result.setErrorCode(Errors.UNKNOWN_TOPIC_OR_PARTITION.code());
     } else if (metadata.length() > GroupOffsetManager.MAX_METADATA_CHARS) {
       result.setErrorCode(Errors.OFFSET_METADATA_TOO_LARGE.code());
@@ -105,11 +112,12 @@ record OffsetApis(KafkaCoordinator coordinator) {
 
   CompletableFuture<OffsetFetchResponseData> fetch(KafkaRequest<OffsetFetchRequestData> request) {
     Caller caller = request.caller();
-var group = coordinator.get(request.data().groupId());
+    var group = coordinator.get(request.data().groupId());
     if (request.data().topics() == null) {
       return coordinator
           .readAll(group)
-          .thenApply(offsets -> fetchResponse(caller, visibleByTopic(caller, offsets.keySet()), offsets));
+          .thenApply(
+              offsets -> fetchResponse(caller, visibleByTopic(caller, offsets.keySet()), offsets));
     }
     Map<String, Set<Integer>> requested = new LinkedHashMap<>();
     Set<GroupPartition> partitions = new HashSet<>();
@@ -137,21 +145,25 @@ var group = coordinator.get(request.data().groupId());
     return byTopic;
   }
 
-  private OffsetFetchResponseData fetchResponse(Caller caller,
-      Map<String, Set<Integer>> partitions, Map<GroupPartition, OffsetAndMetadata> offsets) {
+  private OffsetFetchResponseData fetchResponse(
+      Caller caller,
+      Map<String, Set<Integer>> partitions,
+      Map<GroupPartition, OffsetAndMetadata> offsets) {
     var response = new OffsetFetchResponseData();
     for (var topic : partitions.entrySet()) {
       var results = new OffsetFetchResponseTopic().setName(topic.getKey());
       response.topics().add(results);
       boolean allowed = caller.authorize(Permission.TOPIC_DESCRIBE, topic.getKey());
-for (int index : topic.getValue()) {
+      for (int index : topic.getValue()) {
         var result =
             new OffsetFetchResponsePartition()
                 .setPartitionIndex(index)
                 .setCommittedOffset(NO_OFFSET);
         results.partitions().add(result);
         OffsetAndMetadata offset = offsets.get(resolve(topic.getKey(), index));
-        if (!allowed) { result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code()); } else if (offset != null) {
+        if (!allowed) {
+          result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code());
+        } else if (offset != null) {
           result.setCommittedOffset(offset.offset()).setMetadata(offset.metadata());
         }
       }
@@ -171,7 +183,7 @@ for (int index : topic.getValue()) {
           group.membership.topics(member).orElseThrow(Errors.NON_EMPTY_GROUP::exception));
     }
     request.caller().audit("delete offsets of group " + request.data().groupId());
-var response = new OffsetDeleteResponseData();
+    var response = new OffsetDeleteResponseData();
     Writes writes = new Writes();
     for (var topic : request.data().topics()) {
       var results = new OffsetDeleteResponseTopic().setName(topic.name());
@@ -182,8 +194,10 @@ var response = new OffsetDeleteResponseData();
       for (var item : topic.partitions()) {
         var result = new OffsetDeleteResponsePartition().setPartitionIndex(item.partitionIndex());
         results.partitions().add(result);
-        GroupPartition partition = resolve(topic.name(), item.partitionIndex()); if (!request.caller().authorize(Permission.TOPIC_READ, topic.name())) { result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code()); } else
-        if (partition == null) {
+        GroupPartition partition = resolve(topic.name(), item.partitionIndex());
+        if (!request.caller().authorize(Permission.TOPIC_READ, topic.name())) {
+          result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code());
+        } else if (partition == null) {
           result.setErrorCode(Errors.UNKNOWN_TOPIC_OR_PARTITION.code());
         } else if (subscribed.contains(topic.name())) {
           result.setErrorCode(Errors.GROUP_SUBSCRIBED_TO_TOPIC.code());

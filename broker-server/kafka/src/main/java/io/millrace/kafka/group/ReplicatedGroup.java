@@ -155,7 +155,7 @@ final class ReplicatedGroup {
   }
 
   /** Sends the waiting metadata entry and writes, as far as the ordering rules allow. */
-private void flush() {
+  private void flush() {
     if (closed) {
       close(); // Fails the work that was added since the first call.
       return;
@@ -179,8 +179,10 @@ private void flush() {
         storage.append(command).thenAccept(index -> appended(index, minEpoch, stored)));
   }
 
-  /** Continues after a metadata entry. An index of 0 means that it failed or its outcome is unknown. */
-private void appended(long index, long minEpoch, CompletableFuture<Void> stored) {
+  /**
+   * Continues after a metadata entry. An index of 0 means that it failed or its outcome is unknown.
+   */
+  private void appended(long index, long minEpoch, CompletableFuture<Void> stored) {
     appending = false;
     if (index == 0 || closed) {
       close();

@@ -20,7 +20,8 @@ public final class ApiTable {
    * connection's next request waits for the response. Only Produce, OffsetCommit and Heartbeat are
    * pipelined.
    *
-   * <p>The user has logged in, but the handler must authorize each resource with {@link KafkaRequest#caller} before it reveals or changes anything.
+   * <p>The user has logged in, but the handler must authorize each resource with {@link
+   * KafkaRequest#caller} before it reveals or changes anything.
    *
    * @param <T> the generated class of the request body
    */

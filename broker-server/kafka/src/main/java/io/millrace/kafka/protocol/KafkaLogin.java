@@ -1,25 +1,26 @@
 package io.millrace.kafka.protocol;
 
-import org.apache.kafka.common.protocol.ApiKeys;
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.concurrent.CompletableFuture.completedFuture;
+
+import io.millrace.broker.api.Connection;
+import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.auth.Authenticator;
 import io.millrace.broker.auth.Authorizer;
+import io.millrace.broker.auth.Session;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.auth.Scram;
 import java.nio.ByteBuffer;
+import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import io.millrace.broker.api.Connection;
-import io.millrace.common.ErrorCode;
-import org.apache.kafka.common.protocol.Errors;
-import java.util.Map;
-import io.millrace.broker.api.RequestRejectedException;
 import org.apache.kafka.common.message.SaslAuthenticateRequestData;
 import org.apache.kafka.common.message.SaslAuthenticateResponseData;
 import org.apache.kafka.common.message.SaslHandshakeRequestData;
 import org.apache.kafka.common.message.SaslHandshakeResponseData;
-import io.millrace.protocol.auth.Scram;
-import io.millrace.broker.auth.Session;
-import java.util.Set;
-import static java.nio.charset.StandardCharsets.UTF_8;
-import static java.util.concurrent.CompletableFuture.completedFuture;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.Errors;
 
 /**
  * Identifies the users of Kafka connections. A client selects a SCRAM mechanism with SaslHandshake,
@@ -29,86 +30,101 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
  * <p>Methods run on the event loop of the given connection.
  */
 public final class KafkaLogin {
-private static final Set<ApiKeys> BEFORE_LOGIN = Set.of(ApiKeys.API_VERSIONS, ApiKeys.SASL_HANDSHAKE, ApiKeys.SASL_AUTHENTICATE);
+  private static final Set<ApiKeys> BEFORE_LOGIN =
+      Set.of(ApiKeys.API_VERSIONS, ApiKeys.SASL_HANDSHAKE, ApiKeys.SASL_AUTHENTICATE);
 
-/** After version 0 of the handshake, the tokens are bare frames without a request header. */
-private record Handshake(String mechanism, boolean bareTokens) {
- static final Handshake ENDED = new Handshake("", false);
-}
-
-private final Authorizer authorizer;
-private final Authenticator authenticator;
-private final Map<Connection, Handshake> handshakes = new ConcurrentHashMap<>();
-
-/** The authenticator may be null if the authorizer is disabled. */
-public KafkaLogin(Authorizer authorizer, Authenticator authenticator) {
- this.authorizer = authorizer;
- this.authenticator = authenticator;
-}
-
-void register(ApiTable apis) {
- if (authorizer.enabled()) {
-  apis.add(ApiKeys.SASL_HANDSHAKE, 0, 1, this::handshake);
-  apis.add(ApiKeys.SASL_AUTHENTICATE, 0, 2, this::authenticate);
- }
-}
-
-/** Returns the sender of a request, or throws {@link CloseConnectionException} if it lacks a login. */
-Caller identify(Connection connection, ApiKeys api) {
- if (!authorizer.enabled() || BEFORE_LOGIN.contains(api)) { return new Caller(authorizer, null, api); }
- Session session = authenticator.session(connection);
- if (session.principal() == null) {
-  if (handshakes.containsKey(connection) || connection.certificatePrincipal() == null) {
-   authorizer.logDenial(null, api.name + " from " + connection.remote() + " needs a login");
-   throw new CloseConnectionException("the client has not logged in. Check its security.protocol");
+  /** After version 0 of the handshake, the tokens are bare frames without a request header. */
+  private record Handshake(String mechanism, boolean bareTokens) {
+    static final Handshake ENDED = new Handshake("", false);
   }
-  try {
-   session.authenticate(Session.EXTERNAL, "");
-  } catch (RequestRejectedException e) {
-   throw new CloseConnectionException(e.getMessage());
+
+  private final Authorizer authorizer;
+  private final Authenticator authenticator;
+  private final Map<Connection, Handshake> handshakes = new ConcurrentHashMap<>();
+
+  /** The authenticator may be null if the authorizer is disabled. */
+  public KafkaLogin(Authorizer authorizer, Authenticator authenticator) {
+    this.authorizer = authorizer;
+    this.authenticator = authenticator;
   }
- }
- return new Caller(authorizer, session.principal(), api);
-}
 
-private CompletableFuture<SaslHandshakeResponseData> handshake(KafkaRequest<SaslHandshakeRequestData> request) {
- Connection connection = request.connection();
- String mechanism = request.data().mechanism();
- var response = new SaslHandshakeResponseData().setMechanisms(Scram.MECHANISMS);
- if (!Scram.MECHANISMS.contains(mechanism)) {
-  return completedFuture(response.setErrorCode(Errors.UNSUPPORTED_SASL_MECHANISM.code()));
- }
- if (handshakes.putIfAbsent(connection, new Handshake(mechanism, request.version() == 0)) != null) {
-  throw Errors.ILLEGAL_SASL_STATE.exception();
- }
- connection.onClose(() -> handshakes.remove(connection));
- return completedFuture(response);
-}
+  void register(ApiTable apis) {
+    if (authorizer.enabled()) {
+      apis.add(ApiKeys.SASL_HANDSHAKE, 0, 1, this::handshake);
+      apis.add(ApiKeys.SASL_AUTHENTICATE, 0, 2, this::authenticate);
+    }
+  }
 
-private CompletableFuture<SaslAuthenticateResponseData> authenticate(KafkaRequest<SaslAuthenticateRequestData> request) {
- byte[] token = step(request.connection(), ByteBuffer.wrap(request.data().authBytes()));
- return completedFuture(new SaslAuthenticateResponseData().setAuthBytes(token));
-}
+  /**
+   * Returns the sender of a request, or throws {@link CloseConnectionException} if it lacks a
+   * login.
+   */
+  Caller identify(Connection connection, ApiKeys api) {
+    if (!authorizer.enabled() || BEFORE_LOGIN.contains(api)) {
+      return new Caller(authorizer, null, api);
+    }
+    Session session = authenticator.session(connection);
+    if (session.principal() == null) {
+      if (handshakes.containsKey(connection) || connection.certificatePrincipal() == null) {
+        authorizer.logDenial(null, api.name + " from " + connection.remote() + " needs a login");
+        throw new CloseConnectionException(
+            "the client has not logged in. Check its security.protocol");
+      }
+      try {
+        session.authenticate(Session.EXTERNAL, "");
+      } catch (RequestRejectedException e) {
+        throw new CloseConnectionException(e.getMessage());
+      }
+    }
+    return new Caller(authorizer, session.principal(), api);
+  }
 
-boolean expectsBareToken(Connection connection) {
- return authorizer.enabled() && handshakes.getOrDefault(connection, Handshake.ENDED).bareTokens;
-}
+  private CompletableFuture<SaslHandshakeResponseData> handshake(
+      KafkaRequest<SaslHandshakeRequestData> request) {
+    Connection connection = request.connection();
+    String mechanism = request.data().mechanism();
+    var response = new SaslHandshakeResponseData().setMechanisms(Scram.MECHANISMS);
+    if (!Scram.MECHANISMS.contains(mechanism)) {
+      return completedFuture(response.setErrorCode(Errors.UNSUPPORTED_SASL_MECHANISM.code()));
+    }
+    if (handshakes.putIfAbsent(connection, new Handshake(mechanism, request.version() == 0))
+        != null) {
+      throw Errors.ILLEGAL_SASL_STATE.exception();
+    }
+    connection.onClose(() -> handshakes.remove(connection));
+    return completedFuture(response);
+  }
 
-/** Checks a SASL token and returns the next one for the client. */
-byte[] step(Connection connection, ByteBuffer token) {
- // The exchange ends with this step, unless the step succeeds and needs another one.
- Handshake handshake = handshakes.replace(connection, Handshake.ENDED);
- if (handshake == null || handshake.equals(Handshake.ENDED)) {
-  throw Errors.ILLEGAL_SASL_STATE.exception("No login is in progress. Reconnect and send SaslHandshake");
- }
- Session session = authenticator.session(connection);
- try {
-  String next = session.authenticate(handshake.mechanism, UTF_8.decode(token).toString());
-  if (session.principal() == null) { handshakes.replace(connection, handshake); }
-  return next.getBytes(UTF_8);
- } catch (RequestRejectedException e) {
-  // Clients give up after any SASL error, but retry after a disconnect.
-  throw e.code() == ErrorCode.NOT_READY ? new CloseConnectionException(e.getMessage()) : Errors.SASL_AUTHENTICATION_FAILED.exception(e.getMessage());
- }
-}
+  private CompletableFuture<SaslAuthenticateResponseData> authenticate(
+      KafkaRequest<SaslAuthenticateRequestData> request) {
+    byte[] token = step(request.connection(), ByteBuffer.wrap(request.data().authBytes()));
+    return completedFuture(new SaslAuthenticateResponseData().setAuthBytes(token));
+  }
+
+  boolean expectsBareToken(Connection connection) {
+    return authorizer.enabled() && handshakes.getOrDefault(connection, Handshake.ENDED).bareTokens;
+  }
+
+  /** Checks a SASL token and returns the next one for the client. */
+  byte[] step(Connection connection, ByteBuffer token) {
+    // The exchange ends with this step, unless the step succeeds and needs another one.
+    Handshake handshake = handshakes.replace(connection, Handshake.ENDED);
+    if (handshake == null || handshake.equals(Handshake.ENDED)) {
+      throw Errors.ILLEGAL_SASL_STATE.exception(
+          "No login is in progress. Reconnect and send SaslHandshake");
+    }
+    Session session = authenticator.session(connection);
+    try {
+      String next = session.authenticate(handshake.mechanism, UTF_8.decode(token).toString());
+      if (session.principal() == null) {
+        handshakes.replace(connection, handshake);
+      }
+      return next.getBytes(UTF_8);
+    } catch (RequestRejectedException e) {
+      // Clients give up after any SASL error, but retry after a disconnect.
+      throw e.code() == ErrorCode.NOT_READY
+          ? new CloseConnectionException(e.getMessage())
+          : Errors.SASL_AUTHENTICATION_FAILED.exception(e.getMessage());
+    }
+  }
 }

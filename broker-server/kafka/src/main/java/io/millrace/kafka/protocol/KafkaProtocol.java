@@ -1,6 +1,5 @@
 package io.millrace.kafka.protocol;
 
-import java.util.List;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.micrometer.core.instrument.MeterRegistry;
@@ -12,6 +11,7 @@ import io.millrace.broker.common.Meters;
 import io.millrace.broker.net.OrderedProtocol;
 import io.millrace.kafka.protocol.BoundedReader.ArrayLimits;
 import java.nio.ByteBuffer;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
@@ -48,7 +48,8 @@ public final class KafkaProtocol implements OrderedProtocol {
   private static final Set<ApiKeys> PIPELINED =
       Set.of(ApiKeys.PRODUCE, ApiKeys.OFFSET_COMMIT, ApiKeys.HEARTBEAT);
 
-  private final ApiTable apis; private final KafkaLogin login;
+  private final ApiTable apis;
+  private final KafkaLogin login;
   private final ByteBudget budget;
   private final MeterRegistry meters;
   private final Map<ApiKeys, Timer> timers = new ConcurrentHashMap<>();
@@ -61,22 +62,27 @@ public final class KafkaProtocol implements OrderedProtocol {
    * @param budget limits the memory of decoded requests until their responses are sent
    */
   public KafkaProtocol(ApiTable apis, KafkaLogin login, ByteBudget budget, MeterRegistry meters) {
-    this.apis = apis; this.login = login;
+    this.apis = apis;
+    this.login = login;
     this.budget = budget;
     this.meters = meters;
-    apis.add(ApiKeys.API_VERSIONS, 0, 4, request -> completedFuture(apis.describe())); login.register(apis);
+    apis.add(ApiKeys.API_VERSIONS, 0, 4, request -> completedFuture(apis.describe()));
+    login.register(apis);
   }
 
   @Override
   public Exchange handle(Connection connection, ByteBuffer bytes) {
-    if (login.expectsBareToken(connection)) { return exchangeBareToken(connection, bytes); }
-Caller caller; BoundedReader in;
+    if (login.expectsBareToken(connection)) {
+      return exchangeBareToken(connection, bytes);
+    }
+    Caller caller;
+    BoundedReader in;
     RequestHeader header;
     AbstractRequest request;
     try {
       ApiKeys key = ApiKeys.forId(bytes.getShort(bytes.position()));
       caller = login.identify(connection, key); // Before spending any work on decoding.
-short version = bytes.getShort(bytes.position() + Short.BYTES);
+      short version = bytes.getShort(bytes.position() + Short.BYTES);
       boolean supported = apis.find(key, version) != null;
       in = new BoundedReader(bytes, supported ? ArrayLimits.of(key) : ArrayLimits.UNSUPPORTED);
       short headerVersion = key.requestHeaderVersion(version);
@@ -85,14 +91,20 @@ short version = bytes.getShort(bytes.position() + Short.BYTES);
         return offerOlderVersions(header);
       }
       request = AbstractRequest.parseRequest(key, version, in).request;
-    } catch (CloseConnectionException e) { return close(connection, "Unauthenticated Kafka request", e.getMessage()); } catch (RuntimeException e) {
+    } catch (CloseConnectionException e) {
+      return close(connection, "Unauthenticated Kafka request", e.getMessage());
+    } catch (RuntimeException e) {
       return close(connection, "Invalid Kafka request", e.toString());
     }
     return serve(connection, caller, header, request, in.heapBytes());
   }
 
   private Exchange serve(
-      Connection connection, Caller caller, RequestHeader header, AbstractRequest request, long heapBytes) {
+      Connection connection,
+      Caller caller,
+      RequestHeader header,
+      AbstractRequest request,
+      long heapBytes) {
     boolean withinBudget = budget.tryAcquire(heapBytes);
     if (!withinBudget && heapBytes > SMALL_REQUEST_BYTES) {
       return close(connection, "No memory for a Kafka request", "raise network.in.bytes");
@@ -115,17 +127,19 @@ short version = bytes.getShort(bytes.position() + Short.BYTES);
   }
 
   /** Bare SASL tokens have no error code, so a failed login closes the connection. */
-private Exchange exchangeBareToken(Connection connection, ByteBuffer token) {
-try {
- byte[] next = login.step(connection, token);
- ByteBuffer frame = ByteBuffer.allocate(Integer.BYTES + next.length).putInt(next.length).put(next).flip();
- return new Exchange(completedFuture(new Response(List.of(frame), List.of(), () -> {})), false);
-} catch (ApiException | CloseConnectionException e) {
- return close(connection, "Failed Kafka login", e.getMessage());
-}
-}
+  private Exchange exchangeBareToken(Connection connection, ByteBuffer token) {
+    try {
+      byte[] next = login.step(connection, token);
+      ByteBuffer frame =
+          ByteBuffer.allocate(Integer.BYTES + next.length).putInt(next.length).put(next).flip();
+      return new Exchange(
+          completedFuture(new Response(List.of(frame), List.of(), () -> {})), false);
+    } catch (ApiException | CloseConnectionException e) {
+      return close(connection, "Failed Kafka login", e.getMessage());
+    }
+  }
 
-private Timer timerOf(ApiKeys api) {
+  private Timer timerOf(ApiKeys api) {
     return timers.computeIfAbsent(api, key -> Meters.requestTimer(meters, "kafka", key.name()));
   }
 
@@ -140,7 +154,8 @@ private Timer timerOf(ApiKeys api) {
   private CompletableFuture<ApiMessage> call(
       Connection connection, Caller caller, RequestHeader header, AbstractRequest request) {
     String clientId = Objects.toString(header.clientId(), "");
-    return completedFuture( new KafkaRequest<>(request.data(), header.apiVersion(), clientId, connection, caller))
+    return completedFuture(
+            new KafkaRequest<>(request.data(), header.apiVersion(), clientId, connection, caller))
         .thenCompose(
             decoded -> handlerOf(header).handle(decoded).thenApply(ApiMessage.class::cast));
   }

@@ -1,11 +1,11 @@
 package io.millrace.kafka.protocol;
 
-import io.millrace.broker.auth.Authorizer;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.sun.management.ThreadMXBean;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.Connection;
+import io.millrace.broker.auth.Authorizer;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.net.OrderedProtocol.Exchange;
 import java.lang.management.ManagementFactory;
@@ -45,7 +45,12 @@ class KafkaProtocolTest {
   private final ByteBuffer frame = ByteBuffer.allocate(20 << 20);
   private final ApiTable apis = new ApiTable();
   private final ByteBudget budget = new ByteBudget(1 << 20);
-  private final KafkaProtocol protocol = new KafkaProtocol(apis, new KafkaLogin(new Authorizer(false, null, null, null), null), budget, new SimpleMeterRegistry());
+  private final KafkaProtocol protocol =
+      new KafkaProtocol(
+          apis,
+          new KafkaLogin(new Authorizer(false, null, null, null), null),
+          budget,
+          new SimpleMeterRegistry());
 
   private final CompletableFuture<ApiMessage> result = new CompletableFuture<>();
 

@@ -13,7 +13,9 @@ import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 
 /** Keeps a copy of a table whose application sends no events: by polling, then with Debezium. */
-@Command(name = "cdc", description = "Polling a table misses changes; Debezium captures all of them.")
+@Command(
+    name = "cdc",
+    description = "Polling a table misses changes; Debezium captures all of them.")
 public final class ChangeDataCapture extends DatabaseExample {
 
   private static final ObjectMapper JSON = new ObjectMapper();
@@ -37,8 +39,11 @@ public final class ChangeDataCapture extends DatabaseExample {
     }
 
     Result compare(String variant, int changes, Copy table) {
-      long wrong = Stream.concat(prices.keySet().stream(), table.prices.keySet().stream()).distinct()
-          .filter(id -> !Objects.equals(prices.get(id), table.prices.get(id))).count();
+      long wrong =
+          Stream.concat(prices.keySet().stream(), table.prices.keySet().stream())
+              .distinct()
+              .filter(id -> !Objects.equals(prices.get(id), table.prices.get(id)))
+              .count();
       return new Result(variant, changes, changesSeen, wrong);
     }
   }
@@ -60,7 +65,9 @@ public final class ChangeDataCapture extends DatabaseExample {
 
       Copy table = new Copy();
       poll(database, 0, table);
-      return List.of(polled.compare("poll a revision column", changes, table), replay(sandbox, topic, changes).compare("Debezium", changes, table));
+      return List.of(
+          polled.compare("poll a revision column", changes, table),
+          replay(sandbox, topic, changes).compare("Debezium", changes, table));
     }
   }
 
@@ -71,7 +78,8 @@ public final class ChangeDataCapture extends DatabaseExample {
   /** Copies the rows that changed after a revision, and returns the latest revision. */
   private static int poll(Database database, int revision, Copy copy) throws Exception {
     int latest = revision;
-    for (String json : database.execute("SELECT to_json(products) FROM products WHERE revision > ?", revision)) {
+    for (String json :
+        database.execute("SELECT to_json(products) FROM products WHERE revision > ?", revision)) {
       JsonNode row = JSON.readTree(json);
       copy.put(row);
       latest = Math.max(latest, row.get("revision").asInt());

@@ -24,7 +24,8 @@ final class Database implements AutoCloseable {
 
   Database(String jdbcUrl) throws SQLException {
     if (!jdbcUrl.startsWith("jdbc:postgresql:")) {
-      throw new IllegalArgumentException("--jdbc-url must have the form jdbc:postgresql://HOST/DATABASE?user=NAME&password=SECRET");
+      throw new IllegalArgumentException(
+          "--jdbc-url must have the form jdbc:postgresql://HOST/DATABASE?user=NAME&password=SECRET");
     }
     server.setUrl(jdbcUrl);
     server.setCurrentSchema(name);
@@ -65,7 +66,8 @@ final class Database implements AutoCloseable {
   }
 
   /** Runs a statement, and returns the first column of its result if it has one. */
-  static List<String> execute(Connection connection, String sql, Object... parameters) throws SQLException {
+  static List<String> execute(Connection connection, String sql, Object... parameters)
+      throws SQLException {
     try (PreparedStatement statement = connection.prepareStatement(sql)) {
       for (int i = 0; i < parameters.length; i++) {
         statement.setObject(i + 1, parameters[i]);

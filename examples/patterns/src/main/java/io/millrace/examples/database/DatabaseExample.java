@@ -13,8 +13,11 @@ abstract class DatabaseExample implements Example {
 
   static final Serde<String> TEXT = Serdes.string();
 
-  @Option(names = "--jdbc-url", paramLabel = "URL",
-      description = "Use a temporary schema in this database. Default: start a temporary PostgreSQL.")
+  @Option(
+      names = "--jdbc-url",
+      paramLabel = "URL",
+      description =
+          "Use a temporary schema in this database. Default: start a temporary PostgreSQL.")
   private String jdbcUrl;
 
   abstract List<? extends Record> run(Sandbox sandbox, Database database) throws Exception;

@@ -28,7 +28,10 @@ final class Debezium implements AutoCloseable {
   Debezium(Sandbox sandbox, Database database) throws SQLException {
     String walLevel = database.execute("SHOW wal_level").get(0);
     if (!walLevel.equals("logical")) {
-      throw new IllegalStateException("Debezium needs wal_level=logical, but it is " + walLevel + "; change it or omit --jdbc-url");
+      throw new IllegalStateException(
+          "Debezium needs wal_level=logical, but it is "
+              + walLevel
+              + "; change it or omit --jdbc-url");
     }
     this.sandbox = sandbox;
     this.database = database;
@@ -54,7 +57,9 @@ final class Debezium implements AutoCloseable {
     sandbox.client().admin().createTopic(TopicSpec.builder(topic).partitions(1).build()).join();
 
     var created = new FutureCallback<Herder.Created<ConnectorInfo>>();
-    worker.herder().putConnectorConfig(prefix, connectorConfig(prefix, qualifiedTable), false, created);
+    worker
+        .herder()
+        .putConnectorConfig(prefix, connectorConfig(prefix, qualifiedTable), false, created);
     created.get();
     String streaming =
         """

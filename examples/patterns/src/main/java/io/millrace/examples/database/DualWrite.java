@@ -12,14 +12,17 @@ import java.util.ArrayList;
 import java.util.List;
 import picocli.CommandLine.Command;
 
-/** A shop stores each order and announces it. Some requests crash just before or after the commit. */
+/**
+ * A shop stores each order and announces it. Some requests crash just before or after the commit.
+ */
 @Command(name = "outbox", description = "A dual write loses or invents events; an outbox does not.")
 public final class DualWrite extends DatabaseExample {
 
   private static final int REQUESTS = 100;
 
   /** The table compared with the topic. */
-  public record Result(String variant, int orders, long ordersWithoutEvent, long eventsWithoutOrder) {}
+  public record Result(
+      String variant, int orders, long ordersWithoutEvent, long eventsWithoutOrder) {}
 
   private interface Step {
     void run(Connection transaction, ProducerRecord<String, String> event) throws SQLException;
@@ -38,7 +41,11 @@ public final class DualWrite extends DatabaseExample {
       Step addToOutbox = (transaction, event) -> outbox.add(transaction, event, TEXT, TEXT);
 
       List<Result> results = new ArrayList<>();
-      for (Variant variant : List.of(new Variant("commit, then send", nothing, send), new Variant("send, then commit", send, nothing), new Variant("outbox", addToOutbox, nothing))) {
+      for (Variant variant :
+          List.of(
+              new Variant("commit, then send", nothing, send),
+              new Variant("send, then commit", send, nothing),
+              new Variant("outbox", addToOutbox, nothing))) {
         sandbox.say("Placing %d orders: %s", REQUESTS, variant.name());
         String topic = sandbox.createTopic("orders", 1);
         for (int id = 0; id < REQUESTS; id++) {
@@ -47,13 +54,16 @@ public final class DualWrite extends DatabaseExample {
         sandbox.await("an empty outbox", () -> outbox.backlog().rows() == 0);
         List<String> orders = database.execute("DELETE FROM orders RETURNING id");
         List<String> events = sandbox.readAll(topic).stream().map(ConsumerRecord::key).toList();
-        results.add(new Result(variant.name(), orders.size(), missing(orders, events), missing(events, orders)));
+        results.add(
+            new Result(
+                variant.name(), orders.size(), missing(orders, events), missing(events, orders)));
       }
       return results;
     }
   }
 
-  private static void placeOrder(Database database, Variant variant, String topic, int id) throws SQLException {
+  private static void placeOrder(Database database, Variant variant, String topic, int id)
+      throws SQLException {
     var event = ProducerRecord.of(topic, String.valueOf(id), "placed");
     try (Connection transaction = database.begin()) {
       Database.execute(transaction, "INSERT INTO orders VALUES (?)", id);

@@ -20,7 +20,9 @@ import java.util.concurrent.atomic.AtomicInteger;
 import picocli.CommandLine.Command;
 
 /** Four workers share jobs, first through a table and then through a queue group. */
-@Command(name = "skip-locked", description = "A SKIP LOCKED table beside a Millrace queue: when is a table enough?")
+@Command(
+    name = "skip-locked",
+    description = "A SKIP LOCKED table beside a Millrace queue: when is a table enough?")
 public final class TableQueue extends DatabaseExample {
 
   private static final int JOBS = 1000;
@@ -66,10 +68,11 @@ public final class TableQueue extends DatabaseExample {
   private static Work useTable(Database database, String nextJob) throws Exception {
     database.execute("INSERT INTO jobs SELECT generate_series(1, ?)", JOBS);
     Work work = new Work();
-    Callable<Void> worker = () -> {
-      drainTable(database, nextJob, work);
-      return null;
-    };
+    Callable<Void> worker =
+        () -> {
+          drainTable(database, nextJob, work);
+          return null;
+        };
     ExecutorService threads = Executors.newFixedThreadPool(WORKERS);
     try {
       for (Future<Void> finished : threads.invokeAll(Collections.nCopies(WORKERS, worker))) {

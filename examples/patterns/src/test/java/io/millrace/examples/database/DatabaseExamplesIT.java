@@ -54,24 +54,32 @@ class DatabaseExamplesIT {
 
   @Test
   void onlyDeduplicationKeepsTheBalanceExact() throws Exception {
-    assertThat(new DeliveryGuarantees().run(sandbox, database)).extracting(result -> result.balance() - result.expectedBalance()).containsExactly(-200, 200, 0);
+    assertThat(new DeliveryGuarantees().run(sandbox, database))
+        .extracting(result -> result.balance() - result.expectedBalance())
+        .containsExactly(-200, 200, 0);
   }
 
   @Test
   void onlyTheOutboxKeepsOrdersAndEventsConsistent() throws Exception {
-    assertThat(new DualWrite().run(sandbox, database)).containsExactly(
-        new DualWrite.Result("commit, then send", 95, 5, 0), new DualWrite.Result("send, then commit", 95, 0, 5), new DualWrite.Result("outbox", 95, 0, 0));
+    assertThat(new DualWrite().run(sandbox, database))
+        .containsExactly(
+            new DualWrite.Result("commit, then send", 95, 5, 0),
+            new DualWrite.Result("send, then commit", 95, 0, 5),
+            new DualWrite.Result("outbox", 95, 0, 0));
   }
 
   @Test
   void debeziumCapturesTheChangesThatPollingMisses() throws Exception {
-    assertThat(new ChangeDataCapture().run(sandbox, database)).containsExactly(
-        new ChangeDataCapture.Result("poll a revision column", 65, 35, 5), new ChangeDataCapture.Result("Debezium", 65, 65, 0));
+    assertThat(new ChangeDataCapture().run(sandbox, database))
+        .containsExactly(
+            new ChangeDataCapture.Result("poll a revision column", 65, 35, 5),
+            new ChangeDataCapture.Result("Debezium", 65, 65, 0));
   }
 
   @Test
   void onlyTheTableWithoutLocksRepeatsJobs() throws Exception {
-    assertThat(new TableQueue().run(sandbox, database)).extracting(TableQueue.Result::jobs, result -> result.repeated() > 0)
+    assertThat(new TableQueue().run(sandbox, database))
+        .extracting(TableQueue.Result::jobs, result -> result.repeated() > 0)
         .containsExactly(tuple(1000, true), tuple(1000, false), tuple(1000, false));
   }
 }
