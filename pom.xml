@@ -56,6 +56,12 @@
     <hikari.version>7.1.0</hikari.version>
     <spring.version>7.1.0</spring.version>
     <debezium.version>3.7.1.Final</debezium.version>
+    <httpclient.version>5.6.5</httpclient.version>
+    <ipaddress.version>5.6.2</ipaddress.version>
+    <bucket4j.version>8.21.0</bucket4j.version>
+    <resilience4j.version>2.4.0</resilience4j.version>
+    <standardwebhooks.version>1.3.0</standardwebhooks.version>
+    <jazzer.version>0.30.0</jazzer.version>
     <junit.version>5.13.4</junit.version>
     <jqwik.version>1.9.3</jqwik.version>
     <assertj.version>3.27.7</assertj.version>

@@ -10,6 +10,7 @@ import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
@@ -87,6 +88,7 @@ class FullDiskIT {
     assertThatThrownBy(() -> create("another")).hasMessageContaining("DISK_FULL");
     assertThat(read(TOPIC)).isGreaterThanOrEqualTo(acknowledged);
     try (MillraceClient client = connect()) {
+      assertThatThrownBy(() -> client.admin().queues().create(QueueSpec.of("jobs", TOPIC)).join()).hasMessageContaining("DISK_FULL");
       client.admin().deleteTopic(TOPIC).get(30, TimeUnit.SECONDS);
     }
     cluster.await("free space", WAIT_MILLIS, () -> tryCreate("after"));

@@ -16,6 +16,7 @@ import io.millrace.examples.lessons.PrefetchSize;
 import io.millrace.examples.lessons.RequestReply;
 import io.millrace.examples.lessons.SplitBrain;
 import io.millrace.examples.lessons.WalletOrdering;
+import io.millrace.examples.webhook.WebhookExample;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.util.List;
@@ -58,6 +59,7 @@ import picocli.CommandLine.UnmatchedArgumentException;
       TableQueue.class,
 
       // A larger application.
+      WebhookExample.class,
     })
 public final class ExampleCommand {
 

@@ -1,6 +1,7 @@
 package io.millrace.protocol.frame;
 
 import com.google.protobuf.CodedInputStream;
+import com.google.protobuf.DiscardUnknownFieldsParser;
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
 import io.netty.buffer.ByteBuf;
@@ -12,6 +13,12 @@ import java.io.IOException;
  * once. It may be handed to another thread.
  */
 public final class Frame implements ReferenceCounted {
+
+  /** The maximum number of list elements in a request's header, at all depths. */
+  static final int MAX_REQUEST_ELEMENTS = 250_000;
+
+  /** Headers up to this size are cheap to parse, whatever they contain. */
+  private static final int SMALL_HEADER_BYTES = 16 << 10;
 
   private final int kindCode;
   private final boolean response;
@@ -56,8 +63,9 @@ public final class Frame implements ReferenceCounted {
   /** Parses the header directly from the receive buffer. */
   public <M extends Message> M header(Parser<M> parser) throws MalformedFrameException {
     try {
-      CodedInputStream in = CodedInputStream.newInstance(body.nioBuffer(headerStart, headerBytes));
-      M message = parser.parseFrom(in);
+      CodedInputStream in = headerInput();
+ boolean largeRequest = !response && headerBytes > SMALL_HEADER_BYTES;
+ M message = (largeRequest ? bounded(parser) : parser).parseFrom(in);
       in.checkLastTagWas(0);
       return message;
     } catch (IOException e) {
@@ -71,6 +79,20 @@ public final class Frame implements ReferenceCounted {
           e,
           this);
     }
+  }
+
+  /** Checks the number of elements, and returns a parser that does not store unknown fields. */
+  private <M extends Message> Parser<M> bounded(Parser<M> parser) throws IOException {
+    var type = parser.parseFrom(new byte[0]).getDescriptorForType();
+    int elements = ElementCounter.count(headerInput(), type);
+    if (elements > MAX_REQUEST_ELEMENTS) {
+      throw new IOException("it has %d list elements, the limit is %d. Split the request".formatted(elements, MAX_REQUEST_ELEMENTS));
+    }
+    return DiscardUnknownFieldsParser.wrap(parser);
+  }
+
+  private CodedInputStream headerInput() {
+    return CodedInputStream.newInstance(body.nioBuffer(headerStart, headerBytes));
   }
 
   public int headerBytes() {

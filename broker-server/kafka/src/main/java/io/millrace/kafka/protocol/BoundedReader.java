@@ -23,11 +23,21 @@ final class BoundedReader extends ByteBufferAccessor {
   /** Estimates a field's share of the request and response objects. */
   private static final int BYTES_PER_FIELD = 128;
 
-  /** The maximum lengths of a request's first array, usually its topics, and of all later ones. */
-  record ArrayLimits(int first, int later) {
+  /** Resizing a table of this many colliding keys takes tens of milliseconds. */
+  static final int MAX_TABLE_SIZE = 400;
+
+  /** All nested tables together may cost as much as one table of the maximum size. */
+  private static final long MAX_NESTED_COST = resizeCost(MAX_TABLE_SIZE);
+
+  /**
+   * The maximum lengths of a request's first array, usually its topics, and of all later ones.
+   *
+   * @param nestedTables whether the later arrays may become hash tables
+   */
+  record ArrayLimits(int first, int later, boolean nestedTables) {
 
     /** For a request that is decoded only to be rejected. */
-    static final ArrayLimits UNSUPPORTED = new ArrayLimits(100, 100);
+    static final ArrayLimits UNSUPPORTED = new ArrayLimits(100, 100, true);
 
     static ArrayLimits of(ApiKeys api) {
       return switch (api) {
@@ -39,11 +49,12 @@ final class BoundedReader extends ByteBufferAccessor {
             DESCRIBE_GROUPS,
             OFFSET_COMMIT,
             OFFSET_FETCH ->
-            new ArrayLimits(10_000, 10_000);
+            new ArrayLimits(10_000, 10_000, false);
+ case FIND_COORDINATOR, SYNC_GROUP, LEAVE_GROUP -> new ArrayLimits(1_000, 100, false);
         // These list the partitions of each topic.
         case PRODUCE, OFFSET_FOR_LEADER_EPOCH, DELETE_RECORDS, OFFSET_DELETE ->
-            new ArrayLimits(RequestLimits.DEFAULT.maxTopics(), TopicSettingsRules.MAX_PARTITIONS);
-        default -> new ArrayLimits(RequestLimits.DEFAULT.maxTopics(), 100);
+            new ArrayLimits(MAX_TABLE_SIZE, TopicSettingsRules.MAX_PARTITIONS, false);
+        default -> new ArrayLimits(MAX_TABLE_SIZE, 100, true);
       };
     }
   }
@@ -52,6 +63,7 @@ final class BoundedReader extends ByteBufferAccessor {
   private int remainingCalls;
   private int lastLength;
   private long heapBytes;
+  private long nestedCost;
 
   BoundedReader(ByteBuffer request, ArrayLimits limits) {
     super(request);
@@ -73,7 +85,17 @@ final class BoundedReader extends ByteBufferAccessor {
           "An array has %d elements, the limit is %d. Split the request"
               .formatted(lastLength, limit));
     }
+    if (array > 1 && limits.nestedTables) {
+      nestedCost += resizeCost(lastLength);
+      if (nestedCost > MAX_NESTED_COST) {
+        throw new InvalidRequestException("Too many nested arrays are long. Split the request");
+      }
+    }
     return super.remaining();
+  }
+
+  private static long resizeCost(long elements) {
+    return elements * elements * elements;
   }
 
   @Override

@@ -14,10 +14,15 @@ import java.nio.ByteBuffer;
 import java.util.Collections;
 import java.util.EnumSet;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 import net.jqwik.api.Example;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
+import org.apache.kafka.common.message.AlterConfigsRequestData;
+import org.apache.kafka.common.message.AlterConfigsRequestData.AlterConfigsResource;
+import org.apache.kafka.common.message.AlterConfigsRequestData.AlterableConfig;
+import org.apache.kafka.common.message.AlterConfigsRequestData.AlterableConfigCollection;
 import org.apache.kafka.common.message.ListOffsetsRequestData;
 import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsPartition;
 import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsTopic;
@@ -64,12 +69,24 @@ class KafkaProtocolTest {
   }
 
   @Example
-  void thousandsOfCollidingTopicsAreRejected() {
+  void tooManyCollidingTopicsAreRejected() {
     frame
         .putShort(0, ApiKeys.PRODUCE.id)
         .putShort(2, (short) 3)
         .putShort(12, (short) 1)
-        .putInt(18, 2000);
+        .putInt(18, BoundedReader.MAX_TABLE_SIZE + 1);
+    assertThat(assertBounded().response()).isCompletedExceptionally();
+  }
+
+  @Example
+  void nestedHashTablesShareOneLimit() {
+    var request = new AlterConfigsRequestData();
+    for (int i = 0; i < 65; i++) {
+      var configs = new AlterableConfigCollection(200);
+      Stream.generate(AlterableConfig::new).limit(100).forEach(configs::add);
+      request.resources().add(new AlterConfigsResource().setConfigs(configs));
+    }
+    frame.put(encode(request)).flip();
     assertThat(assertBounded().response()).isCompletedExceptionally();
   }
 
