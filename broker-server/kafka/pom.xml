@@ -68,6 +68,7 @@
                     <argument>--instrumentation_includes=io.millrace.protocol.**:io.millrace.kafka.**:org.apache.kafka.**:com.google.protobuf.**:net.jpountz.**</argument>
                     <argument>-max_total_time=${fuzz.seconds}</argument>
                     <argument>-max_len=32768</argument>
+                    <argument>-len_control=0</argument>
                     <argument>-timeout=60</argument>
                     <argument>${fuzz.input}</argument>
                   </arguments>

@@ -88,7 +88,8 @@ class FullDiskIT {
     assertThatThrownBy(() -> create("another")).hasMessageContaining("DISK_FULL");
     assertThat(read(TOPIC)).isGreaterThanOrEqualTo(acknowledged);
     try (MillraceClient client = connect()) {
-      assertThatThrownBy(() -> client.admin().queues().create(QueueSpec.of("jobs", TOPIC)).join()).hasMessageContaining("DISK_FULL");
+      assertThatThrownBy(() -> client.admin().queues().create(QueueSpec.of("jobs", TOPIC)).join())
+          .hasMessageContaining("DISK_FULL");
       client.admin().deleteTopic(TOPIC).get(30, TimeUnit.SECONDS);
     }
     cluster.await("free space", WAIT_MILLIS, () -> tryCreate("after"));

@@ -70,7 +70,8 @@ final class FrameTarget implements FuzzTarget {
     boolean accepted;
     try {
       channel.writeInbound(allocator.buffer(half).writeBytes(input, 0, half));
-      accepted = channel.writeInbound(allocator.buffer().writeBytes(input, half, input.length - half));
+      accepted =
+          channel.writeInbound(allocator.buffer().writeBytes(input, half, input.length - half));
       channel.inboundMessages().forEach(frame -> parse((Frame) frame));
     } catch (MalformedFrameException e) {
       accepted = false;
@@ -84,7 +85,7 @@ final class FrameTarget implements FuzzTarget {
     frame.payload();
     if (frame.kind() != null) {
       var parser = frame.isResponse() ? frame.kind().response() : frame.kind().request();
- frame.header(parser);
+      frame.header(parser);
     }
   }
 

@@ -1,6 +1,5 @@
 package io.millrace.fuzz;
 
-
 import com.google.protobuf.ByteString;
 import java.nio.ByteBuffer;
 import java.util.List;

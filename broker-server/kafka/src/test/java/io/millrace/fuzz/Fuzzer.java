@@ -1,6 +1,5 @@
 package io.millrace.fuzz;
 
-
 import com.sun.management.ThreadMXBean;
 import java.lang.management.ManagementFactory;
 import java.nio.file.Files;
@@ -47,7 +46,9 @@ public final class Fuzzer {
         return;
       }
       if (run == 2) {
-        throw new AssertionError("Decoding %d bytes allocated %d bytes and took %d ns".formatted(input.length, bytes, nanos));
+        throw new AssertionError(
+            "Decoding %d bytes allocated %d bytes and took %d ns"
+                .formatted(input.length, bytes, nanos));
       }
     }
   }

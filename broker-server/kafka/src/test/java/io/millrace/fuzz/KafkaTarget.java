@@ -4,9 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.Connection;
+import io.millrace.broker.auth.Authorizer;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.CloseConnectionException;
+import io.millrace.kafka.protocol.KafkaLogin;
 import io.millrace.kafka.protocol.KafkaProtocol;
 import java.lang.reflect.Proxy;
 import java.nio.ByteBuffer;
@@ -35,7 +37,18 @@ final class KafkaTarget implements FuzzTarget {
 
   /** A value for each primitive type of the protocol. The map stands for tagged fields. */
   private static final List<Object> SAMPLES =
-      List.of(true, (byte) 2, (short) 1, 1, 1L, 1d, "a", Uuid.ONE_UUID, ByteBuffer.allocate(1), MemoryRecords.EMPTY, new TreeMap<>());
+      List.of(
+          true,
+          (byte) 2,
+          (short) 1,
+          1,
+          1L,
+          1d,
+          "a",
+          Uuid.ONE_UUID,
+          ByteBuffer.allocate(1),
+          MemoryRecords.EMPTY,
+          new TreeMap<>());
 
   private final ByteBudget budget = new ByteBudget(64 << 20);
   private final KafkaProtocol protocol;
@@ -48,10 +61,17 @@ final class KafkaTarget implements FuzzTarget {
 
   KafkaTarget() {
     ApiTable apis = new ApiTable();
-    for (ApiKeys key : EnumSet.complementOf(EnumSet.of(ApiKeys.API_VERSIONS))) {
-      apis.add(key, 0, key.latestVersion(), request -> CompletableFuture.failedFuture(Errors.INVALID_REQUEST.exception()));
+    for (ApiKeys key :
+        EnumSet.complementOf(
+            EnumSet.of(ApiKeys.API_VERSIONS, ApiKeys.SASL_HANDSHAKE, ApiKeys.SASL_AUTHENTICATE))) {
+      apis.add(
+          key,
+          0,
+          key.latestVersion(),
+          request -> CompletableFuture.failedFuture(Errors.INVALID_REQUEST.exception()));
     }
-    protocol = new KafkaProtocol(apis, budget, new SimpleMeterRegistry());
+    var login = new KafkaLogin(new Authorizer(false, null, null, null), null);
+    protocol = new KafkaProtocol(apis, login, budget, new SimpleMeterRegistry());
   }
 
   /** Returns a request for every version of every API, built from its schema. */
@@ -62,7 +82,8 @@ final class KafkaTarget implements FuzzTarget {
       for (short version : key.allVersions()) {
         var header = new RequestHeader(key, version, "a", 1);
         ByteBuffer request = ByteBuffer.allocate(8 << 10);
-        request.put(MessageUtil.toByteBufferAccessor(header.data(), header.headerVersion()).buffer());
+        request.put(
+            MessageUtil.toByteBufferAccessor(header.data(), header.headerVersion()).buffer());
         Schema schema = key.messageType.requestSchemas()[version];
         schema.write(request, sample(schema));
         seeds.add(FuzzTarget.bytesOf(request.flip()));

@@ -1,6 +1,5 @@
 package io.millrace.protocol.frame;
 
-
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.Descriptors.FieldDescriptor;
@@ -30,7 +29,8 @@ final class ElementCounter {
     return elements;
   }
 
-  private static int countWithin(CodedInputStream in, FieldDescriptor field, int tag) throws IOException {
+  private static int countWithin(CodedInputStream in, FieldDescriptor field, int tag)
+      throws IOException {
     if (WireFormat.getTagWireType(tag) != WireFormat.WIRETYPE_LENGTH_DELIMITED) {
       in.skipField(tag);
       return 0;

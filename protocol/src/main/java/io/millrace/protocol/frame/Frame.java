@@ -64,8 +64,8 @@ public final class Frame implements ReferenceCounted {
   public <M extends Message> M header(Parser<M> parser) throws MalformedFrameException {
     try {
       CodedInputStream in = headerInput();
- boolean largeRequest = !response && headerBytes > SMALL_HEADER_BYTES;
- M message = (largeRequest ? bounded(parser) : parser).parseFrom(in);
+      boolean largeRequest = !response && headerBytes > SMALL_HEADER_BYTES;
+      M message = (largeRequest ? bounded(parser) : parser).parseFrom(in);
       in.checkLastTagWas(0);
       return message;
     } catch (IOException e) {
@@ -86,7 +86,9 @@ public final class Frame implements ReferenceCounted {
     var type = parser.parseFrom(new byte[0]).getDescriptorForType();
     int elements = ElementCounter.count(headerInput(), type);
     if (elements > MAX_REQUEST_ELEMENTS) {
-      throw new IOException("it has %d list elements, the limit is %d. Split the request".formatted(elements, MAX_REQUEST_ELEMENTS));
+      throw new IOException(
+          "it has %d list elements, the limit is %d. Split the request"
+              .formatted(elements, MAX_REQUEST_ELEMENTS));
     }
     return DiscardUnknownFieldsParser.wrap(parser);
   }

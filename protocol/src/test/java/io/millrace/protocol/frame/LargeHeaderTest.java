@@ -30,8 +30,10 @@ class LargeHeaderTest {
   @Test
   void stringsAndPackedNumbersCount() {
     int count = Frame.MAX_REQUEST_ELEMENTS + 1;
-    assertRejected(MetadataRequest.newBuilder().addAllTopics(Collections.nCopies(count, "a")).build());
-    assertRejected(QueueReceiveRequest.newBuilder().addAllPartitions(Collections.nCopies(count, 1)).build());
+    assertRejected(
+        MetadataRequest.newBuilder().addAllTopics(Collections.nCopies(count, "a")).build());
+    assertRejected(
+        QueueReceiveRequest.newBuilder().addAllPartitions(Collections.nCopies(count, 1)).build());
   }
 
   @Test
@@ -48,6 +50,7 @@ class LargeHeaderTest {
 
   private static Message reparse(Message request) {
     byte[] bytes = request.toByteArray();
-    return new Frame(0, false, 1, Unpooled.wrappedBuffer(bytes), 0, bytes.length).header(request.getParserForType());
+    return new Frame(0, false, 1, Unpooled.wrappedBuffer(bytes), 0, bytes.length)
+        .header(request.getParserForType());
   }
 }

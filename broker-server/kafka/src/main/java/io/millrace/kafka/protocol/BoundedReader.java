@@ -1,6 +1,5 @@
 package io.millrace.kafka.protocol;
 
-import io.millrace.broker.api.RequestLimits;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import java.nio.ByteBuffer;
 import org.apache.kafka.common.errors.InvalidRequestException;
@@ -50,7 +49,7 @@ final class BoundedReader extends ByteBufferAccessor {
             OFFSET_COMMIT,
             OFFSET_FETCH ->
             new ArrayLimits(10_000, 10_000, false);
- case FIND_COORDINATOR, SYNC_GROUP, LEAVE_GROUP -> new ArrayLimits(1_000, 100, false);
+        case FIND_COORDINATOR, SYNC_GROUP, LEAVE_GROUP -> new ArrayLimits(1_000, 100, false);
         // These list the partitions of each topic.
         case PRODUCE, OFFSET_FOR_LEADER_EPOCH, DELETE_RECORDS, OFFSET_DELETE ->
             new ArrayLimits(MAX_TABLE_SIZE, TopicSettingsRules.MAX_PARTITIONS, false);

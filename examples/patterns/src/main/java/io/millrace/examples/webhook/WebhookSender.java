@@ -16,6 +16,7 @@ import org.apache.hc.client5.http.impl.io.ManagedHttpClientConnectionFactory;
 import org.apache.hc.client5.http.impl.io.PoolingHttpClientConnectionManagerBuilder;
 import org.apache.hc.core5.http.ClassicHttpResponse;
 import org.apache.hc.core5.http.ContentType;
+import org.apache.hc.core5.http.HttpHost;
 import org.apache.hc.core5.http.config.Http1Config;
 import org.apache.hc.core5.http.io.entity.StringEntity;
 import org.apache.hc.core5.io.CloseMode;
@@ -67,7 +68,7 @@ final class WebhookSender implements AutoCloseable {
         new CompletableFuture<Boolean>().orTimeout(timeout.toMillis(), TimeUnit.MILLISECONDS);
     deadline.exceptionally(expired -> request.cancel());
     try {
-      return read(http.executeOpen(null, request, null));
+      return read(http.executeOpen(HttpHost.create(endpoint.url()), request, null));
     } catch (PublicAddressResolver.BlockedAddressException e) {
       return new Result(Status.UNDELIVERABLE, e.getMessage());
     } catch (IOException | RuntimeException e) { // Cancellation and odd URLs cause unchecked ones.
