@@ -9,8 +9,8 @@ import io.millrace.http.server.Credentials;
 import io.millrace.http.server.HttpException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Semaphore;
 
@@ -41,7 +41,7 @@ final class Sessions implements AutoCloseable {
       throw new HttpException(503, "The broker is shutting down");
     }
     Session session = sessions.computeIfAbsent(user, absent -> connect(credentials));
-    for (Principal other : List.copyOf(sessions.keySet())) {
+    for (Principal other : new ArrayList<>(sessions.keySet())) {
       if (sessions.size() > MAX_SESSIONS || !broker.authorizer().isValid(other)) {
         sessions.remove(other).client.close(Duration.ZERO);
       }

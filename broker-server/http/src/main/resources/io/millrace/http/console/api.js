@@ -16,7 +16,7 @@ async function get(url) {
 }
 
 /**
- * Polls an endpoint, one request at a time, and returns a feed: `{ data, time, error }`.
+ * Polls an endpoint, one request at a time, and returns a feed: `{ data, time, error, status }`.
  * After a failure, `data` and `time` still belong to the last success.
  */
 export function useApi(endpoint, params = {}, intervalMillis = 1000) {

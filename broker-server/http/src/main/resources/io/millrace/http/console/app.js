@@ -73,7 +73,9 @@ function App() {
     ${cluster.error && html`
       <p class="notice bad" role="alert">
         ${cluster.error}. ${cluster.data && `Showing the state at ${time(cluster.time)}. `}
-        Every broker serves this console, so try another one.
+        ${cluster.status === 401
+          ? 'Reload the page to log in.'
+          : 'Every broker serves this console, so try another one.'}
       </p>`}
     <main class=${cluster.error ? 'stale' : ''}>
       ${cluster.data ? html`<${Page} key=${hash} ...${props} />` : html`<${Empty}>Connecting…<//>`}

@@ -42,7 +42,8 @@ export const Legend = ({ items }) => Object.entries(items).map(([style, label]) 
   html`<span class="legend"><i class=${style} />${label}</span>`);
 
 /** Renders a feed's data with the child function. Data that failed to refresh is marked. */
-export function Feed({ feed: { data, error, time: millis }, children: draw }) {
+export function Feed({ feed: { data, error, status, time: millis }, children: draw }) {
+  if (status === 403) return html`<${Empty}>${error}<//>`;
   if (!data && !error) return html`<${Empty}>Loading…<//>`;
   return html`
     ${error && html`
