@@ -65,6 +65,7 @@
                     <argument>com.code_intelligence.jazzer.Jazzer</argument>
                     <argument>--target_class=io.millrace.fuzz.Fuzzer</argument>
                     <argument>--target_args=${fuzz}</argument>
+                    <argument>--custom_hook_includes=io.millrace.**</argument>
                     <argument>--instrumentation_includes=io.millrace.protocol.**:io.millrace.kafka.**:org.apache.kafka.**:com.google.protobuf.**:net.jpountz.**</argument>
                     <argument>-max_total_time=${fuzz.seconds}</argument>
                     <argument>-max_len=32768</argument>

@@ -82,7 +82,7 @@ public final class RecordParser {
   }
 
   public int readVarint() throws InvalidBatchException {
-    long value = readVarlong();
+    long value = readVarint(Varints.MAX_INT_BYTES); // Kafka's clients reject longer encodings.
     if (value != (int) value) {
       throw error("varint " + value + " does not fit into 32 bits");
     }
@@ -90,15 +90,19 @@ public final class RecordParser {
   }
 
   public long readVarlong() throws InvalidBatchException {
+    return readVarint(Varints.MAX_LONG_BYTES);
+  }
+
+  private long readVarint(int maxBytes) throws InvalidBatchException {
     long raw = 0;
-    for (int shift = 0; shift < 7 * Varints.MAX_LONG_BYTES; shift += 7) {
+    for (int shift = 0; shift < 7 * maxBytes; shift += 7) {
       byte b = readByte();
       raw |= (long) (b & 0x7F) << shift;
       if (b >= 0) {
         return (raw >>> 1) ^ -(raw & 1);
       }
     }
-    throw error("varint of more than " + Varints.MAX_LONG_BYTES + " bytes");
+    throw error("varint of more than " + maxBytes + " bytes");
   }
 
   /** Returns null for length -1. */

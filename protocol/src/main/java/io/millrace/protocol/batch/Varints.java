@@ -3,6 +3,7 @@ package io.millrace.protocol.batch;
 /** Zig-zag varints of record fields: signed, 1 to 5 bytes (int) or 1 to 10 bytes (long). */
 final class Varints {
 
+  static final int MAX_INT_BYTES = 5;
   static final int MAX_LONG_BYTES = 10;
 
   private Varints() {}

@@ -238,7 +238,7 @@ class BatchReaderTest {
     "0e0000000101000000, 1 bytes left over in a record",
     "0c00000001010000, 1 bytes left over after the last record",
     "1e00ffffffffffffffffffff00010100, varint of more than 10 bytes",
-    "160000feffffffff01010100, varint 34359738367 does not fit into 32 bits",
+    "140000feffffff7f010100, varint 17179869183 does not fit into 32 bits",
   })
   void rejectsInvalidFieldLength(String hex, String text) {
     byte[] payload = TestBatches.bytes(TestBatches.fromHex(hex));

@@ -3,6 +3,7 @@ package io.millrace.protocol.batch;
 import static io.millrace.protocol.batch.TestBatches.copy;
 import static io.millrace.protocol.batch.TestBatches.sealed;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
 import io.millrace.common.Compression;
@@ -10,9 +11,11 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.BatchValidator.Limits;
 import java.nio.ByteBuffer;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
+import org.apache.kafka.common.record.internal.MemoryRecords;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
@@ -53,6 +56,16 @@ class BatchValidatorTest {
                 3));
     assertThat(header.compression()).isEqualTo(codec);
     assertThat(header.lastSequence()).isEqualTo(102);
+  }
+
+  @Test
+  void paddedVarintThatKafkaCannotReadIsRejected() {
+    byte[] record = HexFormat.of().parseHex("8c8080808000" + "000000010100");
+    ByteBuffer batch = TestBatches.withPayload(Compression.NONE, 1, record);
+
+    assertThatThrownBy(() -> MemoryRecords.readableRecords(copy(batch)).records().iterator().next())
+        .hasStackTraceContaining("Varint is too long");
+    assertThat(rejected(batch, MAX_BYTES)).hasMessageContaining("more than 5 bytes");
   }
 
   static Stream<Arguments> forged() {
