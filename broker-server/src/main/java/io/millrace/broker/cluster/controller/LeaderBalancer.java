@@ -145,6 +145,9 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
 
   private List<LeaderBalancePlanner.Candidate> candidates() {
     List<LeaderBalancePlanner.Candidate> candidates = new ArrayList<>();
+// Test each broker only once, because the test of the local one visits all of its replicas.
+Map<Integer, Boolean> tested = new HashMap<>();
+IntPredicate canLead = broker -> tested.computeIfAbsent(broker, reachable::test);
     for (TopicEntry topic : group.state().topics()) {
       for (int p = 0; p < topic.partitions().size(); p++) {
         PartitionEntry partition = topic.partitions().get(p);
@@ -156,7 +159,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
               !pausedUntil.containsKey(key)
                   // A reassignment transfers leadership itself.
                   && !partition.isChanging()
-                  && replicas.stream().allMatch(r -> r.started() && reachable.test(r.broker()));
+                  && replicas.stream().allMatch(r -> r.started() && canLead.test(r.broker()));
           candidates.add(
               new LeaderBalancePlanner.Candidate(key, leader, partition.voterBrokers(), movable));
         }
