@@ -11,7 +11,7 @@ import java.util.Objects;
  * <p>Partitions share the limits fairly. A partition that is the only busy one can use at least
  * seven eighths of {@code records}. The rest is reserved so that the others can always start.
  *
- * <p>A consumer that processes several times {@code records} in 50 ms also reads ahead by that
+ * <p>A consumer that processes several times {@code records} in 250 ms also reads ahead by that
  * amount, within {@code bytes}. Those records are only buffered, not delivered. Setting {@code
  * perPartition}, or {@code records} below the default, turns this off.
  *

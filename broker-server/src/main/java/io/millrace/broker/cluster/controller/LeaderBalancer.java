@@ -145,9 +145,9 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
 
   private List<LeaderBalancePlanner.Candidate> candidates() {
     List<LeaderBalancePlanner.Candidate> candidates = new ArrayList<>();
-// Test each broker only once, because the test of the local one visits all of its replicas.
-Map<Integer, Boolean> tested = new HashMap<>();
-IntPredicate canLead = broker -> tested.computeIfAbsent(broker, reachable::test);
+    // Test each broker only once, because the test of the local one visits all of its replicas.
+    Map<Integer, Boolean> tested = new HashMap<>();
+    IntPredicate canLead = broker -> tested.computeIfAbsent(broker, reachable::test);
     for (TopicEntry topic : group.state().topics()) {
       for (int p = 0; p < topic.partitions().size(); p++) {
         PartitionEntry partition = topic.partitions().get(p);

@@ -14,7 +14,7 @@ import java.util.concurrent.TimeUnit;
 final class ReadAhead {
 
   /** The window holds as many records as the application takes in this time. */
-  static final long PERIOD_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+  static final long PERIOD_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
 
   private final int limit;
   private final boolean enabled;

@@ -47,11 +47,16 @@ public final class AssignedPartition {
   final Assigned assignment;
   final TopicPartition name;
   final boolean atMostOnce;
-  final Map<Long, PendingRecord> pending = new HashMap<>();
+  final boolean manualAck;
+
+  /** The pending records by offset. Filled only for manual acks, which look them up. */
+  final Map<Long, PendingRecord> awaitingAck = new HashMap<>();
+
   final ArrayDeque<AwaitingCommit> awaitingCommit = new ArrayDeque<>();
   private final String group;
 
   State state = State.CLAIMING;
+  int pendingRecords;
 
   // Null until the claim is granted.
   PartitionProgress progress;
@@ -112,6 +117,7 @@ public final class AssignedPartition {
     this.name = new TopicPartition(assignment.topic(), assignment.id().partition());
     this.group = config.group();
     this.atMostOnce = config.ackMode() == AckMode.AT_MOST_ONCE;
+    this.manualAck = config.ackMode() == AckMode.MANUAL;
   }
 
   public boolean isActive() {
@@ -186,7 +192,7 @@ public final class AssignedPartition {
         switch (state) {
           case CLAIMING -> name + ": claiming with epoch " + assignment.claimEpoch();
           case ACTIVE -> fetch.health() + "; " + progress + (paused ? "; paused" : "");
-          case RELEASING, CLOSED -> name + ": releasing, " + pending.size() + " records in flight";
+          case RELEASING, CLOSED -> name + ": releasing, " + pendingRecords + " records in flight";
         };
     if (gapLimitReached) {
       text +=

@@ -97,7 +97,7 @@ final class Commits {
         continue;
       }
       // The final commit also releases the claim, so it is sent even without new progress.
-      boolean release = partition.state == State.RELEASING && partition.pending.isEmpty();
+      boolean release = partition.state == State.RELEASING && partition.pendingRecords == 0;
       if (release || partition.committedVersion != partition.progress.version()) {
         CommitCall call = new CommitCall(partition, release);
         partition.request = call;

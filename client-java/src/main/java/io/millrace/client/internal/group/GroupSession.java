@@ -322,10 +322,8 @@ public final class GroupSession {
     } else {
       withdraw(partition);
     }
-    if (config.ackMode() == AckMode.MANUAL) {
-      // Later acknowledgements are rejected and cannot release the credit.
-      List.copyOf(partition.pending.values()).forEach(PendingRecord::settle);
-    }
+    // Later manual acks are rejected and cannot release the credit.
+    List.copyOf(partition.awaitingAck.values()).forEach(PendingRecord::settle);
     changed.signalAll();
   }
 
@@ -492,7 +490,7 @@ public final class GroupSession {
   /** Returns the pending record that the application received as this instance, or null. */
   public PendingRecord findPending(ConsumerRecord<?, ?> record) {
     AssignedPartition partition = partitions.get(record.topicPartition());
-    PendingRecord pending = partition == null ? null : partition.pending.get(record.offset());
+    PendingRecord pending = partition == null ? null : partition.awaitingAck.get(record.offset());
     return pending != null && pending.deserialized() == record ? pending : null;
   }
 

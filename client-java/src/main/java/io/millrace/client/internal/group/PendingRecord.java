@@ -17,7 +17,10 @@ public final class PendingRecord {
   PendingRecord(AssignedPartition partition, ConsumerRecord<byte[], byte[]> record) {
     this.partition = partition;
     this.record = record;
-    partition.pending.put(record.offset(), this);
+    partition.pendingRecords++;
+    if (partition.manualAck) {
+      partition.awaitingAck.put(record.offset(), this);
+    }
   }
 
   public AssignedPartition partition() {
@@ -59,7 +62,10 @@ public final class PendingRecord {
   void settle() {
     if (!settled) {
       settled = true;
-      partition.pending.remove(record.offset());
+      partition.pendingRecords--;
+      if (partition.manualAck) {
+        partition.awaitingAck.remove(record.offset());
+      }
       partition.fetch.release(1, partition.progress.committed());
     }
   }
