@@ -65,11 +65,12 @@
                     <argument>com.code_intelligence.jazzer.Jazzer</argument>
                     <argument>--target_class=io.millrace.fuzz.Fuzzer</argument>
                     <argument>--target_args=${fuzz}</argument>
+                    <!-- This sanitizer crashes in Netty's queues. -->
+                    <argument>--disabled_hooks=com.code_intelligence.jazzer.sanitizers.UnsafeSanitizer</argument>
                     <argument>--custom_hook_includes=io.millrace.**</argument>
                     <argument>--instrumentation_includes=io.millrace.protocol.**:io.millrace.kafka.**:org.apache.kafka.**:com.google.protobuf.**:net.jpountz.**</argument>
                     <argument>-max_total_time=${fuzz.seconds}</argument>
                     <argument>-max_len=32768</argument>
-                    <argument>-len_control=0</argument>
                     <argument>-timeout=60</argument>
                     <argument>${fuzz.input}</argument>
                   </arguments>
