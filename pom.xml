@@ -600,6 +600,10 @@
                         <scope>runtime</scope>
                       </scopes>
                       <ignoreWhenIdentical>true</ignoreWhenIdentical>
+                      <ignoreClasses>
+                        <!-- Each Debezium jar of the examples has its own version holder. -->
+                        <ignoreClass>io.debezium.Module</ignoreClass>
+                      </ignoreClasses>
                     </banDuplicateClasses>
                   </rules>
                 </configuration>
