@@ -47,11 +47,6 @@
     </dependency>
     <dependency>
       <groupId>io.millrace</groupId>
-      <artifactId>millrace-cli</artifactId>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>io.millrace</groupId>
       <artifactId>millrace-jdbc</artifactId>
       <scope>test</scope>
       <exclusions>
@@ -263,6 +258,11 @@
         </property>
       </activation>
       <dependencies>
+        <dependency>
+          <groupId>io.millrace</groupId>
+          <artifactId>millrace-cli</artifactId>
+          <scope>test</scope>
+        </dependency>
         <dependency>
           <groupId>io.millrace</groupId>
           <artifactId>millrace-broker</artifactId>
