@@ -47,6 +47,11 @@ public final class RaftPools {
     return new LimitedExecutor(RUN_QUEUE, limit);
   }
 
+  /** Returns a pool with threads of its own, for tasks that must not queue behind replication. */
+  public static Executor newDedicatedPool(String name, int maxThreads) {
+    return new WorkerPool(name, maxThreads);
+  }
+
   /** Announces that the current task will wait for the disk, so that other tasks need not. */
   public static void beforeBlocking() {
     RUN_QUEUE.beforeBlocking();

@@ -39,7 +39,11 @@ public final class RaftTransport implements AutoCloseable {
 
   private final IntConsumer heard;
   private final IntFunction<HeartbeatSender> senderFactory;
-  private final Executor pool;
+  private final Executor appendPool;
+
+  /** For heartbeats and votes. Delaying them on an overloaded broker would cause elections. */
+  private final Executor controlPool;
+
   private final HeartbeatReceiver heartbeats;
   private final Map<String, GroupInbox> inboxes = new ConcurrentHashMap<>();
   private final Map<Integer, HeartbeatSender> senders = new ConcurrentHashMap<>();
@@ -59,8 +63,9 @@ public final class RaftTransport implements AutoCloseable {
     this.heard = heard;
     this.senderFactory = senderFactory;
     // The senders' replication windows bound the queue.
-    this.pool = RaftPools.newPool(MAX_THREADS);
-    this.heartbeats = new HeartbeatReceiver(inboxes::get, pool, timer, this::heartbeatsTo);
+    this.appendPool = RaftPools.newPool(MAX_THREADS);
+    this.controlPool = RaftPools.newDedicatedPool("raft-in-" + brokerId, MAX_THREADS);
+    this.heartbeats = new HeartbeatReceiver(inboxes::get, controlPool, timer, this::heartbeatsTo);
   }
 
   private static HeartbeatSender newSender(PeerNetwork network, int id) {
@@ -77,7 +82,7 @@ public final class RaftTransport implements AutoCloseable {
 
   /** Starts delivering messages to a Raft group. */
   public void add(String groupId, RaftMessageHandler handler) {
-    if (inboxes.putIfAbsent(groupId, new GroupInbox(handler, pool)) != null) {
+    if (inboxes.putIfAbsent(groupId, new GroupInbox(handler, controlPool)) != null) {
       throw new IllegalStateException("Raft group " + groupId + " is already registered");
     }
   }
@@ -121,7 +126,12 @@ public final class RaftTransport implements AutoCloseable {
       respond(responder, RaftMessages.unknownGroup(header.getGroup()));
     } else {
       payload.retain();
-      inbox.execute(() -> dispatch(inbox, sender, type, payload, responder));
+      Runnable task = () -> dispatch(inbox, sender, type, payload, responder);
+      if (type != RaftMessageType.APPEND_ENTRIES) {
+        inbox.execute(task);
+      } else if (inbox.add(task)) {
+        appendPool.execute(inbox::run);
+      }
     }
   }
 
