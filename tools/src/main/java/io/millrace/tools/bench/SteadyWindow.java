@@ -26,7 +26,8 @@ final class SteadyWindow {
       startNanos = nowNanos;
       return;
     }
-    if (count == 1) {
+    // If the warm-up ends within a poll, the window must include the time of that poll.
+    if (count == 1 || nowNanos == startNanos) {
       startNanos = nowNanos - latencyNanos;
     }
     bytes += recordBytes;

@@ -42,6 +42,16 @@ class SteadyWindowTest {
   }
 
   @Test
+  void includesThePollInWhichTheWarmUpEnds() {
+    var window = new SteadyWindow(1_000);
+    for (int i = 0; i < 5_000; i++) {
+      window.record(millis(2_000), millis(500), 1);
+    }
+
+    assertThat((double) window.results().get("recordsPerSecond")).isEqualTo(8_000.0);
+  }
+
+  @Test
   void reportsZeroDuringWarmUp() {
     var window = new SteadyWindow(10);
     window.record(1, 1, 1);
