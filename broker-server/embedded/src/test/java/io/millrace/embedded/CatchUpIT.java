@@ -5,9 +5,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.protocol.message.ReplicaStatus;
+import java.util.UUID;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -16,36 +19,65 @@ class CatchUpIT {
   private static final String TOPIC = "orders";
   private static final long WAIT_MILLIS = 60_000;
 
-  /** At the configured limit, this backlog would take over ten minutes. */
-  private static final int RECORDS = 128;
+  private static final ProducerRecord<byte[], byte[]> RECORD =
+      ProducerRecord.of(TOPIC, new byte[512 << 10]);
 
-  private static final int RECORD_BYTES = 512 << 10;
+  /** At this limit, each record of a backlog takes eight seconds. */
+  private final EmbeddedCluster cluster =
+      EmbeddedCluster.builder().brokers(3).setting("catchup.bytes.per.second", 64 << 10).start();
 
-  @Test
-  void followerThatTheQuorumNeedsIsNotThrottled() throws Exception {
-    try (var cluster =
-            EmbeddedCluster.builder()
-                .brokers(3)
-                .setting("catchup.bytes.per.second", 64 << 10)
-                .start();
-        var client = MillraceClient.connect(ClientConfig.builder(cluster.bootstrap()).build());
-        var producer = client.producer(ProducerConfig.builder().build())) {
-      client.admin().createTopic(TopicSpec.builder(TOPIC).partitions(1).replicas(3).build()).get();
-      cluster.stop(3);
-      ProducerRecord<byte[], byte[]> record = ProducerRecord.of(TOPIC, new byte[RECORD_BYTES]);
-      for (int i = 0; i < RECORDS; i++) {
-        producer.send(record).get();
-      }
-      cluster.start(3);
-      cluster.await("the first entries", WAIT_MILLIS, () -> logEndOffset(cluster, 3) > 0);
+  private final MillraceClient client =
+      MillraceClient.connect(ClientConfig.builder(cluster.bootstrap()).build());
+  private final Producer<byte[], byte[]> producer =
+      client.producer(ProducerConfig.builder().build());
 
-      cluster.kill(cluster.leaderOf(TOPIC, 0) == 1 ? 2 : 1);
+  CatchUpIT() throws Exception {}
 
-      assertThat(producer.send(record).get().offset()).isEqualTo(RECORDS);
+  @AfterEach
+  void close() throws Exception {
+    try (cluster;
+        client) {
+      producer.close();
     }
   }
 
-  private static long logEndOffset(EmbeddedCluster cluster, int broker) {
+  @Test
+  void followerThatTheQuorumNeedsIsNotThrottled() throws Exception {
+    restartThirdBrokerWithBacklog(128);
+
+    cluster.kill(cluster.leaderOf(TOPIC, 0) == 1 ? 2 : 1);
+
+    assertThat(producer.send(RECORD).get().offset()).isEqualTo(128);
+  }
+
+  /** The leader accepts no writes until the target has caught up. */
+  @Test
+  void targetOfALeadershipTransferIsNotThrottled() throws Exception {
+    restartThirdBrokerWithBacklog(96); // Just within the lag that a transfer accepts.
+
+    cluster.await("the transfer", WAIT_MILLIS, () -> moveLeaderTo(3));
+  }
+
+  private void restartThirdBrokerWithBacklog(int records) throws Exception {
+    client.admin().createTopic(TopicSpec.builder(TOPIC).partitions(1).replicas(3).build()).get();
+    cluster.stop(3);
+    for (int i = 0; i < records; i++) {
+      producer.send(RECORD).get();
+    }
+    cluster.start(3);
+    cluster.await("the first entries", WAIT_MILLIS, () -> logEndOffset(3) > 0);
+  }
+
+  private boolean moveLeaderTo(int broker) {
+    int leader = cluster.leaderOf(TOPIC, 0);
+    if (leader != 0 && leader != broker) {
+      UUID topic = cluster.broker(leader).metadata().state().topic(TOPIC).id();
+      cluster.broker(leader).moveLeader(topic, 0, broker).join();
+    }
+    return leader == broker;
+  }
+
+  private long logEndOffset(int broker) {
     return cluster.broker(broker).replicaStatus().stream()
         .filter(replica -> replica.getTopic().equals(TOPIC))
         .mapToLong(ReplicaStatus::getLogEndOffset)

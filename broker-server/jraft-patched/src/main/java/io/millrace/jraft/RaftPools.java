@@ -92,8 +92,8 @@ public final class RaftPools {
   }
 
   /**
-   * Handles one broker's AppendEntries responses in order. JRaft also reads the next entries from
-   * disk on this thread, so a lagging follower must not share it with other followers.
+   * Handles one broker's AppendEntries responses in order. JRaft also reads the next entries in
+   * these tasks, so the responses of a lagging follower move on to {@link #catchUp}.
    */
   public static Executor entriesTo(int brokerId) {
     return ENTRIES.computeIfAbsent(brokerId, id -> newPool(1));

@@ -18,7 +18,7 @@ import java.util.function.BooleanSupplier;
  * response. Raft tolerates any delay of a message. Two rules protect availability:
  *
  * <ul>
- *   <li>A follower that the quorum needs is not delayed.
+ *   <li>A follower is not delayed while the quorum or a leadership transfer waits for it.
  *   <li>Only entries that reduce the lag count towards the limit. The follower therefore catches up
  *       even if producers write faster than the limit.
  * </ul>
@@ -27,10 +27,10 @@ import java.util.function.BooleanSupplier;
  */
 final class CatchUpThrottle {
 
-  /** How often a delayed response checks whether the quorum has come to need the follower. */
+  /** How often a delayed response checks whether its follower is now awaited. */
   static final long RECHECK_MILLIS = 20;
 
-  private record Response(Runnable handler, long chargedBytes, BooleanSupplier neededForQuorum) {}
+  private record Response(Runnable handler, long chargedBytes, BooleanSupplier awaited) {}
 
   private final RateThrottler rate;
   private final Scheduler scheduler;
@@ -52,7 +52,7 @@ final class CatchUpThrottle {
    * Returns the executor for the response to a request that is about to be sent. Responses are
    * handled in arrival order, and on the calling thread if the follower is up to date.
    */
-  Executor responseExecutor(AppendEntriesRequest request, BooleanSupplier neededForQuorum) {
+  Executor responseExecutor(AppendEntriesRequest request, BooleanSupplier awaited) {
     long lastIndex = request.getPrevLogIndex() + request.getEntriesCount();
     long lag = Math.max(0, request.getCommittedIndex() - lastIndex);
     long chargedBytes = chargedBytes(request, lag);
@@ -60,7 +60,7 @@ final class CatchUpThrottle {
       if (lag == 0 && isIdle()) {
         handler.run();
       } else {
-        enqueue(new Response(handler, chargedBytes, neededForQuorum));
+        enqueue(new Response(handler, chargedBytes, awaited));
       }
     };
   }
@@ -88,14 +88,14 @@ final class CatchUpThrottle {
   }
 
   private void start(Response response) {
-    boolean exempt = response.chargedBytes == 0 || response.neededForQuorum.getAsBoolean();
+    boolean exempt = response.chargedBytes == 0 || response.awaited.getAsBoolean();
     long delayNanos = exempt ? 0 : rate.reserve(response.chargedBytes);
     handleAt(scheduler.nowMillis() + TimeUnit.NANOSECONDS.toMillis(delayNanos), response);
   }
 
   private void handleAt(long dueMillis, Response response) {
     long delayMillis = dueMillis - scheduler.nowMillis();
-    if (delayMillis <= 0 || response.neededForQuorum.getAsBoolean()) {
+    if (delayMillis <= 0 || response.awaited.getAsBoolean()) {
       pool.execute(() -> handle(response));
     } else {
       scheduler.schedule(

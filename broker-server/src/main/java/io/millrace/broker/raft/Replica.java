@@ -206,7 +206,7 @@ public final class Replica implements RaftGroup {
                 id ->
                     new CatchUpThrottle(
                         context.catchUpRate(), context.scheduler(), RaftPools.catchUp()))
-            .responseExecutor(request, () -> members.isNeededForQuorum(follower, lastIndex));
+            .responseExecutor(request, () -> isAwaited(follower, lastIndex));
     return handler ->
         throttled.execute(
             () -> {
@@ -214,6 +214,12 @@ public final class Replica implements RaftGroup {
               // A heartbeat commits only the entries that its recipient has acknowledged.
               announceCommitIndex();
             });
+  }
+
+  /** Returns whether writes may be waiting for this follower to catch up. */
+  private boolean isAwaited(int follower, long lastIndex) {
+    return nodeState() == State.STATE_TRANSFERRING
+        || members.isNeededForQuorum(follower, lastIndex);
   }
 
   /** See {@link ReplicaStateMachine#isReadOnFollowers}. */
