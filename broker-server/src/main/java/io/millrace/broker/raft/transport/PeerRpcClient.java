@@ -44,7 +44,7 @@ final class PeerRpcClient implements RpcClient {
   private static final long MIN_VOTE_TIMEOUT_MILLIS = 1000;
 
   private PeerNetwork network;
-  private GroupNodeOptions group;
+  GroupNodeOptions group;
   private ReplicatorGroup replicators;
   private IntConsumer reconnector;
 

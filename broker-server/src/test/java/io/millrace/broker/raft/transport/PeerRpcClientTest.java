@@ -60,6 +60,8 @@ class PeerRpcClientTest {
   /** JRaft reads a lagging follower's next entries from disk in the response callback. */
   @Test
   void slowCallbackDoesNotDelayOtherBrokers() {
+    client.group =
+        new GroupNodeOptions("g", null, null, null, null, (id, request) -> Runnable::run);
     CompletableFuture<Void> read = new CompletableFuture<>();
     List<Integer> order = new CopyOnWriteArrayList<>();
     for (int i = 0; i < 20; i++) {
