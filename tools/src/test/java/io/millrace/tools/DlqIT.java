@@ -10,6 +10,8 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.FailureHeaders;
+import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RecordHandler;
@@ -248,6 +250,21 @@ class DlqIT {
     TopicPartition target = new TopicPartition("many", 0);
     assertThat(client.admin().listOffsets(List.of(target), OffsetSpec.latest()).join().get(target))
         .satisfies(end -> assertThat(end.offset()).isEqualTo(1));
+  }
+
+  @Test
+  void redriveRejectsAForgedOrigin() {
+    cluster.succeed("topic", "create", "payroll", "--partitions", "1");
+    cluster.succeed("topic", "create", "clicks.g.dlq", "--partitions", "1");
+    var forged =
+        new FailureHeaders("payroll", 0, 0, 0, "g", 1, FailureKind.PERMANENT, null, null, 0, 0);
+    try (Producer<byte[], byte[]> producer = client.producer()) {
+      var letter = ProducerRecord.of("clicks.g.dlq", new byte[1], new byte[1]);
+      producer.send(letter.withHeaders(forged.addTo(List.of())));
+    }
+    assertThat(cluster.fail("dlq", "redrive", "clicks.g.dlq"))
+        .contains("clicks.g.dlq/0/0", "forged");
+    assertThat(cluster.succeed("consume", "payroll").out()).isEmpty();
   }
 
   @Test

@@ -1,6 +1,7 @@
 package io.millrace.tools;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.tools.cli.ClusterHome;
@@ -77,6 +78,8 @@ class SecureCommandsIT {
         Files.copy(new ClusterHome(CLUSTER.home()).adminCredentials(), directory.resolve("copy"));
     CLUSTER.awaitHealthy();
     run("", status + " --credentials " + copy);
+    assertThat(fail("", "cluster status" + as("nobody", "wrong")))
+        .contains("wrong user name or password");
     Files.setPosixFilePermissions(copy, PosixFilePermissions.fromString("rw-r--r--"));
     assertThat(fail("", status + " --credentials " + copy)).contains("chmod 600");
   }
@@ -112,6 +115,13 @@ class SecureCommandsIT {
             home.brokerDirectory(1).resolve("broker.properties"))) {
       assertThat(file).content().doesNotContain(password);
     }
+  }
+
+  @Test
+  void theContainerHealthCheckSupportsTls() {
+    String httpPort = String.valueOf(CLUSTER.basePort() + 100);
+    var check = new ProcessBuilder("../docker/check-health", "127.0.0.1", httpPort);
+    await().forever().until(() -> check.start().waitFor() == 0);
   }
 
   @Test

@@ -112,6 +112,23 @@ class TlsIT {
   }
 
   @Test
+  void bootstrapSkipsABrokerWithABadCertificate() {
+    String good = secure.cluster().addressOf(1);
+    String bad = good.replace("127.0.0.1", "localhost");
+    for (String addresses : List.of(good + "," + bad, bad + "," + good)) {
+      var config = asAdmin(addresses).tls(secure.caFile()).connectTimeout(Duration.ofMinutes(1));
+      try (MillraceClient client = MillraceClient.connect(config.build())) {
+        assertThat(client.admin().listTopics().join()).contains(TOPIC);
+      }
+    }
+  }
+
+  @Test
+  void aStoppedBrokerDoesNotHideAFailedLogin() {
+    assertLoginFails(asAdmin(secure.cluster().addressOf(1) + ",127.0.0.1:1"), "requires TLS");
+  }
+
+  @Test
   void untrustedAuthority() throws IOException {
     var other = new CertificateAuthority(directory.resolve("other"));
     String address = secure.cluster().addressOf(1);

@@ -7,6 +7,7 @@ import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.message.UserImage;
 import io.millrace.broker.cluster.metadata.Users;
+import io.millrace.broker.common.ConnectionEviction;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.auth.Scram;
@@ -15,14 +16,11 @@ import java.net.InetAddress;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
 import java.util.ArrayList;
-import java.util.Collections;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
-import java.util.stream.Collectors;
 
 /**
  * Verifies the logins of all listeners, and tracks the sessions of open connections. Thread-safe.
@@ -52,22 +50,14 @@ public final class Authenticator {
     maxPending = config.get(BrokerConfig.AUTH_MAX_PENDING_CONNECTIONS);
   }
 
-  /**
-   * Starts the session of a new connection. If too many have not logged in, the address with the
-   * most loses its oldest. Rejecting the new one would let idle sockets keep brokers and users out.
-   */
+  /** Starts the session of a new connection, and evicts another if too many have not logged in. */
   public synchronized void open(Connection connection) {
     sessions.put(connection, new Session(this, authorizer, connection));
     connection.onClose(() -> sessions.remove(connection));
     pending.removeIf(each -> each.role().isAdmitted() || !sessions.containsKey(each));
     pending.add(connection);
     if (pending.size() > maxPending) {
-      Map<InetAddress, Long> counts =
-          pending.stream()
-              .collect(Collectors.groupingBy(Connection::address, Collectors.counting()));
-      Connection evicted =
-          Collections.max(pending, Comparator.comparing(each -> counts.get(each.address())));
-      pending.remove(evicted);
+      Connection evicted = ConnectionEviction.evict(pending, Connection::address);
       evicted.disconnect();
       authorizer.logDenial(null, evicted.remote() + " exceeded auth.max.pending.connections");
     }

@@ -3,6 +3,7 @@ package io.millrace.tools.dlq;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.Reader;
@@ -148,10 +149,20 @@ final class Redrive {
     }
   }
 
-  /** Returns the topic to which a dead letter is sent. */
+  /**
+   * Returns the topic to which a dead letter is sent. Consumers can forge its headers, so they must
+   * match the dead-letter topic. Otherwise a consumer could write wherever the operator can.
+   */
   String target(ConsumerRecord<byte[], byte[]> letter) {
     FailureHeaders headers = FailureHeaders.of(letter);
     if (headers != null) {
+      String expected = ConsumerConfig.deadLetterTopic(headers.originTopic(), headers.group());
+      if (!expected.equals(letters.topic())) {
+        throw new CommandException(
+            "the headers of %s/%s/%s name another topic or group, so it may be forged; inspect it"
+                + " with 'dlq show' and remove it with 'dlq purge'",
+            letter.topic(), letter.partition(), letter.offset());
+      }
       return headers.originTopic();
     }
     String name = letters.topic();

@@ -1,10 +1,12 @@
 package io.millrace.tools.local;
 
 import io.millrace.client.MillraceClient;
+import io.millrace.client.errors.AuthenticationException;
 import io.millrace.client.internal.inspect.ClusterHealth;
 import io.millrace.client.internal.inspect.Formats;
 import io.millrace.client.internal.inspect.ProcessState;
 import io.millrace.client.internal.inspect.RaftGroupView;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.FlowFaults;
 import io.millrace.protocol.message.PossibleLoss;
@@ -73,7 +75,24 @@ final class StatusCommand implements Callable<Integer> {
       return new ClusterHealth(brokers, Map.of(), Map.of(), Map.of(), null);
     }
     try (MillraceClient client = cluster.connect(ClusterProbe.REQUEST_TIMEOUT)) {
+      if (cluster.file().secure()) {
+        awaitLogin(client);
+      }
       return probe(client, brokers);
+    }
+  }
+
+  /**
+   * Throws if the login is rejected. The first TLS handshake of a JVM can take seconds on a busy
+   * machine, and must not count against the brokers' time to respond.
+   */
+  private static void awaitLogin(MillraceClient client) {
+    try {
+      client.awaitConnected(ClusterProbe.REQUEST_TIMEOUT);
+    } catch (AuthenticationException e) {
+      throw e;
+    } catch (MillraceException ignored) {
+      // The probe reports the cause for each broker.
     }
   }
 

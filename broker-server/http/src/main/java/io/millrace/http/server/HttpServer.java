@@ -1,6 +1,7 @@
 package io.millrace.http.server;
 
 import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.ConnectionEviction;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.security.ServerTls;
@@ -21,6 +22,8 @@ import io.netty.handler.ssl.OptionalSslHandler;
 import io.netty.handler.ssl.SslHandler;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
@@ -48,8 +51,8 @@ public final class HttpServer implements AutoCloseable {
   private final EventLoopGroup loop;
   private volatile ServerTls tls;
 
-  // Used only by the single event loop.
-  private int connections;
+  /** Oldest first. Used only by the single event loop. */
+  private final List<SocketChannel> connections = new ArrayList<>();
 
   /**
    * Creates a server that does not listen yet.
@@ -120,18 +123,17 @@ public final class HttpServer implements AutoCloseable {
   private final class Initializer extends ChannelInitializer<SocketChannel> {
     @Override
     protected void initChannel(SocketChannel channel) {
-      if (connections == MAX_CONNECTIONS) {
-        channel.close();
-        return;
+      if (connections.size() == MAX_CONNECTIONS) {
+        ConnectionEviction.evict(connections, each -> each.remoteAddress().getAddress()).close();
       }
-      connections++;
+      connections.add(channel);
       Runnable close = channel::close;
       Future<?> deadline = loop.schedule(close, MAX_CONNECTION_SECONDS, TimeUnit.SECONDS);
       channel
           .closeFuture()
           .addListener(
               closed -> {
-                connections--;
+                connections.remove(channel);
                 deadline.cancel(false);
               });
       if (tls != null) {

@@ -164,19 +164,13 @@ class HttpServerTest {
   }
 
   @Test
-  void limitsConnections() throws IOException {
+  void evictsTheOldestConnectionAtTheLimit() throws IOException {
+    Socket oldest = send("");
     for (int i = 0; i < HttpServer.MAX_CONNECTIONS; i++) {
       assertStatus(200, get("/health", "localhost"));
     }
-    Socket surplus = send("");
-    surplus.setSoTimeout(20_000); // Less than the time after which any connection is closed.
-    assertThat(read(surplus)).isEmpty();
-
-    sockets.get(0).close();
-    await()
-        .forever()
-        .ignoreExceptions()
-        .untilAsserted(() -> assertStatus(200, get("/health", "localhost")));
+    oldest.setSoTimeout(20_000); // Less than the time after which any connection is closed.
+    assertThat(read(oldest)).isEmpty();
   }
 
   @Test

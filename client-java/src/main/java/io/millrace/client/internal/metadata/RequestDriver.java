@@ -431,7 +431,8 @@ public final class RequestDriver {
   }
 
   /**
-   * Moves to the next broker at once after a network error, and backs off after each full round.
+   * Moves to the next broker at once after a network error, and backs off after each full round. A
+   * failed authentication starts a last round, because only one broker's certificate may be bad.
    */
   private final class AnyBrokerCall<R extends Message, T> extends Call<T> {
     private final Api<R> api;
@@ -439,6 +440,9 @@ public final class RequestDriver {
     private final Function<R, T> converter;
     private final Set<BrokerAddress> tried = new HashSet<>();
     private final Map<String, String> networkErrors = new HashMap<>();
+
+    /** The error to report unless another broker responds, or null. */
+    private MillraceException authenticationError;
 
     AnyBrokerCall(Api<R> api, Deadline deadline, Request request, Function<R, T> converter) {
       super(api.kind().name(), api.effect(), deadline);
@@ -450,18 +454,26 @@ public final class RequestDriver {
     @Override
     void attempt(RequestDriver driver) {
       BrokerAddress address = picker.next(tried);
+      if (address == null && authenticationError != null) {
+        fail(this, authenticationError);
+        return;
+      }
       if (address == null) {
         tried.clear();
         backOff(this, 0);
         return;
       }
       tried.add(address);
-      long timeout =
-          attemptMillis(this, ANY_BROKER_ATTEMPT_MILLIS << Math.min(retries, MAX_ROUND_DOUBLINGS));
+      long baseMillis =
+          authenticationError != null
+              ? config.connectTimeoutMillis()
+              : ANY_BROKER_ATTEMPT_MILLIS << Math.min(retries, MAX_ROUND_DOUBLINGS);
+      long timeout = attemptMillis(this, baseMillis);
       send(0, address, api, request, timeout, this::convert, error -> failed(address, error));
     }
 
     private void convert(R response) {
+      authenticationError = null;
       try {
         succeed(this, converter.apply(response));
       } catch (MillraceException e) {
@@ -471,7 +483,14 @@ public final class RequestDriver {
 
     private void failed(BrokerAddress address, MillraceException error) {
       recordOutcome(this, error);
-      if (error instanceof BrokerErrorException || !isRetriable(error)) {
+      if (error.code() == ErrorCode.UNAUTHENTICATED) {
+        if (authenticationError == null) {
+          authenticationError = error;
+          tried.retainAll(Set.of(address));
+        }
+        RequestDriver.this.attempt(this);
+      } else if (error instanceof BrokerErrorException || !isRetriable(error)) {
+        authenticationError = null;
         retryOrFail(this, error);
       } else {
         networkErrors.put(address.toString(), detail(error).replace(address + ": ", ""));
@@ -481,6 +500,9 @@ public final class RequestDriver {
 
     @Override
     MillraceException timeoutError() {
+      if (authenticationError != null) {
+        return authenticationError;
+      }
       String summary =
           "no broker responded to " + description + " within " + deadline.timeoutMillis() + " ms";
       return lastError != null ? lastError : new UnreachableException(summary, networkErrors);
