@@ -51,7 +51,9 @@ final class ComparisonPlot {
   }
 
   private void drawAxis(int height) {
-    svg.add("<text x='10' y='20' font-weight='bold'>%s: median and range</text>", metric.title);
+    svg.add(
+        "<text x='10' y='20' font-weight='bold'>%s: median and range, logarithmic scale</text>",
+        metric.title);
     for (int power = minPower; power <= maxPower; power++) {
       double tick = Math.pow(10, power);
       svg.add("<path d='M%d %dv%d' stroke='#ccc'/>", x(tick), TOP, height);

@@ -26,13 +26,21 @@ final class ScenarioOptions {
   @Option(names = "--partitions", split = ",", paramLabel = "N", description = "Default: 12")
   private List<Integer> partitionCounts = List.of(12);
 
-  @Option(names = "--keys", split = ",", paramLabel = "on|off", description = "Default: on,off")
+  @Option(
+      names = "--keys",
+      split = ",",
+      paramLabel = "on|off",
+      description = "Whether records have keys. Default: on,off")
   private List<Toggle> keys = List.of(Toggle.on, Toggle.off);
 
-  @Option(names = "--fsync", split = ",", paramLabel = "on|off", description = "Default: off,on")
+  @Option(
+      names = "--fsync",
+      split = ",",
+      paramLabel = "on|off",
+      description = "Whether brokers fsync before the ack. Default: off,on")
   private List<Toggle> fsyncs = List.of(Toggle.off, Toggle.on);
 
-  @Option(names = "--replicas", paramLabel = "N", description = "Default: 3")
+  @Option(names = "--replicas", paramLabel = "N", description = "Replication factor. Default: 3")
   private int replicas = 3;
 
   @Option(

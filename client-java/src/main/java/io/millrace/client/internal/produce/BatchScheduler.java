@@ -149,7 +149,8 @@ final class BatchScheduler {
   private Set<Integer> dueBrokers(long now) {
     Set<Integer> brokers = new HashSet<>();
     for (PartitionQueue queue : active) {
-      if (dueNanos(queue) <= now) {
+      // A partition that cannot send must not end the linger of the others.
+      if (queue.state.maySend(now) && dueNanos(queue) <= now) {
         brokers.add(leader(queue));
       }
     }

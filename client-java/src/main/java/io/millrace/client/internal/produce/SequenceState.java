@@ -78,7 +78,7 @@ final class SequenceState {
   }
 
   /** Returns false during a backoff, and while attempts are draining after a failure. */
-  private boolean maySend(long nowNanos) {
+  boolean maySend(long nowNanos) {
     return nowNanos >= notBeforeNanos && !((draining || failures > 0) && inFlight > 0);
   }
 
