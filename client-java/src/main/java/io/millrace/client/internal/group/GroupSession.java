@@ -690,7 +690,11 @@ public final class GroupSession {
         context.reportError(fatalError);
       }
     }
-    LOG.error("Group {}: the consumer has stopped after a fatal error", config.group(), cause);
+    LOG.error(
+        "Group {}: the consumer has stopped after a fatal error: {}",
+        config.group(),
+        fatalError.getMessage(),
+        fatalError.getCause());
   }
 
   private void stop() {

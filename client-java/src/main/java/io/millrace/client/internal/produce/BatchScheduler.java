@@ -135,7 +135,8 @@ final class BatchScheduler {
       more = false;
       for (int i = 0; i < active.size(); i++) {
         PartitionQueue queue = active.get((firstQueue + i) % active.size());
-        more |= sendOne(queue, now, dueBrokers.contains(leader(queue)) ? now : flushNanos);
+        boolean due = dueBrokers.contains(leader(queue)) || dueNanos(queue) <= now;
+        more |= sendOne(queue, now, due ? now : flushNanos);
       }
       requests.sendAll(now);
     }

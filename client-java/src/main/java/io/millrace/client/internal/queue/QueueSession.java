@@ -380,7 +380,11 @@ final class QueueSession {
                 "the consumer stopped after a fatal error: " + cause, Outcome.NOT_DONE, cause);
     fatalError = error;
     beginClose();
-    LOG.error("Queue {}: the consumer has stopped after a fatal error", config.queue(), cause);
+    LOG.error(
+        "Queue {}: the consumer has stopped after a fatal error: {}",
+        config.queue(),
+        error.getMessage(),
+        error.getCause());
     context.callbacks().execute(() -> config.errorListener().onError(error));
     context.reportError(error);
   }
