@@ -10,6 +10,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 import javax.sql.DataSource;
+import org.postgresql.Driver;
 import org.postgresql.ds.PGSimpleDataSource;
 
 /**
@@ -23,7 +24,7 @@ final class Database implements AutoCloseable {
   private final HikariDataSource pool = new HikariDataSource();
 
   Database(String jdbcUrl) throws SQLException {
-    if (!jdbcUrl.startsWith("jdbc:postgresql:")) {
+    if (!new Driver().acceptsURL(jdbcUrl)) { // The driver's own error would print the password.
       throw new IllegalArgumentException(
           "--jdbc-url must have the form jdbc:postgresql://HOST/DATABASE?user=NAME&password=SECRET");
     }

@@ -8,6 +8,7 @@ import io.millrace.examples.harness.Sandbox;
 import java.sql.Connection;
 import java.util.Collections;
 import java.util.List;
+import java.util.LongSummaryStatistics;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
@@ -16,7 +17,6 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
 import picocli.CommandLine.Command;
 
 /** Four workers share jobs, first through a table and then through a queue group. */
@@ -35,23 +35,29 @@ public final class TableQueue extends DatabaseExample {
   /** Runs jobs, which take 2 ms each, and counts them. */
   private static final class Work {
     private final Set<String> done = ConcurrentHashMap.newKeySet();
-    private final AtomicInteger repeated = new AtomicInteger();
     private final CountDownLatch allWorkersBusy = new CountDownLatch(WORKERS);
-    private final long startNanos = System.nanoTime();
+    private final LongSummaryStatistics finishNanos = new LongSummaryStatistics();
+    private int repeated;
 
     void run(String job) throws InterruptedException {
       // The first jobs always overlap, so the outcome does not depend on thread scheduling.
       allWorkersBusy.countDown();
       allWorkersBusy.await(30, TimeUnit.SECONDS);
       Thread.sleep(2);
+      finish(job);
+    }
+
+    private synchronized void finish(String job) {
+      finishNanos.accept(System.nanoTime());
       if (!done.add(job)) {
-        repeated.incrementAndGet();
+        repeated++;
       }
     }
 
-    Result result(String variant) {
-      double seconds = (System.nanoTime() - startNanos) / 1e9;
-      return new Result(variant, done.size(), repeated.get(), Math.round(done.size() / seconds));
+    /** The rate excludes the time to connect and to close. */
+    synchronized Result result(String variant) {
+      double seconds = (finishNanos.getMax() - finishNanos.getMin()) / 1e9;
+      return new Result(variant, done.size(), repeated, Math.round(done.size() / seconds));
     }
   }
 

@@ -21,7 +21,7 @@ import picocli.CommandLine.Command;
     description = "Prefetch 1,000 against 1, with a slow and a fast worker.")
 public final class PrefetchSize implements Example {
 
-  static final int JOBS = 60;
+  static final int JOBS = 20;
 
   record Result(int prefetch, int bySlowWorker, int byFastWorker, double seconds) {}
 
@@ -42,7 +42,7 @@ public final class PrefetchSize implements Example {
     AtomicInteger bySlow = new AtomicInteger();
     AtomicInteger byFast = new AtomicInteger();
 
-    try (QueueSubscription slow = client.subscribeQueue(config, job -> resize(80, bySlow))) {
+    try (QueueSubscription slow = client.subscribeQueue(config, job -> resize(250, bySlow))) {
       sandbox.await(
           "the slow worker to fill its prefetch",
           () -> {
@@ -50,7 +50,7 @@ public final class PrefetchSize implements Example {
             return counts.inFlight() + counts.acked() >= Math.min(prefetch, JOBS);
           });
       long start = System.nanoTime();
-      try (QueueSubscription fast = client.subscribeQueue(config, job -> resize(4, byFast))) {
+      try (QueueSubscription fast = client.subscribeQueue(config, job -> resize(10, byFast))) {
         sandbox.await("all jobs", () -> bySlow.get() + byFast.get() >= JOBS);
         return new Result(prefetch, bySlow.get(), byFast.get(), (System.nanoTime() - start) / 1e9);
       }

@@ -19,6 +19,7 @@ import org.junit.jupiter.api.Timeout;
 class WebhookIT {
 
   private static final String SECRET = SigningKey.newSecret();
+  private static final Duration COOLDOWN = Duration.ofMillis(500);
   @AutoClose private static final Sandbox SANDBOX = Sandbox.embedded();
 
   private final QueueAdmin queues = SANDBOX.client().admin().queues();
@@ -60,12 +61,17 @@ class WebhookIT {
 
   @Test
   void waitingForTheRateLimitUsesNoAttempt() throws Exception {
+    long startMillis = System.currentTimeMillis();
     try (var server = new CustomerServer(SECRET, 204);
         var dispatcher = start(1, 2, Map.of("a", server))) {
       List<String> ids = publish("a", 6);
 
       SANDBOX.await("an empty queue", () -> counts().unfinished() == 0);
       assertThat(server.accepted()).isEqualTo(ids);
+      // A lower bound, which a slow machine cannot violate.
+      assertThat(store.attempts("a", 1).get(0).timestampMillis() - startMillis)
+          .as("a burst of two requests, then four at two per second")
+          .isGreaterThanOrEqualTo(2_000);
     }
   }
 
@@ -81,9 +87,11 @@ class WebhookIT {
       store.publish(store.attempts("a", 1).get(0).event()).join();
       SANDBOX.await("the ack", () -> counts().acked() == 1);
       assertThat(server.accepted()).isEqualTo(ids);
-      assertThat(store.attempts("a", 10))
-          .extracting(Attempt::number)
-          .containsExactly(1, 2, 3, 4, 5, 1);
+      List<Attempt> log = store.attempts("a", 10);
+      assertThat(log).extracting(Attempt::number).containsExactly(1, 2, 3, 4, 5, 1);
+      assertThat(log.get(5).timestampMillis() - log.get(1).timestampMillis())
+          .as("a cooldown after the third, fourth and fifth failure")
+          .isGreaterThanOrEqualTo(3 * COOLDOWN.toMillis());
     }
   }
 
@@ -111,9 +119,7 @@ class WebhookIT {
     var dispatcher = new WebhookDispatcher(SANDBOX.client(), queue, store, sender);
     List<SigningKey> keys = List.of(new SigningKey(SECRET));
     servers.forEach(
-        (id, server) ->
-            dispatcher.register(
-                id, new Endpoint(server.url(), keys, rate), Duration.ofMillis(500)));
+        (id, server) -> dispatcher.register(id, new Endpoint(server.url(), keys, rate), COOLDOWN));
     dispatcher.start();
     return dispatcher;
   }
