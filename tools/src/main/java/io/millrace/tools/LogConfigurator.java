@@ -48,7 +48,6 @@ public final class LogConfigurator extends ContextAwareBase implements Configura
   @Override
   public ExecutionStatus configure(LoggerContext loggers) {
     if (System.getProperty(ClassicConstants.CONFIG_FILE_PROPERTY) != null
-        || getClass().getResource("/" + ClassicConstants.AUTOCONFIG_FILE) != null
         || getClass().getResource("/" + ClassicConstants.TEST_AUTOCONFIG_FILE) != null) {
       return ExecutionStatus.INVOKE_NEXT_IF_ANY;
     }
