@@ -27,7 +27,7 @@ import java.util.List;
 
 /**
  * Configures Logback in code, because parsing XML and patterns would take a fifth of a command's
- * run time. A Logback configuration file takes precedence.
+ * run time. The {@code logback.configurationFile} property takes precedence.
  *
  * <p>A broker logs to standard output or to {@code MILLRACE_LOG_FILE}. A command has its own
  * output, so it logs only errors, to standard error and without stack traces.
