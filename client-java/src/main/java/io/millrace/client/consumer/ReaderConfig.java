@@ -102,7 +102,7 @@ public final class ReaderConfig {
     private DataLossPolicy dataLossPolicy = DataLossPolicy.FAIL;
     private Prefetch prefetch = Prefetch.of(Prefetch.DEFAULT_RECORDS);
     private int minBytes = 1;
-    private int maxBytes = 8 << 20;
+    private int maxBytes = 2 << 20;
     private Duration maxWait = Duration.ofMillis(500);
     private int maxDecompressedBytes = 64 << 20;
 
@@ -151,7 +151,7 @@ public final class ReaderConfig {
 
     /**
      * Sets the maximum size of a fetch response ({@code fetch.max.bytes}). A single larger batch is
-     * still returned. Default: 8 MiB.
+     * still returned. Default: 2 MiB.
      */
     public Builder maxBytes(int maxBytes) {
       this.maxBytes = maxBytes;

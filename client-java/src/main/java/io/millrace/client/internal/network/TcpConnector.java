@@ -3,6 +3,7 @@ package io.millrace.client.internal.network;
 import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.protocol.frame.FrameDecoder;
 import io.netty.bootstrap.Bootstrap;
+import io.netty.buffer.PooledByteBufAllocator;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFuture;
 import io.netty.channel.ChannelHandler;
@@ -82,6 +83,8 @@ final class TcpConnector implements BrokerConnection.Connector {
         new Bootstrap()
             .group(loop)
             .channel(NioSocketChannel.class)
+            // The default allocator does not reuse buffers as large as a fetch response.
+            .option(ChannelOption.ALLOCATOR, PooledByteBufAllocator.DEFAULT)
             .option(ChannelOption.TCP_NODELAY, true)
             .option(ChannelOption.SO_KEEPALIVE, true)
             .option(ChannelOption.CONNECT_TIMEOUT_MILLIS, config.connectTimeoutMillis())
