@@ -32,7 +32,7 @@ final class FetchFixture {
   /** Assigns caught-up partitions, whose leaders are brokers 1 to {@code brokers} in rotation. */
   FetchFixture(Prefetch prefetch, int partitions, int brokers) {
     state = new FetchState(prefetch);
-    FetchSizeLimit sizeLimit = new FetchSizeLimit(ReaderConfig.builder().build());
+    FetchSizeLimit sizeLimit = new FetchSizeLimit(ReaderConfig.builder().maxBytes(8 << 20).build());
     planner =
         new FetchPlanner(state, sizeLimit, FetchRequest.newBuilder().setMaxWaitMillis(500).build());
     responses = new FetchResponseHandler(state, DataLossPolicy.FAIL, sizeLimit, null);
