@@ -47,13 +47,14 @@ public final class LogConfigurator extends ContextAwareBase implements Configura
 
   @Override
   public ExecutionStatus configure(LoggerContext loggers) {
+    String file = setting("MILLRACE_LOG_FILE", "");
+    boolean test = getClass().getResource("/" + ClassicConstants.TEST_AUTOCONFIG_FILE) != null;
     if (System.getProperty(ClassicConstants.CONFIG_FILE_PROPERTY) != null
-        || getClass().getResource("/" + ClassicConstants.TEST_AUTOCONFIG_FILE) != null) {
+        || (test && file.isEmpty())) {
       return ExecutionStatus.INVOKE_NEXT_IF_ANY;
     }
     var encoder = new LayoutWrappingEncoder<ILoggingEvent>();
     encoder.setLayout(started(new LineLayout()));
-    String file = setting("MILLRACE_LOG_FILE", "");
     var appender = command || file.isEmpty() ? console() : rollingFile(file);
     appender.setEncoder(started(encoder));
     loggers.getLogger(Logger.ROOT_LOGGER_NAME).addAppender(started(appender));
