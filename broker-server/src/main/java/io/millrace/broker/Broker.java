@@ -156,7 +156,8 @@ public final class Broker implements AutoCloseable {
             VERSION,
             MetadataState.MAX_FEATURE_LEVEL,
             false,
-            kafkaAddress()));
+            kafkaAddress(),
+            context.config.get(BrokerConfig.MAX_PARTITIONS)));
     api.auth.users.commitAdminFile(context.scheduler, context.diskPool);
     context.scheduler.schedule(RECOVERY_CHECK_MILLIS, this::checkRecovered);
     context.scheduler.schedule(DISK_CHECK_MILLIS, this::checkDisk);

@@ -12,6 +12,8 @@ import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.group.GroupRuntime;
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.Quota;
 import java.util.UUID;
 
 /** Wires the services on top of the metadata log: registration, leaders and consumer groups. */
@@ -55,7 +57,8 @@ final class ClusterLayer {
             entry -> MetadataCommands.registerBroker(entry, raft.isJoining(), voters),
             raft.metadataReplica::registered);
     balancer = new LeaderBalancer(group, leaders, peers::isStable, group::isFresh, rpc, scheduler);
-    groups = new GroupRuntime(context.executors, group);
+    groups =
+        new GroupRuntime(context.executors, group, new Quota(Limit.GROUP_MEMORY, context.config));
   }
 
   void start() {

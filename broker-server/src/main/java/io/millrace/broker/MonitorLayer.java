@@ -56,7 +56,7 @@ final class MonitorLayer {
     sampler.addSource(new QueueMetrics(sampler, meters, partitions.queues)::sample);
     trackTopics(raft.metadataGroup, partitions.environment.metrics());
     registerHealth(raft, context.diskSpace);
-    registerMemory(partitions);
+    registerMemory(cluster, partitions);
   }
 
   private void trackTopics(MetadataGroup metadata, PartitionMetrics traffic) {
@@ -95,9 +95,12 @@ final class MonitorLayer {
         RaftTransport::parsedCount);
   }
 
-  private void registerMemory(PartitionLayer partitions) {
+  private void registerMemory(ClusterLayer cluster, PartitionLayer partitions) {
     Meters.budget(meters, "append", partitions.environment.appendBudget());
-    Meters.budget(meters, "groups", partitions.environment.groupBudget());
+    Meters.budget(meters, "groups", cluster.groups.memory().total());
+    Meters.budget(meters, "offsets", partitions.environment.offsetMemory().total());
+    Meters.budget(meters, "producers", partitions.environment.producerMemory().total());
+
     Meters.budget(meters, "fetch", partitions.fetches.responseBudget());
     gauge("millrace.fetches.waiting", "Long polls in progress", partitions.fetches::waiting);
     gauge("millrace.fetches.waiting.limit", "Limit on long polls", partitions.fetches::maxWaiting);

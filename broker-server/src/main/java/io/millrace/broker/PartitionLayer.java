@@ -13,6 +13,8 @@ import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.growth.BarrierProgress;
 import io.millrace.broker.growth.GrowthDriver;
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionEnvironment;
@@ -58,7 +60,8 @@ final class PartitionLayer {
             scheduler,
             context.diskSpace,
             new ByteBudget(config.get(BrokerConfig.APPEND_INFLIGHT_BYTES)),
-            PartitionEnvironment.defaultGroupBudget(),
+            new Quota(Limit.OFFSET_MEMORY, config),
+            new Quota(Limit.PRODUCER_MEMORY, config),
             new PartitionMetrics(context.meters),
             context.events,
             executors.fatalErrorHandler(),
@@ -80,7 +83,7 @@ final class PartitionLayer {
         new QueueService(
             executors,
             DataLayout.queueIndex(context.directory.path()),
-            context.config.get(BrokerConfig.QUEUE_INDEX_MEMORY_BYTES),
+            config,
             metadata,
             cluster.leaders,
             local,

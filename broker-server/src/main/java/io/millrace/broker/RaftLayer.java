@@ -78,7 +78,7 @@ final class RaftLayer {
             peerLoops,
             context.timer,
             new NetworkFaults(),
-            config.get(BrokerConfig.MAX_FRAME_BYTES));
+            config.maxPeerFrameBytes());
     transport = new RaftTransport(network, context.timer);
     replicas =
         new ReplicaManager(

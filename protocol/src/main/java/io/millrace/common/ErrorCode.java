@@ -83,6 +83,8 @@ public enum ErrorCode {
   SHUTTING_DOWN(34, NOT_DONE, true, "The broker is shutting down. Retry at the new leader."),
   UNAUTHENTICATED(35, NOT_DONE, false, "Complete the handshake with valid credentials."),
   REJECTED(36, NOT_DONE, false, "The request is not allowed in the current state."),
+  LIMIT_EXCEEDED(
+      37, NOT_DONE, false, "Use less, delete what is unused, or raise the limit in the message."),
   STALE_PARTITION_COUNT(
       44, NOT_DONE, true, "The topic has grown. Refresh the metadata and route again."),
   CLAIM_FENCED(45, NOT_DONE, false, "The partition has a newer owner. Stop processing it."),

@@ -25,7 +25,7 @@ class ArchitectureTest {
   private static final List<String> LAYERS =
       Stream.of(
               ("auth queue net api monitor admin growth replica.. cluster.controller group cluster cluster.metadata"
-                      + " partition state raft.. peer security datadir log.. io config common")
+                      + " partition state raft.. peer security datadir log.. io limit config common")
                   .split(" "))
           .map(name -> "io.millrace.broker." + name)
           .toList();

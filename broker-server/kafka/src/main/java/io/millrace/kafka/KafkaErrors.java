@@ -47,6 +47,7 @@ final class KafkaErrors {
       case INVALID_TOPIC_NAME -> Errors.INVALID_TOPIC_EXCEPTION;
       case NOT_ENOUGH_BROKERS -> Errors.INVALID_REPLICATION_FACTOR;
       case DISK_FULL -> Errors.KAFKA_STORAGE_ERROR;
+      case LIMIT_EXCEEDED -> Errors.POLICY_VIOLATION;
       case NO_METADATA_LEADER, NOT_READY, SHUTTING_DOWN -> Errors.NOT_CONTROLLER;
       default -> code.outcome() == Outcome.UNKNOWN ? Errors.REQUEST_TIMED_OUT : invalid;
     };

@@ -86,7 +86,8 @@ public record GroupApis(
     GroupHeartbeatRequest header = request.header(GroupHeartbeatRequest.parser());
     checkName(header.getGroup());
     Heartbeat.validate(header);
-    coordinator.heartbeat(Heartbeat.of(header, request.connection().remote()), responder::respond);
+    var heartbeat = Heartbeat.of(header, request.connection().remote(), request.scope().user());
+    coordinator.heartbeat(heartbeat, responder::respond);
   }
 
   private void describe(RequestContext request, Responder responder) {
@@ -99,6 +100,7 @@ public record GroupApis(
     checkName(header.getGroup());
     coordinator.reset(
         header,
+        request.scope().user(),
         response -> {
           if (header.getFinished() == 0
               && response instanceof GroupResetResponse reset
@@ -112,7 +114,7 @@ public record GroupApis(
   private void delete(RequestContext request, Responder responder) {
     GroupDeleteRequest header = request.header(GroupDeleteRequest.parser());
     checkName(header.getGroup());
-    coordinator.delete(header, responder::respond);
+    coordinator.delete(header, request.scope().user(), responder::respond);
   }
 
   private void list(RequestContext request, Responder responder) {
@@ -157,13 +159,17 @@ public record GroupApis(
   private void claim(RequestContext request, Responder responder) {
     ClaimRequest header = request.header(ClaimRequest.parser());
     check(header.getGroup(), header.getPartitionsCount());
+    RequestLimits.checkDistinct(
+        header.getPartitionsList(), item -> List.of(item.getTopicId(), item.getPartition()));
+    String user = request.scope().user();
     var writes = new PartitionWrites<ClaimResult>(partitions, timer, header.getContext());
     for (ClaimPartition item : header.getPartitionsList()) {
       writes.start(
           item.getTopicId(),
           item.getPartition(),
           (partition, done) ->
-              PartitionMessages.claim(partition, header.getGroup(), header.getMember(), item, done),
+              PartitionMessages.claim(
+                  partition, header.getGroup(), header.getMember(), user, item, done),
           error ->
               ClaimResult.newBuilder()
                   .setTopicId(item.getTopicId())
@@ -175,10 +181,17 @@ public record GroupApis(
   }
 
   private void commit(RequestContext request, Responder responder) {
-    responder.respondWhenDone(commit(request.header(CommitRequest.parser())));
+    CommitRequest header = request.header(CommitRequest.parser());
+    if (request.connection().role() != Connection.Role.PEER) {
+      header = header.toBuilder().setUser(request.scope().user()).build();
+    }
+    responder.respondWhenDone(commit(header));
   }
 
-  /** Commits offsets in partitions that this broker leads. Throws if the request is invalid. */
+  /**
+   * Commits offsets in partitions that this broker leads, on behalf of the user in the header.
+   * Throws if the request is invalid.
+   */
   public CompletableFuture<CommitResponse> commit(CommitRequest header) {
     check(header.getGroup(), header.getPartitionsCount());
     var writes = new PartitionWrites<CommitResult>(partitions, timer, header.getContext());
@@ -186,7 +199,8 @@ public record GroupApis(
       writes.start(
           item.getTopicId(),
           item.getPartition(),
-          (partition, done) -> PartitionMessages.commit(partition, header.getGroup(), item, done),
+          (partition, done) ->
+              PartitionMessages.commit(partition, header.getGroup(), header.getUser(), item, done),
           error ->
               CommitResult.newBuilder()
                   .setTopicId(item.getTopicId())
@@ -229,6 +243,7 @@ public record GroupApis(
     OffsetFetchRequest header = request.header(OffsetFetchRequest.parser());
     if (!header.getGroup().isEmpty()) {
       check(header.getGroup(), header.getPartitionsCount());
+      RequestLimits.checkDistinct(header.getPartitionsList(), item -> item);
       responder.execute(readers, () -> responder.respond(offsetsOfGroup(header)));
     } else if (header.getPartitionsCount() == 1) {
       checkFeatureLevel();

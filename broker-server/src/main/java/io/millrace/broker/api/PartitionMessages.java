@@ -67,8 +67,7 @@ public final class PartitionMessages {
       Partition partition, DeleteRecordsPartition request, Consumer<DeleteRecordsResult> done) {
     DeleteRecordsResult.Builder result = DeleteRecordsResult.newBuilder();
     result.setTopicId(partition.id().topicIdBytes()).setPartition(partition.id().partition());
-    partition.deleteRecords(
-        request.getBefore(),
+    Consumer<PartitionError> respond =
         error -> {
           if (error == null) {
             result.setLogStartOffset(partition.logStartOffset());
@@ -76,13 +75,19 @@ public final class PartitionMessages {
             result.setError(toInfo(error));
           }
           done.accept(result.build());
-        });
+        };
+    if (request.hasProducersIdleMillis()) {
+      partition.expireProducers(request.getProducersIdleMillis(), respond);
+    } else {
+      partition.deleteRecords(request.getBefore(), respond);
+    }
   }
 
   public static void claim(
       Partition partition,
       String group,
       String member,
+      String user,
       ClaimPartition request,
       Consumer<ClaimResult> done) {
     if (member.length() > GroupNames.MAX_CHARS) {
@@ -99,10 +104,12 @@ public final class PartitionMessages {
         ClaimCommand.newBuilder()
             .setEpoch(request.getEpoch())
             .setMember(member)
-            .setStart(request.getStart())
+            .setStartValue(request.getStartValue())
             .setStartOffset(request.getStartOffset())
             .build();
-    partition.groups().claim(group, claim, reply -> done.accept(claimResult(partition, reply)));
+    partition
+        .groups()
+        .claim(group, user, claim, reply -> done.accept(claimResult(partition, reply)));
   }
 
   private static ClaimResult claimResult(Partition partition, GroupReply reply) {
@@ -130,7 +137,11 @@ public final class PartitionMessages {
   }
 
   public static void commit(
-      Partition partition, String group, CommitPartition request, Consumer<CommitResult> done) {
+      Partition partition,
+      String group,
+      String user,
+      CommitPartition request,
+      Consumer<CommitResult> done) {
     CommitCommand.Builder commit =
         CommitCommand.newBuilder()
             .setClaimEpoch(request.getClaimEpoch())
@@ -144,7 +155,11 @@ public final class PartitionMessages {
     }
     partition
         .groups()
-        .commit(group, commit.build(), reply -> done.accept(commitResult(partition, group, reply)));
+        .commit(
+            group,
+            user,
+            commit.build(),
+            reply -> done.accept(commitResult(partition, group, reply)));
   }
 
   private static CommitResult commitResult(Partition partition, String group, GroupReply reply) {

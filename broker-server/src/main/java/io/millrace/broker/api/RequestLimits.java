@@ -1,6 +1,8 @@
 package io.millrace.broker.api;
 
 import io.millrace.common.ErrorCode;
+import java.util.List;
+import java.util.function.Function;
 
 /**
  * Limits on the counts in one request, so that a small frame cannot cause unbounded work.
@@ -23,6 +25,13 @@ public record RequestLimits(int maxPartitions, int maxTopics) {
   private static void check(String items, int count, int limit) {
     if (count > limit) {
       throw malformed("Request has %d %s, the limit is %d. Split the request", count, items, limit);
+    }
+  }
+
+  /** A result can take 50 KB, so a request that repeats its partition could exhaust the heap. */
+  static <T> void checkDistinct(List<T> items, Function<T, ?> partition) {
+    if (items.stream().map(partition).distinct().count() < items.size()) {
+      throw malformed("Request lists a partition more than once");
     }
   }
 

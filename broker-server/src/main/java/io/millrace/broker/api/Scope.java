@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.PartitionLookup;
 
 /**
@@ -16,6 +17,11 @@ public interface Scope {
    */
   default PartitionLookup writable(PartitionLookup partitions) {
     return partitions;
+  }
+
+  /** Returns the user whose {@link Quota} pays for the state that the request creates. */
+  default String user() {
+    return Quota.ANONYMOUS;
   }
 
   default boolean canSeeGroup(String group) {

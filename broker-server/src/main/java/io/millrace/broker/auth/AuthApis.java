@@ -39,9 +39,6 @@ public record AuthApis(
     Authorizer authorizer,
     PeerClient peers) {
 
-  /** Keeps the metadata and the list of users far below the default frame size limit. */
-  private static final int MAX_USERS_BYTES = 4 << 20;
-
   /** How long a change waits for a lagging broker. */
   private static final long PROPAGATION_MILLIS = 5000;
 
@@ -92,18 +89,7 @@ public record AuthApis(
                 }));
   }
 
-  private MetadataCommand toCommand(UserChange change) {
-    int bytes =
-        metadata.state().users().byName().values().stream()
-            .mapToInt(UserImage::getSerializedSize)
-            .sum();
-    if (bytes > MAX_USERS_BYTES && (change.hasCreate() || change.hasGrant())) {
-      throw new RequestRejectedException(
-          ErrorCode.REJECTED,
-          "Users and ACLs take %d bytes, and the limit is %d. Remove some, or use prefixes",
-          bytes,
-          MAX_USERS_BYTES);
-    }
+  private static MetadataCommand toCommand(UserChange change) {
     try {
       return MetadataCommand.newBuilder()
           .setAlterUser(UserChanges.toCommand(change, AlterUser.Origin.CLIENT))

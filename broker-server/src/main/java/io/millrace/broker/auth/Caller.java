@@ -55,6 +55,11 @@ final class Caller implements Scope {
   }
 
   @Override
+  public String user() {
+    return principal.name();
+  }
+
+  @Override
   public boolean canSeeGroup(String group) {
     return can(Permission.GROUP_DESCRIBE, group);
   }

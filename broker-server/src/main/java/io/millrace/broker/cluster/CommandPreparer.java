@@ -10,10 +10,12 @@ import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataLimits;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.cluster.metadata.Uuids;
+import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.TopicChanges;
@@ -32,6 +34,7 @@ final class CommandPreparer {
 
   private final MetadataGroup group;
   private final BrokerLiveness liveness;
+  private final MetadataLimits limits;
 
   /** Uncommitted placements, so that concurrently created topics are spread out too. */
   private final Map<UUID, List<List<Integer>>> inFlight = new HashMap<>();
@@ -39,6 +42,7 @@ final class CommandPreparer {
   CommandPreparer(MetadataGroup group, BrokerLiveness liveness) {
     this.group = group;
     this.liveness = liveness;
+    this.limits = new MetadataLimits(group::state);
   }
 
   /**
@@ -63,11 +67,19 @@ final class CommandPreparer {
               ErrorCode.UNSUPPORTED_VERSION, "unknown metadata command; upgrade all brokers");
       default -> {}
     }
-    return prepared.build();
+    MetadataCommand complete = prepared.build();
+    try {
+      limits.reserve(complete);
+    } catch (LimitExceededException e) {
+      release(complete);
+      throw new CommandRejectedException(e.code(), "%s", e.text());
+    }
+    return complete;
   }
 
-  /** Forgets the placement of a prepared command that has been applied or abandoned. */
+  /** Forgets the placement and the reservation of a command that was applied or abandoned. */
   synchronized void release(MetadataCommand command) {
+    limits.release(command);
     if (command.hasCreateTopic()) {
       inFlight.remove(Uuids.of(command.getCreateTopic().getId()));
     } else if (command.hasAlterTopic()) {

@@ -21,6 +21,7 @@ import io.millrace.protocol.message.ReplicaInfo;
 import io.millrace.protocol.message.ReplicaMembership;
 import io.millrace.protocol.message.ResponseContext;
 import io.millrace.protocol.message.TopicInfo;
+import java.util.LinkedHashSet;
 
 /** Serves metadata requests from the local state. Thread-safe. */
 final class MetadataDescriber {
@@ -80,7 +81,8 @@ final class MetadataDescriber {
     if (request.getTopicsCount() == 0) {
       state.topics().forEach(topic -> response.addTopics(describe(topic)));
     }
-    for (String name : request.getTopicsList()) {
+    // A request that repeats a large topic 1,000 times must not get a million partitions back.
+    for (String name : new LinkedHashSet<>(request.getTopicsList())) {
       TopicEntry topic = state.topic(name);
       response.addTopics(topic == null ? unknown(name) : describe(topic));
     }

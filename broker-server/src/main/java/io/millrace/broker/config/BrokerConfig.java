@@ -27,6 +27,9 @@ public final class BrokerConfig {
 
   public static final int MAX_BROKER_ID = 65_535;
 
+  /** Fits an append of 1 MiB plus the largest batch, which has 16 MiB. */
+  private static final int MIN_PEER_FRAME_BYTES = 20 << 20;
+
   private static final Pattern VARIABLE = Pattern.compile("\\$\\{(\\w+)}");
   private static final int KIB = 1024;
   private static final int MIB = 1024 * KIB;
@@ -244,7 +247,7 @@ public final class BrokerConfig {
           "max.frame.bytes",
           size(MIB, 256 * MIB),
           config -> 20 * MIB,
-          "Maximum request size, 1 MiB to 256 MiB. Default: 20 MiB.");
+          "Maximum size of a client's request, 1 MiB to 256 MiB. Default: 20 MiB.");
 
   public static final ConfigKey<Integer> MAX_CONNECTIONS =
       define(
@@ -277,6 +280,27 @@ public final class BrokerConfig {
           config -> Math.max(config.maxHeapBytes / 4, 64 * MIB),
           "Limit on record batches in unsent fetch responses. Fetches are throttled above"
               + " it. Minimum: max.frame.bytes. Default: 1/4 of the heap, at least 64 MiB.");
+
+  public static final ConfigKey<Integer> MAX_PARTITIONS =
+      define(
+          "max.partitions",
+          integer(1, 100_000),
+          config -> (int) Math.min(4096, config.maxHeapBytes / (512 * KIB)),
+          "Maximum number of partition replicas on this broker, 1 to 100000. Each takes about 170"
+              + " KiB of heap. Default: one per 512 KiB of heap, at most 4096.");
+
+  public static final ConfigKey<Long> GROUP_MEMORY_BYTES =
+      defineStateMemory("group.memory.bytes", "the members and assignments of all consumer groups");
+
+  public static final ConfigKey<Long> OFFSET_MEMORY_BYTES =
+      defineStateMemory("offset.memory.bytes", "the committed offsets in this broker's replicas");
+
+  public static final ConfigKey<Long> PRODUCER_MEMORY_BYTES =
+      defineStateMemory(
+          "producer.memory.bytes", "the sequence numbers of producers in this broker's replicas");
+
+  public static final ConfigKey<Long> QUEUE_MEMORY_BYTES =
+      defineStateMemory("queue.memory.bytes", "the leased, retrying and dead records of queues");
 
   public static final ConfigKey<Long> QUEUE_INDEX_MEMORY_BYTES =
       define(
@@ -480,6 +504,14 @@ public final class BrokerConfig {
     return (T) values.get(key.name());
   }
 
+  /**
+   * Returns the frame size limit between brokers. It does not fall with {@code max.frame.bytes}: a
+   * follower that rejected an entry which its leader has appended would block the Raft group.
+   */
+  public int maxPeerFrameBytes() {
+    return Math.max(get(MAX_FRAME_BYTES), MIN_PEER_FRAME_BYTES);
+  }
+
   /** Returns the files for TLS between brokers, or null if TLS is disabled. */
   public TlsFiles peerTls() {
     return get(PEER_TLS_KEY) == null
@@ -506,6 +538,15 @@ public final class BrokerConfig {
     ConfigKey<T> key = new ConfigKey<>(name, parser, defaultValue, doc);
     KEYS.put(name, key);
     return key;
+  }
+
+  /** The maximum keeps a listing of the whole state below the frame size limit of clients. */
+  private static ConfigKey<Long> defineStateMemory(String name, String contents) {
+    return define(
+        name,
+        size(64 * KIB),
+        config -> Math.min(config.maxHeapBytes / 16, 128 * MIB),
+        "Heap for " + contents + ". Minimum: 64 KiB. Default: 1/16 of the heap, at most 128 MiB.");
   }
 
   private <T> T resolve(ConfigKey<T> key) {

@@ -4,8 +4,10 @@ import com.google.protobuf.Message;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
-import io.millrace.broker.cluster.metadata.Subscription;
 import io.millrace.broker.cluster.metadata.message.RemoveGroup;
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.LimitExceededException;
+import io.millrace.broker.limit.Quota;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.millrace.protocol.message.HeartbeatKind;
@@ -25,16 +27,13 @@ import java.util.function.LongSupplier;
  * pending joins, leaves and admin operations.
  *
  * <p>At most one proposal is in flight. Changes that arrive meanwhile are batched into the next
- * one. Not thread-safe.
+ * one.
+ *
+ * <p>The group's {@linkplain GroupFootprint size} is charged to a quota in two steps. A member is
+ * charged when its heartbeat arrives. Its partitions are charged when the next assignment is known,
+ * before that is proposed. Not thread-safe.
  */
 final class ConsumerGroup {
-
-  static final int MAX_MEMBERS = 1000;
-
-  /**
-   * Limits the total size of all subscriptions, because a group's log entry must fit in one frame.
-   */
-  static final long MAX_SUBSCRIBED_CHARS = 2 << 20;
 
   private static final long RETRY_MILLIS = 100;
 
@@ -54,6 +53,7 @@ final class ConsumerGroup {
 
   private final String name;
   private final LongSupplier revisions;
+  private final Quota.Account memory;
 
   /** The committed state, or null if the group is not in the metadata log. */
   private ConsumerGroupEntry entry;
@@ -68,11 +68,9 @@ final class ConsumerGroup {
   private boolean dirty;
   private long notBeforeMillis = Long.MIN_VALUE;
 
-  /** Timeouts up to this time have been handled. */
-  private long lastAdvanceMillis = Long.MIN_VALUE;
-
   /** Creates a group. The supplied revisions must be unique across all coordinators. */
-  ConsumerGroup(String name, LongSupplier revisions) {
+  ConsumerGroup(String name, LongSupplier revisions, Quota quota) {
+    this.memory = quota.account(Quota.ANONYMOUS);
     this.name = name;
     this.revisions = revisions;
     this.joining = new PendingJoins(name);
@@ -97,6 +95,7 @@ final class ConsumerGroup {
       leaving.entrySet().removeIf(left -> completeLeave(left.getKey(), left.getValue(), effects));
       expired.removeIf(member -> memberOrNull(member) == null);
       dirty |= !joining.isEmpty();
+      chargeCommitted();
     }
     advance(nowMillis, effects);
   }
@@ -119,7 +118,7 @@ final class ConsumerGroup {
       return MemberSession.inherited(member, nowMillis);
     }
     MemberSession session = MemberSession.joined(nowMillis);
-    session.onHeartbeat(join.heartbeat(), nowMillis);
+    session.onHeartbeat(join.heartbeat(), member, nowMillis);
     session.park(join.handle(), nowMillis + join.heartbeat().waitMillis());
     return session;
   }
@@ -130,7 +129,7 @@ final class ConsumerGroup {
     for (MemberEntry member : entry.members().values()) {
       MemberSession session = sessions.get(member.id());
       session.trackRevocations(member, nowMillis);
-      for (GroupPartition partition : session.ownedPartitions(member, nowMillis).keySet()) {
+      for (GroupPartition partition : session.mayHold().keySet()) {
         holders.computeIfAbsent(partition, p -> new HashSet<>()).add(member.id());
       }
     }
@@ -168,6 +167,7 @@ final class ConsumerGroup {
       return;
     }
     adminOperation.onProposalResult(ended.request, ended.minEpoch, end, effects);
+    chargeCommitted();
     if (!end.applied()) {
       dirty = true;
       notBeforeMillis = end.stale() ? nowMillis : nowMillis + RETRY_MILLIS;
@@ -179,44 +179,51 @@ final class ConsumerGroup {
   void onHeartbeat(
       Heartbeat heartbeat, RequestHandle handle, long nowMillis, List<Effect> effects) {
     String member = heartbeat.member();
-    long chars = subscribedChars(heartbeat);
-    if (heartbeat.kind() == HeartbeatKind.HEARTBEAT_LEAVE) {
-      leave(member, handle, effects);
-    } else if (chars > MAX_SUBSCRIBED_CHARS) {
-      effects.add(
-          reject(
-              handle,
-              ErrorCode.REJECTED,
-              "subscriptions total %s characters, the limit is %s. Subscribe by pattern"
-                  .formatted(chars, MAX_SUBSCRIBED_CHARS)));
-    } else if (joining.contains(member)) {
-      joining.replace(heartbeat, handle, effects);
-    } else if (memberOrNull(member) != null && !isLeaving(member)) {
-      onMemberHeartbeat(heartbeat, handle, nowMillis, effects);
-    } else if (heartbeat.kind() == HeartbeatKind.HEARTBEAT_JOIN) {
-      join(heartbeat, handle, nowMillis, effects);
-    } else {
-      effects.add(new Effect.Respond(handle, nonMemberError(member, heartbeat)));
+    try {
+      if (heartbeat.kind() == HeartbeatKind.HEARTBEAT_LEAVE) {
+        leave(member, handle, effects);
+      } else if (joining.contains(member)) {
+        chargeMember(heartbeat, joining.heartbeatOf(member));
+        joining.replace(heartbeat, handle, effects);
+      } else if (memberOrNull(member) != null && !isLeaving(member)) {
+        onMemberHeartbeat(heartbeat, handle, nowMillis, effects);
+      } else if (heartbeat.kind() == HeartbeatKind.HEARTBEAT_JOIN) {
+        join(heartbeat, handle, nowMillis, effects);
+      } else {
+        effects.add(new Effect.Respond(handle, nonMemberError(member, heartbeat)));
+      }
+    } catch (LimitExceededException e) {
+      effects.add(new Effect.Respond(handle, GroupResponses.overLimit(name, e)));
     }
     advance(nowMillis, effects);
   }
 
-  /** Returns the total subscription size with this heartbeat applied, or 0 if it is unchanged. */
-  private long subscribedChars(Heartbeat heartbeat) {
-    MemberEntry known = memberOrNull(heartbeat.member());
-    if (known != null && known.subscription().equals(heartbeat.subscription())) {
-      return 0;
+  /** Charges what a heartbeat adds to the member's previous one, which is null for a new member. */
+  private void chargeMember(Heartbeat heartbeat, Heartbeat previous) {
+    long added = GroupFootprint.of(heartbeat.clientId(), heartbeat.subscription());
+    if (previous != null) {
+      added -= GroupFootprint.of(previous.clientId(), previous.subscription());
     }
-    Map<String, Subscription> all = new TreeMap<>();
-    if (entry != null) {
-      for (MemberEntry member : entry.members().values()) {
-        Heartbeat last = sessions.get(member.id()).last();
-        all.put(member.id(), last == null ? member.subscription() : last.subscription());
-      }
+    memory.adopt(heartbeat.user());
+    resize(Math.max(memory.bytes(), GroupFootprint.GROUP_BYTES) + Math.max(0, added));
+  }
+
+  /** Changes the charge, or throws {@link LimitExceededException}. */
+  private void resize(long bytes) {
+    if (bytes > memory.bytes()) {
+      Limit.GROUP_BYTES.check(bytes);
     }
-    joining.all().forEach(w -> all.put(w.heartbeat().member(), w.heartbeat().subscription()));
-    all.put(heartbeat.member(), heartbeat.subscription());
-    return all.values().stream().mapToLong(Subscription::chars).sum();
+    memory.resize(bytes);
+  }
+
+  /** Resets the charge to the committed state, unless a change is still pending. */
+  private void chargeCommitted() {
+    if (inFlight == null && joining.isEmpty()) {
+      memory.adopt(entry == null ? Quota.ANONYMOUS : entry.owner());
+      long bytes = GroupFootprint.of(entry);
+      // Without an entry, only the charge for the hold of a deletion remains.
+      memory.set(entry == null ? Math.min(bytes, memory.bytes()) : bytes);
+    }
   }
 
   /** Returns whether the member's removal can no longer be cancelled by a heartbeat. */
@@ -248,9 +255,9 @@ final class ConsumerGroup {
           new Effect.Respond(
               handle,
               GroupResponses.error(ErrorCode.NOT_READY, "a reset or deletion is in progress")));
-    } else if (members >= MAX_MEMBERS) {
-      effects.add(reject(handle, ErrorCode.REJECTED, "the member limit is " + MAX_MEMBERS));
     } else {
+      Limit.GROUP_MEMBERS.check(members + 1);
+      chargeMember(heartbeat, null);
       joining.add(heartbeat, handle, effects);
       dirty = true;
     }
@@ -260,8 +267,12 @@ final class ConsumerGroup {
       Heartbeat heartbeat, RequestHandle handle, long nowMillis, List<Effect> effects) {
     MemberEntry member = entry.members().get(heartbeat.member());
     MemberSession session = sessions.get(member.id());
+    MemberEntry reported = heartbeat.toMember(member.target(), member.releasing());
+    if (!reported.equals(member)) {
+      chargeMember(heartbeat, session.last());
+    }
     expired.remove(member.id());
-    session.onHeartbeat(heartbeat, nowMillis);
+    session.onHeartbeat(heartbeat, member, nowMillis);
     session.trackRevocations(member, nowMillis);
     MemberSession.Parked older = session.takeParked();
     session.park(handle, nowMillis + heartbeat.waitMillis());
@@ -269,7 +280,6 @@ final class ConsumerGroup {
       sendAssignment(
           member, session, older.handle(), assignment(member, holders(nowMillis)), effects);
     }
-    MemberEntry reported = heartbeat.toMember(member.target(), member.releasing());
     dirty |= !reported.equals(member) || !heartbeat.rejected().isEmpty();
   }
 
@@ -277,6 +287,7 @@ final class ConsumerGroup {
       boolean removal,
       boolean force,
       int holdMillis,
+      String user,
       RequestHandle handle,
       long nowMillis,
       List<Effect> effects) {
@@ -290,10 +301,21 @@ final class ConsumerGroup {
     } else if (!members.isEmpty() && !force) {
       effects.add(new Effect.Respond(handle, GroupResponses.active(name, members)));
     } else {
+      long heldUntilMillis = nowMillis + holdMillis;
+      try {
+        memory.adopt(user);
+        resize(Math.max(memory.bytes(), entry == null ? GroupFootprint.GROUP_BYTES : 0));
+      } catch (LimitExceededException e) {
+        if (!removal) {
+          effects.add(new Effect.Respond(handle, GroupResponses.overLimit(name, e)));
+          return;
+        }
+        // The group may have offsets, and deleting them must work. Only the hold is given up.
+        heldUntilMillis = nowMillis;
+      }
       joining.respondToAll(
           waiting -> GroupResponses.unknownMember(name, waiting.heartbeat().member()), effects);
-      adminOperation.begin(
-          new AdminOperation.Request(handle, removal, members), nowMillis + holdMillis);
+      adminOperation.begin(new AdminOperation.Request(handle, removal, members), heldUntilMillis);
       dirty = true;
       advance(nowMillis, effects);
     }
@@ -326,7 +348,7 @@ final class ConsumerGroup {
     if (entry != null) {
       for (MemberEntry member : entry.members().values()) {
         MemberSession session = sessions.get(member.id());
-        due = Math.min(due, session.dueMillis(member, lastAdvanceMillis));
+        due = Math.min(due, session.dueMillis(member));
         if (!isLeaving(member.id()) && !expired.contains(member.id())) {
           due = Math.min(due, session.expiryMillis(member));
         }
@@ -338,7 +360,7 @@ final class ConsumerGroup {
   }
 
   private void advance(long nowMillis, List<Effect> effects) {
-    lastAdvanceMillis = nowMillis;
+
     if (entry != null) {
       if (!joining.isEmpty() && !entry.kafkaMembers().isEmpty()) {
         joining.respondToAll(waiting -> GroupResponses.usedByKafkaClients(name), effects);
@@ -415,10 +437,19 @@ final class ConsumerGroup {
       proposeRemoval(request, removed, effects);
       return;
     }
-    Rebalance rebalance =
-        Rebalance.of(name, entry, removed, sessions::get, joining.all(), topics, nowMillis);
+    Rebalance rebalance = Rebalance.of(name, entry, removed, sessions::get, joining.all(), topics);
     if (request == null && (!rebalance.changes(entry) || isWithoutMembers(rebalance))) {
+      chargeCommitted();
       return;
+    }
+    if (!rebalance.next().members().isEmpty()) {
+      try {
+        resize(GroupFootprint.of(rebalance.next()));
+      } catch (LimitExceededException e) {
+        shedMembers(e, effects);
+        propose(nowMillis, effects);
+        return;
+      }
     }
     inFlight = new InFlight(rebalance.minEpoch(), rebalance.removed(), rebalance.next(), request);
     effects.add(
@@ -427,9 +458,25 @@ final class ConsumerGroup {
             rebalance
                 .next()
                 .toCommand()
+                .setOwner(memory.owner())
                 .setExpectedEpoch(expectedEpoch())
                 .setMinEpoch(rebalance.minEpoch())
                 .build()));
+  }
+
+  /**
+   * Shrinks a group whose next assignment does not fit, by rejecting the joins.
+   *
+   * <p>If there are none, the subscriptions match more partitions than before, and all members are
+   * removed. They report the error until they can rejoin. Keeping the old assignment instead would
+   * leave the new partitions unread, and no consumer would know.
+   */
+  private void shedMembers(LimitExceededException cause, List<Effect> effects) {
+    if (joining.isEmpty()) {
+      entry.members().keySet().forEach(member -> leaving.putIfAbsent(member, new ArrayList<>()));
+    } else {
+      joining.respondToAll(waiting -> GroupResponses.overLimit(name, cause), effects);
+    }
   }
 
   /**
@@ -460,6 +507,7 @@ final class ConsumerGroup {
 
   /** Fails all waiting requests because this broker is no longer the coordinator. */
   void end(ErrorCode code, String text, List<Effect> effects) {
+    releaseMemory();
     List<RequestHandle> handles = new ArrayList<>();
     for (MemberSession session : sessions.values()) {
       if (session.isParked()) {
@@ -472,6 +520,10 @@ final class ConsumerGroup {
     handles.forEach(
         handle -> effects.add(new Effect.Respond(handle, GroupResponses.error(code, text))));
     joining.respondToAll(waiting -> GroupResponses.error(code, text), effects);
+  }
+
+  void releaseMemory() {
+    memory.set(0);
   }
 
   /** Returns the committed state, or null. */

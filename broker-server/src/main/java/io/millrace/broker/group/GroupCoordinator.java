@@ -1,6 +1,7 @@
 package io.millrace.broker.group;
 
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.limit.Quota;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.GroupDeleteRequest;
 import io.millrace.protocol.message.GroupListing;
@@ -25,6 +26,9 @@ public final class GroupCoordinator {
   /** The due time when no timeout is pending. */
   public static final long NEVER = Long.MAX_VALUE;
 
+  /** What this coordinator charges for each group in the metadata, including Kafka's. */
+  public static final long EMPTY_GROUP_BYTES = GroupFootprint.GROUP_BYTES;
+
   static final int MAX_HOLD_MILLIS = 60_000;
 
   /** A revision has the Raft term in its high bits and a counter in this many low bits. */
@@ -37,9 +41,15 @@ public final class GroupCoordinator {
   }
 
   private final Map<String, ConsumerGroup> sessions = new TreeMap<>();
+  private final Quota memory;
   private View view = View.EMPTY;
   private long revision;
   private long dueMillis = NEVER;
+
+  /** Creates a coordinator that charges its groups to the given quota. */
+  public GroupCoordinator(Quota memory) {
+    this.memory = memory;
+  }
 
   /** Becomes the coordinator for a Raft term. Every member's session timeout restarts. */
   public List<Effect> started(View metadata, long term, long nowMillis) {
@@ -86,7 +96,7 @@ public final class GroupCoordinator {
   }
 
   private ConsumerGroup newSession(String name) {
-    return new ConsumerGroup(name, () -> ++revision);
+    return new ConsumerGroup(name, () -> ++revision, memory);
   }
 
   private ConsumerGroup session(String name, long nowMillis, List<Effect> effects) {
@@ -110,7 +120,7 @@ public final class GroupCoordinator {
   }
 
   public List<Effect> reset(
-      View metadata, GroupResetRequest request, RequestHandle handle, long nowMillis) {
+      View metadata, GroupResetRequest request, String user, RequestHandle handle, long nowMillis) {
     List<Effect> effects = new ArrayList<>();
     refresh(metadata, nowMillis, effects);
     ConsumerGroup group = session(request.getGroup(), nowMillis, effects);
@@ -122,6 +132,7 @@ public final class GroupCoordinator {
           false,
           request.getForce(),
           clampHold(request.getHoldMillis()),
+          user,
           handle,
           nowMillis,
           effects);
@@ -131,7 +142,11 @@ public final class GroupCoordinator {
   }
 
   public List<Effect> delete(
-      View metadata, GroupDeleteRequest request, RequestHandle handle, long nowMillis) {
+      View metadata,
+      GroupDeleteRequest request,
+      String user,
+      RequestHandle handle,
+      long nowMillis) {
     List<Effect> effects = new ArrayList<>();
     refresh(metadata, nowMillis, effects);
     ConsumerGroup group = session(request.getGroup(), nowMillis, effects);
@@ -140,7 +155,13 @@ public final class GroupCoordinator {
       effects.add(new Effect.Respond(handle, GroupResponses.deleted(0, List.of())));
     } else {
       group.resetOrDelete(
-          true, request.getForce(), clampHold(request.getHoldMillis()), handle, nowMillis, effects);
+          true,
+          request.getForce(),
+          clampHold(request.getHoldMillis()),
+          user,
+          handle,
+          nowMillis,
+          effects);
     }
     changed(group);
     return effects;
@@ -216,7 +237,11 @@ public final class GroupCoordinator {
         group.tick(nowMillis, effects);
       }
     }
-    sessions.values().removeIf(group -> group.isRemovable(nowMillis));
+    for (ConsumerGroup group : List.copyOf(sessions.values())) {
+      if (group.isRemovable(nowMillis)) {
+        sessions.remove(group.name()).releaseMemory();
+      }
+    }
     dueMillis = NEVER;
     sessions.values().forEach(this::changed);
     return effects;

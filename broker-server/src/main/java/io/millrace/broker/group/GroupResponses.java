@@ -1,6 +1,7 @@
 package io.millrace.broker.group;
 
 import com.google.protobuf.Message;
+import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.GroupDeleteResponse;
@@ -36,6 +37,10 @@ final class GroupResponses {
     return error(
         ErrorCode.REJECTED,
         "Group " + group + " has Kafka clients as members. Stop them, or use another group");
+  }
+
+  static Message overLimit(String group, LimitExceededException cause) {
+    return error(cause.code(), "Group " + group + ": " + cause.text());
   }
 
   static Message left() {

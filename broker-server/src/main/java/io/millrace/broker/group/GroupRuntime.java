@@ -12,6 +12,7 @@ import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.ThreadScheduler;
+import io.millrace.broker.limit.Quota;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
@@ -52,7 +53,8 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
 
   private final int self;
   private final MetadataGroup group;
-  private final GroupCoordinator coordinator = new GroupCoordinator();
+  private final GroupCoordinator coordinator;
+  private final Quota memory;
   private final Scheduler scheduler;
   private final Runnable stopScheduler;
   private final AtomicBoolean refreshQueued = new AtomicBoolean();
@@ -69,12 +71,13 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   private MetadataState seen;
   private GroupCoordinator.View view;
 
-  public GroupRuntime(BrokerExecutors executors, MetadataGroup group) {
-    this(executors.brokerId(), group, new ThreadScheduler(executors, "groups"));
+  public GroupRuntime(BrokerExecutors executors, MetadataGroup group, Quota memory) {
+    this(executors.brokerId(), group, memory, new ThreadScheduler(executors, "groups"));
   }
 
-  private GroupRuntime(int localBrokerId, MetadataGroup group, ThreadScheduler thread) {
-    this(localBrokerId, group, thread, thread::close);
+  private GroupRuntime(
+      int localBrokerId, MetadataGroup group, Quota memory, ThreadScheduler thread) {
+    this(localBrokerId, group, memory, thread, thread::close);
   }
 
   /**
@@ -83,7 +86,13 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
    * @param stopScheduler stops the scheduler after the last step
    */
   GroupRuntime(
-      int localBrokerId, MetadataGroup group, Scheduler scheduler, Runnable stopScheduler) {
+      int localBrokerId,
+      MetadataGroup group,
+      Quota memory,
+      Scheduler scheduler,
+      Runnable stopScheduler) {
+    this.memory = memory;
+    this.coordinator = new GroupCoordinator(memory);
     self = localBrokerId;
     this.group = group;
     this.scheduler = scheduler;
@@ -110,6 +119,11 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     return scheduler;
   }
 
+  /** Returns the quota for native and Kafka groups together. */
+  public Quota memory() {
+    return memory;
+  }
+
   /** Returns whether a reset or deletion blocks joins. Call it on the coordinator thread only. */
   public boolean isHeld(String name) {
     return coordinator.isHeld(name, nowMillis());
@@ -130,12 +144,12 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
                 .orElseGet(() -> coordinator.describe(now, name, call, at)));
   }
 
-  public void reset(GroupResetRequest request, Consumer<Message> callback) {
-    submit(callback, (now, at) -> coordinator.reset(now, request, new Call(callback), at));
+  public void reset(GroupResetRequest request, String user, Consumer<Message> callback) {
+    submit(callback, (now, at) -> coordinator.reset(now, request, user, new Call(callback), at));
   }
 
-  public void delete(GroupDeleteRequest request, Consumer<Message> callback) {
-    submit(callback, (now, at) -> coordinator.delete(now, request, new Call(callback), at));
+  public void delete(GroupDeleteRequest request, String user, Consumer<Message> callback) {
+    submit(callback, (now, at) -> coordinator.delete(now, request, user, new Call(callback), at));
   }
 
   /** Passes all groups to the callback, or null if this broker is not the coordinator. */

@@ -3,6 +3,7 @@ package io.millrace.broker.group;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.Subscription;
+import io.millrace.broker.limit.Limit;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
@@ -20,11 +21,13 @@ import java.util.TreeMap;
 import java.util.UUID;
 
 /**
- * A validated GROUP_HEARTBEAT request.
+ * A validated GROUP_HEARTBEAT request. {@link MemberSession} removes the partitions that the member
+ * was never given from its two maps.
  *
  * @param held the member's partitions and their claim epochs
  * @param rejected the partitions whose claim was rejected, and their fence epochs
  * @param host the sender's address
+ * @param user the sender's user name, or empty without a login
  */
 public record Heartbeat(
     String group,
@@ -41,15 +44,19 @@ public record Heartbeat(
     Map<GroupPartition, Long> rejected,
     List<MemberNote> notes,
     String clientId,
-    String host) {
+    String host,
+    String user) {
 
   static final int DEFAULT_SESSION_MILLIS = 10_000;
   static final int MIN_SESSION_MILLIS = 500;
   static final int MAX_SESSION_MILLIS = 3_600_000;
-  static final int MAX_TOPICS = 1000;
+
   static final int MAX_HELD = 20_000;
   static final int MAX_NOTES = 16;
   static final int MAX_NOTE_CHARS = 256;
+
+  /** The size of the notes that a session keeps. They are diagnostics, so the rest is dropped. */
+  static final int MAX_NOTE_BYTES = 2048;
 
   /** Limits the long poll, so that a session cannot expire while its heartbeat waits. */
   private static final int HEARTBEATS_PER_SESSION = 3;
@@ -79,7 +86,8 @@ public record Heartbeat(
     List<String> names = new ArrayList<>(request.getTopicsList());
     names.addAll(request.getPatternsList());
     names.addAll(request.getExcludedList());
-    checkRange("Number of topics and patterns", names.size(), 0, MAX_TOPICS);
+    Limit.SUBSCRIBED_NAMES.check(names.size());
+    Limit.CLIENT_ID_CHARS.check(request.getContext().getClientId().length());
     for (String name : names) {
       checkRange("Topic name or pattern length", name.length(), 0, GroupNames.MAX_CHARS);
     }
@@ -104,7 +112,7 @@ public record Heartbeat(
   }
 
   /** Converts a request that has passed {@link #validate}. */
-  public static Heartbeat of(GroupHeartbeatRequest request, String host) {
+  public static Heartbeat of(GroupHeartbeatRequest request, String host, String user) {
     int session =
         request.getSessionTimeoutMillis() == 0
             ? DEFAULT_SESSION_MILLIS
@@ -136,9 +144,21 @@ public record Heartbeat(
         request.getRevision(),
         held,
         rejected,
-        request.getNotesList(),
+        firstNotes(request.getNotesList()),
         request.getContext().getClientId(),
-        host);
+        host,
+        user);
+  }
+
+  private static List<MemberNote> firstNotes(List<MemberNote> notes) {
+    int count = 0;
+    for (int bytes = 0; count < notes.size(); count++) {
+      bytes += notes.get(count).getSerializedSize();
+      if (bytes > MAX_NOTE_BYTES) {
+        break;
+      }
+    }
+    return List.copyOf(notes.subList(0, count));
   }
 
   /** Returns the member's replicated state with the given partitions. */

@@ -48,8 +48,15 @@ final class MemberSession {
     return session;
   }
 
-  /** Records a heartbeat. If it acknowledges the last response, its partition list is complete. */
-  void onHeartbeat(Heartbeat heartbeat, long nowMillis) {
+  /**
+   * Records a heartbeat. If it acknowledges the last response, its partition list is complete.
+   *
+   * <p>Partitions that the member was never given are ignored. Otherwise each member could make the
+   * coordinator keep 20,000 invented ones.
+   */
+  void onHeartbeat(Heartbeat heartbeat, MemberEntry entry, long nowMillis) {
+    heartbeat.held().keySet().retainAll(mayHold().keySet());
+    heartbeat.rejected().keySet().retainAll(entry.target().keySet());
     last = heartbeat;
     lastHeartbeatMillis = nowMillis;
     held = heartbeat.held();
@@ -77,19 +84,12 @@ final class MemberSession {
             || nowMillis >= parked.untilMillis);
   }
 
-  /**
-   * Returns when the long poll or the next release timeout expires.
-   *
-   * @param lastAdvanceMillis release timeouts up to this time have been handled
-   */
-  long dueMillis(MemberEntry entry, long lastAdvanceMillis) {
+  /** Returns when the long poll or the next release timeout expires. */
+  long dueMillis(MemberEntry entry) {
     long due = parked == null ? GroupCoordinator.NEVER : parked.untilMillis;
     if (entry.releaseMillis() > 0) {
       for (long since : releasingSince.values()) {
-        long released = since + entry.releaseMillis();
-        if (released > lastAdvanceMillis) {
-          due = Math.min(due, released);
-        }
+        due = Math.min(due, since + entry.releaseMillis());
       }
     }
     return due;
@@ -118,29 +118,26 @@ final class MemberSession {
     return revision;
   }
 
-  /** Starts the release timeout of each newly revoked partition. */
+  /**
+   * Starts the release timeout of each newly revoked partition, and forgets the partitions whose
+   * timeout has expired. The claim of their next owner fences this member.
+   */
   void trackRevocations(MemberEntry entry, long nowMillis) {
     Map<GroupPartition, Long> releasing = mayHold();
     releasing.keySet().removeAll(entry.target().keySet());
     releasingSince.keySet().retainAll(releasing.keySet());
-    releasing.keySet().forEach(partition -> releasingSince.putIfAbsent(partition, nowMillis));
-  }
-
-  /** Returns the possibly owned partitions and claim epochs, except after a release timeout. */
-  Map<GroupPartition, Long> ownedPartitions(MemberEntry entry, long nowMillis) {
-    Map<GroupPartition, Long> all = mayHold();
-    if (entry.releaseMillis() > 0) {
-      all.keySet()
-          .removeIf(
-              partition -> {
-                Long since = releasingSince.get(partition);
-                return since != null && nowMillis - since >= entry.releaseMillis();
-              });
+    for (GroupPartition partition : releasing.keySet()) {
+      long since = releasingSince.computeIfAbsent(partition, revoked -> nowMillis);
+      if (entry.releaseMillis() > 0 && nowMillis - since >= entry.releaseMillis()) {
+        releasingSince.remove(partition);
+        held.remove(partition);
+        offered.remove(partition);
+      }
     }
-    return all;
   }
 
-  private Map<GroupPartition, Long> mayHold() {
+  /** Returns the partitions that the member may own, with their claim epochs. */
+  Map<GroupPartition, Long> mayHold() {
     Map<GroupPartition, Long> all = new TreeMap<>(offered);
     all.putAll(held);
     return all;

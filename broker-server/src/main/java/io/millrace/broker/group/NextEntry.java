@@ -4,6 +4,7 @@ import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.Subscription;
+import io.millrace.broker.limit.Quota;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.EnumMap;
@@ -74,7 +75,8 @@ final class NextEntry {
         members,
         topics(input),
         subscriptions(input),
-        null);
+        null,
+        Quota.ANONYMOUS);
   }
 
   private static long epoch(Input input, String member, GroupPartition partition) {

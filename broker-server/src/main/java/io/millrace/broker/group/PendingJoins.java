@@ -34,6 +34,11 @@ final class PendingJoins {
     return waiting.containsKey(member);
   }
 
+  /** Returns the heartbeat of a waiting member, or null. */
+  Heartbeat heartbeatOf(String member) {
+    return contains(member) ? waiting.get(member).heartbeat : null;
+  }
+
   /** Returns a sorted copy of the member ids. */
   Set<String> members() {
     return new TreeSet<>(waiting.keySet());

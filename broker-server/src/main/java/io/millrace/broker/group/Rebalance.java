@@ -32,8 +32,7 @@ record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
       Set<String> leaving,
       Function<String, MemberSession> sessions,
       Collection<PendingJoins.Waiting> joining,
-      ClusterTopics topics,
-      long nowMillis) {
+      ClusterTopics topics) {
     Set<String> removed = new TreeSet<>(leaving);
     long minEpoch = nextEpoch(entry);
     Map<String, MemberEntry> members = new TreeMap<>();
@@ -48,7 +47,7 @@ record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
           members.put(
               member.id(),
               last == null ? member : last.toMember(member.target(), member.releasing()));
-          ownedPartitions.put(member.id(), session.ownedPartitions(member, nowMillis));
+          ownedPartitions.put(member.id(), session.mayHold());
           if (last != null) {
             rejected.put(member.id(), last.rejected());
             minEpoch = Math.max(minEpoch, aboveFences(member, last.rejected()));
@@ -69,7 +68,6 @@ record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
         ownedPartitions.remove(older.id());
       }
       members.put(heartbeat.member(), heartbeat.toMember(new TreeMap<>(), new TreeMap<>()));
-      ownedPartitions.put(heartbeat.member(), heartbeat.held());
     }
     return new Rebalance(
         minEpoch,

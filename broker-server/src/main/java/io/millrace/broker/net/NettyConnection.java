@@ -260,7 +260,10 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
 
   /** Returns the current frame size limit, which is small until the handshake completes. */
   int maxFrameBytes() {
-    return role.isAdmitted() ? config.maxFrameBytes() : NetworkConfig.HANDSHAKE_FRAME_BYTES;
+    if (!role.isAdmitted()) {
+      return NetworkConfig.HANDSHAKE_FRAME_BYTES;
+    }
+    return role == Role.PEER ? config.maxPeerFrameBytes() : config.maxFrameBytes();
   }
 
   /** Counts a request. Peers are never paused, because they limit their own in-flight requests. */

@@ -1,5 +1,6 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.broker.state.message.GroupCommandsEntry;
@@ -27,6 +28,9 @@ final class GroupCommandBatcher {
   /** The queue limit. Further commands are rejected with {@code THROTTLED}. */
   static final int MAX_WAITING = 10_000;
 
+  /** The heap usage of a waiting command, with its callback and its share of the request. */
+  private static final int COMMAND_BYTES = 512;
+
   /** The limits of one entry. Its first command may exceed the byte limit. */
   static final int MAX_COMMANDS = 500;
 
@@ -53,12 +57,22 @@ final class GroupCommandBatcher {
 
   /** Queues a command. {@code done} runs exactly once, possibly before this method returns. */
   void submit(GroupCommand command, Consumer<GroupReply> done) {
+    // A command keeps waiting after its request has timed out, so the request's budget is not
+    // enough.
+    ByteBudget budget = environment.appendBudget();
+    long bytes = COMMAND_BYTES + (long) Long.BYTES * command.getSerializedSize();
     long delay;
     synchronized (waiting) {
-      if (waiting.size() >= MAX_WAITING) {
+      if (waiting.size() >= MAX_WAITING || !budget.tryAcquire(bytes)) {
         delay = -1;
       } else {
-        waiting.add(new Waiting(command, done));
+        waiting.add(
+            new Waiting(
+                command,
+                reply -> {
+                  budget.release(bytes);
+                  done.accept(reply);
+                }));
         if (busy) {
           return;
         }
@@ -67,8 +81,8 @@ final class GroupCommandBatcher {
       }
     }
     if (delay < 0) {
-      String message = "%s commits and claims are waiting for replication; retry later";
-      Callbacks.run(done, GroupReply.failed(id.error(ErrorCode.THROTTLED, message, MAX_WAITING)));
+      String message = "too many commits or records are waiting for replication; retry later";
+      Callbacks.run(done, GroupReply.failed(id.error(ErrorCode.THROTTLED, message)));
     } else if (delay == 0) {
       send();
     } else {

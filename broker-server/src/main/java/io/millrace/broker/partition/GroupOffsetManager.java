@@ -1,7 +1,9 @@
 package io.millrace.broker.partition;
 
-import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.LimitExceededException;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.GroupOffsets;
@@ -12,6 +14,7 @@ import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.broker.state.message.EraseCommand;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.StartPolicy;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -29,10 +32,11 @@ import java.util.function.Consumer;
  */
 public final class GroupOffsetManager {
 
-  /** Enforced by the leader only. Replicas always apply what the log contains. */
-  static final int MAX_GROUPS = 10_000;
-
-  public static final int MAX_METADATA_CHARS = 4096;
+  /**
+   * The number of deleted groups whose fences a partition keeps. They are not charged to a quota,
+   * because deleting a flood of groups must free it.
+   */
+  static final int MAX_TOMBSTONES = 32;
 
   /**
    * A group's progress in this partition.
@@ -83,25 +87,29 @@ public final class GroupOffsetManager {
     this.batcher = new GroupCommandBatcher(partition.id(), sequencer, environment);
   }
 
-  /** Makes a member the partition's owner and fences all older claims. */
-  public void claim(String group, ClaimCommand claim, Consumer<GroupReply> done) {
-    PartitionError error =
-        claim.getEpoch() < 1 || claim.getMember().isEmpty()
-            ? malformed(group, "a claim needs a member and a positive epoch")
-            : checkCapacity(group);
-    submit(GroupCommand.newBuilder().setGroup(group).setClaim(claim), error, done);
+  /**
+   * Makes a member the partition's owner and fences all older claims.
+   *
+   * @param user pays for the group's state if it is new here
+   */
+  public void claim(String group, String user, ClaimCommand claim, Consumer<GroupReply> done) {
+    boolean valid =
+        claim.getEpoch() > 0
+            && !claim.getMember().isEmpty()
+            && claim.getStart() != StartPolicy.UNRECOGNIZED;
+    submit(
+        GroupCommand.newBuilder().setGroup(group).setUser(user).setClaim(claim),
+        valid
+            ? null
+            : malformed(group, "a claim needs a member, a positive epoch and a known start policy"),
+        done);
   }
 
-  /** Commits processed offsets. The commit time is set here. */
-  public void commit(String group, CommitCommand commit, Consumer<GroupReply> done) {
+  /** Commits processed offsets. The commit time is set here. The user pays as for a claim. */
+  public void commit(String group, String user, CommitCommand commit, Consumer<GroupReply> done) {
     CommitCommand.Builder stored = commit.toBuilder().setTimeMillis(now());
-    // Dropping the ranges only causes redelivery. A rewind keeps them, because it replaces ranges
-    // that were already committed.
-    if (!commit.getRewind() && environment.groupBudget().available() <= 0) {
-      stored.clearRanges();
-    }
     submit(
-        GroupCommand.newBuilder().setGroup(group).setCommit(stored),
+        GroupCommand.newBuilder().setGroup(group).setUser(user).setCommit(stored),
         checkCommit(group, commit),
         done);
   }
@@ -110,7 +118,8 @@ public final class GroupOffsetManager {
   public void erase(String group, long fenceEpoch, Consumer<GroupReply> done) {
     PartitionError error =
         fenceEpoch < 1 ? malformed(group, "fence epoch " + fenceEpoch + " is not positive") : null;
-    EraseCommand.Builder erase = EraseCommand.newBuilder().setFenceEpoch(fenceEpoch);
+    EraseCommand.Builder erase =
+        EraseCommand.newBuilder().setFenceEpoch(fenceEpoch).setMaxTombstones(MAX_TOMBSTONES);
     submit(GroupCommand.newBuilder().setGroup(group).setErase(erase), error, done);
   }
 
@@ -118,12 +127,39 @@ public final class GroupOffsetManager {
       GroupCommand.Builder command, PartitionError invalid, Consumer<GroupReply> done) {
     PartitionError notLeader = partition.checkLeader();
     PartitionError error = notLeader != null ? notLeader : invalid;
-    if (error == null) {
-      batcher.submit(command.build(), done);
-    } else {
+    if (error != null) {
       environment.metrics().countIfFenced(error);
       Callbacks.run(done, GroupReply.failed(error));
+    } else if (command.hasErase()) {
+      batcher.submit(command.build(), done);
+    } else {
+      submitWithinLimits(command, done);
     }
+  }
+
+  /** Reserves the memory that a claim or a commit may add, until the table has charged it. */
+  private void submitWithinLimits(GroupCommand.Builder command, Consumer<GroupReply> done) {
+    GroupOffsets current = offsets(command.getGroup()).adoptedBy(command.getUser());
+    Quota.Account reserved = environment.offsetMemory().account(current.owner());
+    // Dropping the ranges only causes redelivery. A rewind keeps them, because it replaces ranges
+    // that were already committed.
+    boolean optionalRanges = command.hasCommit() && !command.getCommit().getRewind();
+    if (optionalRanges && current.maxGrowth(command.build()) > reserved.room()) {
+      command.getCommitBuilder().clearRanges();
+    }
+    try {
+      Limit.COMMIT_METADATA_CHARS.check(command.getCommit().getMetadata().length());
+      reserved.resize(current.maxGrowth(command.build()));
+    } catch (LimitExceededException e) {
+      Callbacks.run(done, GroupReply.failed(error(e.code(), command.getGroup(), e.text())));
+      return;
+    }
+    batcher.submit(
+        command.build(),
+        reply -> {
+          reserved.set(0);
+          done.accept(reply);
+        });
   }
 
   private PartitionError checkCommit(String group, CommitCommand commit) {
@@ -134,11 +170,7 @@ public final class GroupOffsetManager {
     if (claimEpoch != 0 && commit.getFenceEpoch() != 0) {
       return malformed(group, "a commit has a claim epoch or a fence epoch, not both");
     }
-    int length = commit.getMetadata().length();
-    if (length > MAX_METADATA_CHARS) {
-      return malformed(
-          group, "the metadata has " + length + " characters; the limit is " + MAX_METADATA_CHARS);
-    }
+
     String problem = ProcessedOffsets.validate(commit.getOffset(), commit.getRangesList());
     if (problem != null) {
       return malformed(group, problem);
@@ -148,27 +180,8 @@ public final class GroupOffsetManager {
       String message = "the leader's disk is full (%s bytes free); delete records or add space";
       return partition.id().error(ErrorCode.DISK_FULL, message, disk.freeBytes());
     }
-    if (claimEpoch == 0) {
-      return checkCapacity(group);
-    }
     // Fence epochs never decrease, so a fenced commit can be rejected without a log entry.
-    return claimEpoch < fenceEpoch(group) ? checkClaim(group, claimEpoch) : null;
-  }
-
-  private PartitionError checkCapacity(String group) {
-    if (knows(group)) {
-      return null;
-    }
-    if (table.size() >= MAX_GROUPS) {
-      String message = "the limit of %s consumer groups is reached; delete unused groups";
-      return partition.id().error(ErrorCode.REJECTED, message, MAX_GROUPS);
-    }
-    ByteBudget budget = environment.groupBudget();
-    if (budget.available() <= 0) {
-      String message = "group offsets use %s of %s bytes; delete unused groups or enlarge the heap";
-      return partition.id().error(ErrorCode.REJECTED, message, budget.used(), budget.limit());
-    }
-    return null;
+    return claimEpoch != 0 && claimEpoch < fenceEpoch(group) ? checkClaim(group, claimEpoch) : null;
   }
 
   /** Returns null if the claim with this epoch currently owns the partition. */

@@ -13,7 +13,7 @@ final class LogTimeline {
 
   static final long UNKNOWN = -1;
 
-  private static final int CAPACITY = 2048;
+  private static final int CAPACITY = 512;
 
   private final long[] offsets = new long[CAPACITY];
   private final long[] times = new long[CAPACITY];

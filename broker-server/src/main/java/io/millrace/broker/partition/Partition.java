@@ -103,8 +103,8 @@ public final class Partition implements ReplicaStateMachine {
     this.log = log;
     this.state =
         new PartitionState<>(
-            new ProducerTable<>(settings.maxProducers()),
-            new ConsumerGroupTable(environment.groupBudget()::charge));
+            new ProducerTable<>(environment.producerMemory().account(id.topicName())),
+            new ConsumerGroupTable(environment.offsetMemory()));
     this.sequencer =
         new Sequencer(
             id, settings, environment, raft, state.producers(), log.prefix()::recordBytes);
@@ -196,6 +196,28 @@ public final class Partition implements ReplicaStateMachine {
             retentionInFlight.set(false);
             logIfFailed(error);
           });
+    }
+  }
+
+  /**
+   * Forgets the producers that have been idle for the given time, on all replicas. A retry of a
+   * forgotten producer is no longer recognized; see docs/decisions/0011-producer-expiry.md.
+   *
+   * @param done receives null on success
+   */
+  public void expireProducers(long idleMillis, Consumer<PartitionError> done) {
+    if (idleMillis < 0) {
+      String message = "the idle time of %s ms is negative";
+      Callbacks.run(done, id.error(ErrorCode.MALFORMED_REQUEST, message, idleMillis));
+    } else {
+      sequencer.expireProducers(idleMillis, done);
+    }
+  }
+
+  /** On the leader, expires idle producers if memory is scarce. Call it periodically. */
+  public void reclaimProducerMemory() {
+    if (leaderTerm != 0) {
+      sequencer.reclaimProducerMemory();
     }
   }
 

@@ -10,7 +10,6 @@ import io.millrace.protocol.batch.BatchValidator;
  *     locally. A single larger batch is still accepted.
  * @param maxPendingEntries the same limit in entries. It must be below the size of Raft's queue.
  * @param producerExpiryMillis how long an idle producer is remembered, in log time
- * @param maxProducers the maximum number of remembered producers
  * @param maxPartitionBytes the initial value for {@link Partition#setMaxBytes}
  */
 public record PartitionSettings(
@@ -18,13 +17,11 @@ public record PartitionSettings(
     long maxPendingBytes,
     int maxPendingEntries,
     long producerExpiryMillis,
-    int maxProducers,
     long maxPartitionBytes) {
 
   public static final long DEFAULT_MAX_PENDING_BYTES = 32L * 1024 * 1024;
   public static final int DEFAULT_MAX_PENDING_ENTRIES = 512;
   public static final long DEFAULT_PRODUCER_EXPIRY_MILLIS = 24 * 60 * 60 * 1000L;
-  public static final int DEFAULT_MAX_PRODUCERS = 100_000;
 
   private static final long EARLY_PRODUCER_EXPIRY_MILLIS = 60 * 60 * 1000L;
 
@@ -42,16 +39,15 @@ public record PartitionSettings(
         DEFAULT_MAX_PENDING_BYTES,
         DEFAULT_MAX_PENDING_ENTRIES,
         DEFAULT_PRODUCER_EXPIRY_MILLIS,
-        DEFAULT_MAX_PRODUCERS,
         maxPartitionBytes);
   }
 
   /**
-   * Returns how long a producer may stay idle. Once the table is half full, producers expire after
-   * an hour, so that short-lived ones cannot fill it. See docs/decisions/0011-producer-expiry.md.
+   * Returns how long a producer may stay idle. While memory is scarce, producers expire after an
+   * hour, so that short-lived ones cannot exhaust it. See docs/decisions/0011-producer-expiry.md.
    */
-  long producerIdleMillis(int producerCount) {
-    return producerCount > maxProducers / 2
+  long producerIdleMillis(boolean memoryIsScarce) {
+    return memoryIsScarce
         ? Math.min(producerExpiryMillis, EARLY_PRODUCER_EXPIRY_MILLIS)
         : producerExpiryMillis;
   }

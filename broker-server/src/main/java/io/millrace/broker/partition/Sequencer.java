@@ -311,10 +311,29 @@ final class Sequencer {
             Proposal.OfRecords.MAX_PARKED + " retries of " + original.id + " are already waiting"));
   }
 
+  /** Implements {@link Partition#expireProducers}. */
+  void expireProducers(long idleMillis, Consumer<PartitionError> done) {
+    long cutoff = environment.clock().millisForAge(idleMillis) - idleMillis;
+    command(logClock.expiryEntry(cutoff), false, null, done);
+  }
+
   /**
-   * Expiry normally accompanies an accepted batch. A full producer table may reject every batch, so
-   * expiry is proposed after a rejection too.
+   * Expiry normally accompanies an accepted batch. A partition that gets none would keep its idle
+   * producers for ever, and with them the memory that other partitions need.
    */
+  void reclaimProducerMemory() {
+    proposeInOrder(
+        proposals -> {
+          if (state == State.OPEN && producers.isMemoryScarce()) {
+            producers.forgetRejections();
+            expireIdleProducers(proposals);
+          }
+          return null;
+        },
+        nothing -> {});
+  }
+
+  /** Proposes an expiry if one is due, without a batch to accompany. */
   private void expireIdleProducers(List<Proposal> proposals) {
     boolean due = logClock.expiryDue(expiryCutoff(), producers.oldestLogTime());
     if (due && inFlight.admit(0) == null) {
@@ -324,7 +343,7 @@ final class Sequencer {
 
   /** Returns the log time before which idle producers expire. */
   private long expiryCutoff() {
-    long idleMillis = settings.producerIdleMillis(producers.size());
+    long idleMillis = settings.producerIdleMillis(producers.isMemoryScarce());
     return environment.clock().millisForAge(idleMillis) - idleMillis;
   }
 
@@ -543,6 +562,7 @@ final class Sequencer {
       abandonInFlight(reason.message(), callbacks);
       // The remaining entries may never be written, so return their bytes to the shared budget.
       inFlight.written(Long.MAX_VALUE);
+      producers.discard();
       checkDrained(callbacks);
     }
     callbacks.run();

@@ -59,8 +59,14 @@ final class Dispatcher {
   /** The heap for deliveries, which fits about 100,000, and again for the index. */
   private static final long MEMORY_BYTES = 18 << 20;
 
-  /** The allowance while the broker's budget is exhausted. It keeps healthy queues running. */
-  private static final long SCARCE_MEMORY_BYTES = 256 << 10;
+  /**
+   * The allowance while the broker's budget is exhausted, for about 50 deliveries. It keeps healthy
+   * queues running, and must be small because every queue has it in every partition.
+   */
+  private static final long SCARCE_MEMORY_BYTES = 8 << 10;
+
+  /** The same for the index, whose bitmaps grow in steps of 8 KiB. */
+  private static final long SCARCE_INDEX_BYTES = 32 << 10;
 
   /** Schedules a step. */
   final Runnable wake;
@@ -85,6 +91,7 @@ final class Dispatcher {
   private PartitionError closeReason;
   private long openHighWatermark;
   private long chargedBytes;
+  private long bitmapBytes;
   private boolean indexFull;
   private boolean copying;
   private String deadLetterProblem = "";
@@ -140,13 +147,21 @@ final class Dispatcher {
   /** Accounts for memory and publishes the statistics. */
   private void tick() {
     long indexBytes = engine.compressIndex();
-    charge(indexBytes + state.compress());
-    long allowance = service.memory.available() > 0 ? MEMORY_BYTES : SCARCE_MEMORY_BYTES;
-    engine.setMaxDeliveryBytes(allowance);
-    indexFull = indexBytes >= allowance;
+    bitmapBytes = indexBytes + state.compressFinished();
+    indexFull = indexBytes >= (service.memory.available() > 0 ? MEMORY_BYTES : SCARCE_INDEX_BYTES);
     step();
     lastStats = new QueueService.Stats(queue.getName(), queue.getTopic(), stats());
     thread.schedule(TICK_MILLIS, () -> guarded(this::tick));
+  }
+
+  /**
+   * Charges the deliveries, and lets them grow by an eighth of the broker's free memory. The rest
+   * covers the engine's views of them, the replicated copy, and the queues on other threads.
+   */
+  private void limitDeliveries() {
+    charge(bitmapBytes + engine.deliveryBytes());
+    long allowance = state.deliveryBytes() + service.memory.available() / 8;
+    engine.setMaxDeliveryBytes(Math.max(SCARCE_MEMORY_BYTES, Math.min(MEMORY_BYTES, allowance)));
   }
 
   private void charge(long bytes) {
@@ -171,6 +186,7 @@ final class Dispatcher {
   }
 
   private void advance() {
+    limitDeliveries();
     engine.truncate(partition.logStartOffset(), Disposition.LOST);
     engine.advance(service.clock.millis());
   }
@@ -248,6 +264,7 @@ final class Dispatcher {
             : request.getLeaseMillis();
     var acquired =
         engine.lease(selection.offsets(), request.getLease(), request.getConsumer(), millis);
+    limitDeliveries();
     FatalErrorHandler.watch(
         batcher
             .whenCommitted()

@@ -31,7 +31,7 @@ final class PartitionQueues implements PartitionExtension {
 
   private static final long RETRY_MILLIS = 500;
 
-  /** Measuring a state compresses it, which is too slow to do for every entry. */
+  /** Measuring a bitmap compresses it, which is too slow to do for every entry. */
   private static final int ENTRIES_PER_MEASUREMENT = 16;
 
   final Partition partition;
@@ -47,6 +47,7 @@ final class PartitionQueues implements PartitionExtension {
   private volatile long minMetadataIndex;
 
   private long appliedEntries;
+  private long bitmapBytes;
   private long chargedBytes;
   private boolean stopped;
 
@@ -75,13 +76,16 @@ final class PartitionQueues implements PartitionExtension {
     }
     boolean drained =
         !states.containsKey(id) || state.firstUnfinished() == partition.highWatermark();
-    if (drained || ++appliedEntries % ENTRIES_PER_MEASUREMENT == 0) {
-      measure();
-    }
+    measure(drained || ++appliedEntries % ENTRIES_PER_MEASUREMENT == 0);
   }
 
-  private void measure() {
-    long bytes = stopped ? 0 : states.values().stream().mapToLong(QueueState::compress).sum();
+  /** Charges the states to the broker's budget. The bitmaps are measured only on request. */
+  private void measure(boolean withBitmaps) {
+    if (withBitmaps) {
+      bitmapBytes = states.values().stream().mapToLong(QueueState::compressFinished).sum();
+    }
+    long deliveryBytes = states.values().stream().mapToLong(QueueState::deliveryBytes).sum();
+    long bytes = stopped ? 0 : bitmapBytes + deliveryBytes;
     service.memory.charge(bytes - chargedBytes);
     chargedBytes = bytes;
   }
@@ -98,7 +102,7 @@ final class PartitionQueues implements PartitionExtension {
     QueuesImage image = parse(QueuesImage.parser(), bytes);
     minMetadataIndex = image.getMetadataIndex();
     image.getQueuesList().forEach(queue -> states.put(queue.getId(), new QueueState(queue)));
-    measure();
+    measure(true);
   }
 
   private <M> M parse(Parser<M> parser, ByteString bytes) {
@@ -232,7 +236,7 @@ final class PartitionQueues implements PartitionExtension {
   @Override
   public synchronized void stop() {
     stopped = true;
-    measure();
+    measure(true);
     reconcileIfUsed();
   }
 }

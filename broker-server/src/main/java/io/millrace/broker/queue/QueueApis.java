@@ -8,6 +8,7 @@ import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.Deadlines;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataLimits;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.QueueRules;
@@ -84,12 +85,12 @@ public record QueueApis(
     QueueInfo queue =
         QueueRules.define(state, header.getQueue(), header.getTopic(), header.getSettings());
     long timeout = Deadlines.millisFor(header.getContext());
+    var command = MetadataCommand.newBuilder().setCreateQueue(queue).build();
+    // The leader checks again, but by then a rejected queue would have left its dead-letter topic.
+    new MetadataLimits(() -> state).reserve(command);
     responder.respondWhenDone(
         ensureDeadLetterTopic(state, queue, timeout)
-            .thenCompose(
-                done ->
-                    service.metadata.submit(
-                        MetadataCommand.newBuilder().setCreateQueue(queue).build(), timeout))
+            .thenCompose(done -> service.metadata.submit(command, timeout))
             .thenApply(
                 result ->
                     QueueCreateResponse.newBuilder()

@@ -54,6 +54,12 @@ final class QueueEngine implements AutoCloseable {
   private static final int MAX_STACK_CHARS = 4096;
   private static final int SHORT_REASON_CHARS = 64;
   private static final int MAX_EXPIRED_LEASES = 1000;
+
+  /** The heap usage of an entry in {@link #deadlines} and in {@link #leases}. */
+  private static final long DEADLINE_BYTES = 72;
+
+  private static final long LEASE_BYTES = 400;
+
   private static final double JITTER = 0.2;
 
   /** Covers an election and the largest difference between two brokers' cluster clocks. */
@@ -174,12 +180,13 @@ final class QueueEngine implements AutoCloseable {
 
   /** Dead records take memory, so a mass expiry proceeds at the pace of dead-lettering. */
   private boolean canDiscard() {
-    return !index.undeliverable().isEmpty() && dead.size() < STEP_RECORDS;
+    return !index.undeliverable().isEmpty()
+        && (dead.isEmpty() || dead.size() < STEP_RECORDS && !isFull());
   }
 
   private void discardUndeliverable() {
     Map<Boolean, List<Long>> invalid =
-        index.undeliverable().first(STEP_RECORDS).stream()
+        index.undeliverable().first(roomFor(STEP_RECORDS)).stream()
             .collect(Collectors.partitioningBy(index::isInvalid));
     update(invalid.get(true), delivery -> deadLetter(delivery, QueueRecord.INVALID_REASON));
     if (settings.getDeadLetterExpired()) {
@@ -210,7 +217,7 @@ final class QueueEngine implements AutoCloseable {
       next.add(offset);
     }
     if (!isFull()) {
-      next.addAll(index.ready().peek(maxCount - next.size(), endOffset));
+      next.addAll(index.ready().peek(roomFor(maxCount - next.size()), endOffset));
     }
     return next;
   }
@@ -251,6 +258,17 @@ final class QueueEngine implements AutoCloseable {
 
   boolean isFull() {
     return state.deliveryBytes() >= maxDeliveryBytes;
+  }
+
+  /** Returns how many of the wanted deliveries to create. One may always exceed the limit. */
+  private int roomFor(int wanted) {
+    long fitting = (maxDeliveryBytes - state.deliveryBytes()) / QueueState.DELIVERY_BYTES;
+    return (int) Math.min(wanted, Math.max(1, fitting));
+  }
+
+  /** Returns the approximate heap usage of the deliveries and of this engine's views of them. */
+  long deliveryBytes() {
+    return state.deliveryBytes() + DEADLINE_BYTES * deadlines.size() + LEASE_BYTES * leases.size();
   }
 
   // Settling

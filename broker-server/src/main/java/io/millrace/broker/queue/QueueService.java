@@ -6,6 +6,7 @@ import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.Uuids;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionExtension;
 import io.millrace.broker.partition.PartitionLookup;
@@ -38,7 +39,7 @@ public final class QueueService implements AutoCloseable {
   final DeadLetterWriter deadLetters;
 
   /** The heap for replicated states and for the leaders' copies and indexes. */
-  final ByteBudget memory = new ByteBudget(Runtime.getRuntime().maxMemory() / 6);
+  final ByteBudget memory;
 
   /** The heap for leased records that are not yet sent. */
   final ByteBudget responses =
@@ -50,7 +51,7 @@ public final class QueueService implements AutoCloseable {
   public QueueService(
       BrokerExecutors executors,
       Path indexDirectory,
-      long indexMemoryBytes,
+      BrokerConfig config,
       MetadataService metadata,
       LeaderDirectory leaders,
       PartitionLookup partitions,
@@ -58,7 +59,8 @@ public final class QueueService implements AutoCloseable {
     this.metadata = metadata;
     this.partitions = partitions;
     clock = network.clock();
-    store = new IndexStore(indexDirectory, indexMemoryBytes);
+    memory = new ByteBudget(config.get(BrokerConfig.QUEUE_MEMORY_BYTES));
+    store = new IndexStore(indexDirectory, config.get(BrokerConfig.QUEUE_INDEX_MEMORY_BYTES));
     deadLetters =
         new DeadLetterWriter(
             executors.brokerId(), metadata, leaders, partitions, new PeerClient(network));

@@ -25,7 +25,7 @@ import java.util.stream.LongStream;
 final class QueueState {
 
   /** The approximate heap usage of a delivery and its map entry, without strings. */
-  private static final int DELIVERY_BYTES = 160;
+  static final int DELIVERY_BYTES = 160;
 
   private final long id;
   private final NavigableMap<Long, Delivery> deliveries = new TreeMap<>();
@@ -174,9 +174,9 @@ final class QueueState {
     return deliveryBytes;
   }
 
-  /** Compresses the finished offsets and returns the approximate heap usage of the state. */
-  long compress() {
-    return finished.compress() + deliveryBytes;
+  /** Compresses the finished offsets and returns their approximate heap usage. */
+  long compressFinished() {
+    return finished.compress();
   }
 
   QueueTotals totals() {

@@ -158,6 +158,7 @@ public final class RetentionManager implements AutoCloseable {
         .prefix()
         .segmentLimits(settings.getSegmentBytes(), TopicSettingsRules.rollMillis(settings));
     partition.setMaxBytes(settings.getMaxPartitionBytes());
+    partition.reclaimProducerMemory();
     partition.applyRetention(
         new RetentionPolicy(settings.getRetentionMillis(), settings.getRetentionBytes()));
     long compactedOffset = compaction.check(replica, partition, settings);

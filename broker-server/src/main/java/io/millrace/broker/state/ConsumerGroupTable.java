@@ -1,5 +1,6 @@
 package io.millrace.broker.state;
 
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.message.ClaimCommand;
 import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.broker.state.message.EraseCommand;
@@ -10,8 +11,9 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.NavigableSet;
+import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.LongConsumer;
 
 /**
  * The claims and committed offsets of all consumer groups in one partition.
@@ -24,21 +26,22 @@ import java.util.function.LongConsumer;
  */
 public final class ConsumerGroupTable {
 
-  /**
-   * The number of deleted groups whose fence epochs are kept to reject late claims. The lowest
-   * epoch is dropped first. Changing this value would make replicas diverge.
-   */
-  static final int MAX_TOMBSTONES = 1000;
+  /** The number of tombstones after an erase command that does not specify it. */
+  private static final int DEFAULT_MAX_TOMBSTONES = 1000;
+
+  /** A deleted group, whose fence epoch is kept to reject late claims. */
+  private record Tombstone(long fenceEpoch, String group) {}
 
   private final Map<String, GroupOffsets> groups = new ConcurrentHashMap<>();
-  private final LongConsumer bytesChanged;
-  private int tombstones;
-  private long bytes;
+  private final NavigableSet<Tombstone> tombstones =
+      new TreeSet<>(
+          Comparator.comparingLong(Tombstone::fenceEpoch).thenComparing(Tombstone::group));
+  private final Quota memory;
   private boolean discarded;
 
-  /** Creates an empty table that reports changes of its heap usage to {@code bytesChanged}. */
-  public ConsumerGroupTable(LongConsumer bytesChanged) {
-    this.bytesChanged = bytesChanged;
+  /** Creates an empty table that charges each group's heap usage to the group's owner. */
+  public ConsumerGroupTable(Quota memory) {
+    this.memory = memory;
   }
 
   /** Returns the group's state, or null if the group is unknown. */
@@ -80,7 +83,13 @@ public final class ConsumerGroupTable {
                   null);
         };
     if (outcome.accepted()) {
-      put(command.getGroup(), outcome.after());
+      put(command.getGroup(), outcome.after().adoptedBy(command.getUser()));
+    }
+    if (command.hasErase()) {
+      int max = command.getErase().getMaxTombstones();
+      while (tombstones.size() > (max == 0 ? DEFAULT_MAX_TOMBSTONES : max)) {
+        groups.remove(tombstones.pollFirst().group());
+      }
     }
     return outcome;
   }
@@ -210,44 +219,31 @@ public final class ConsumerGroupTable {
     if (fence < context.current.fenceEpoch()) {
       return context.fenced(fence);
     }
-    return context.accepted(new GroupOffsets(fence, "", false, null, "", 0), false);
+    return context.accepted(GroupOffsets.NONE.fencedAt(fence), false);
   }
 
-  private void put(String group, GroupOffsets updated) {
+  private synchronized void put(String group, GroupOffsets updated) {
     GroupOffsets before = groups.put(group, updated);
-    long delta = updated.bytes(group) - (before == null ? 0 : before.bytes(group));
-    tombstones +=
-        (updated.isTombstone() ? 1 : 0) - (before != null && before.isTombstone() ? 1 : 0);
-    if (tombstones > MAX_TOMBSTONES) {
-      delta -= dropOldestTombstone();
+    if (before != null) {
+      tombstones.remove(new Tombstone(before.fenceEpoch(), group));
     }
-    count(delta);
-  }
-
-  private long dropOldestTombstone() {
-    String oldest =
-        groups.entrySet().stream()
-            .filter(entry -> entry.getValue().isTombstone())
-            .min(
-                Comparator.comparingLong(
-                        (Map.Entry<String, GroupOffsets> e) -> e.getValue().fenceEpoch())
-                    .thenComparing(Map.Entry::getKey))
-            .orElseThrow()
-            .getKey();
-    tombstones--;
-    return groups.remove(oldest).bytes(oldest);
-  }
-
-  private synchronized void count(long delta) {
+    if (updated.isTombstone()) {
+      tombstones.add(new Tombstone(updated.fenceEpoch(), group));
+    }
     if (!discarded) {
-      bytes += delta;
-      bytesChanged.accept(delta);
+      // Charge first, so that a concurrent request does not find the old bytes free.
+      memory.charge(updated.owner(), updated.bytes(group));
+      if (before != null) {
+        memory.charge(before.owner(), -before.bytes(group));
+      }
     }
   }
 
   /** Releases the table's heap accounting when the replica stops. Any thread may call this. */
   public synchronized void discard() {
-    count(-bytes);
+    if (!discarded) {
+      groups.forEach((name, group) -> memory.charge(group.owner(), -group.bytes(name)));
+    }
     discarded = true;
   }
 

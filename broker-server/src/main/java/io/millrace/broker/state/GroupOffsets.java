@@ -1,5 +1,8 @@
 package io.millrace.broker.state;
 
+import io.millrace.broker.limit.Quota;
+import io.millrace.broker.state.message.CommitCommand;
+import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.broker.state.message.GroupImage;
 
 /**
@@ -11,6 +14,7 @@ import io.millrace.broker.state.message.GroupImage;
  * @param held whether that member still owns the partition
  * @param processed the committed offsets, or null if there are none
  * @param commitTimeMillis the log time of the last commit, or 0
+ * @param owner the user whose quota pays for this state, or empty
  */
 public record GroupOffsets(
     long fenceEpoch,
@@ -18,13 +22,20 @@ public record GroupOffsets(
     boolean held,
     ProcessedOffsets processed,
     String metadata,
-    long commitTimeMillis) {
+    long commitTimeMillis,
+    String owner) {
 
   /** The state of a group that the partition has never seen. */
-  public static final GroupOffsets NONE = new GroupOffsets(0, "", false, null, "", 0);
+  public static final GroupOffsets NONE =
+      new GroupOffsets(0, "", false, null, "", 0, Quota.ANONYMOUS);
 
   /** The heap size of this record and its map entry, excluding strings and ranges. */
   private static final int FIXED_BYTES = 200;
+
+  /** Every group pays for this much member id and metadata, so a claim fits even at the limit. */
+  private static final int PREPAID_CHARS = 64;
+
+  private static final int RANGE_BYTES = 16;
 
   /** Returns true for a deleted group, of which only the fence epoch remains. */
   boolean isTombstone() {
@@ -50,27 +61,61 @@ public record GroupOffsets(
   }
 
   GroupOffsets claimedBy(long epoch, String claimant) {
-    return new GroupOffsets(epoch, claimant, true, processed, metadata, commitTimeMillis);
+    return new GroupOffsets(epoch, claimant, true, processed, metadata, commitTimeMillis, owner);
   }
 
   GroupOffsets fencedAt(long epoch) {
-    return new GroupOffsets(epoch, "", false, processed, metadata, commitTimeMillis);
+    return new GroupOffsets(epoch, "", false, processed, metadata, commitTimeMillis, owner);
   }
 
   GroupOffsets started(long offset) {
     return new GroupOffsets(
-        fenceEpoch, member, held, ProcessedOffsets.upTo(offset), metadata, commitTimeMillis);
+        fenceEpoch, member, held, ProcessedOffsets.upTo(offset), metadata, commitTimeMillis, owner);
   }
 
   GroupOffsets committed(ProcessedOffsets now, boolean release, String note, long timeMillis) {
     return new GroupOffsets(
-        fenceEpoch, member, held && !release, now, note, Math.max(commitTimeMillis, timeMillis));
+        fenceEpoch,
+        member,
+        held && !release,
+        now,
+        note,
+        Math.max(commitTimeMillis, timeMillis),
+        owner);
   }
 
-  /** Returns the approximate heap usage. */
+  /** Returns this state with the user as its owner, unless it already has one. */
+  public GroupOffsets adoptedBy(String user) {
+    return !owner.equals(Quota.ANONYMOUS) || user.equals(owner)
+        ? this
+        : new GroupOffsets(
+            fenceEpoch, member, held, processed, metadata, commitTimeMillis, user.intern());
+  }
+
+  /** Returns the approximate heap usage. Tombstones are few, and count as free. */
   long bytes(String group) {
-    long ranges = processed == null ? 0 : 16L * processed.ranges();
-    return FIXED_BYTES + 2L * (group.length() + member.length() + metadata.length()) + ranges;
+    return isTombstone() ? 0 : bytes(group, member, metadata, ranges());
+  }
+
+  private static long bytes(String group, String member, String metadata, int ranges) {
+    int chars = group.length() + Math.max(PREPAID_CHARS, member.length() + metadata.length());
+    return FIXED_BYTES + 2L * chars + (long) RANGE_BYTES * ranges;
+  }
+
+  private int ranges() {
+    return processed == null ? 0 : processed.ranges();
+  }
+
+  /** Returns the most that a claim or a commit can add to the heap usage. */
+  public long maxGrowth(GroupCommand command) {
+    String group = command.getGroup();
+    CommitCommand commit = command.getCommit();
+    int ranges = commit.getRangesCount() / 2 + (commit.getRewind() ? 0 : ranges());
+    long after =
+        command.hasClaim()
+            ? bytes(group, command.getClaim().getMember(), metadata, ranges)
+            : bytes(group, member, commit.getMetadata(), ranges);
+    return Math.max(0, after - bytes(group));
   }
 
   GroupImage toImage(String group) {
@@ -81,7 +126,8 @@ public record GroupOffsets(
             .setMember(member)
             .setHeld(held)
             .setMetadata(metadata)
-            .setCommitTimeMillis(commitTimeMillis);
+            .setCommitTimeMillis(commitTimeMillis)
+            .setOwner(owner);
     if (processed != null) {
       image.setCommitted(true).setOffset(processed.offset()).addAllRanges(processed.bounds());
     }
@@ -95,6 +141,7 @@ public record GroupOffsets(
         image.getHeld(),
         image.getCommitted() ? ProcessedOffsets.of(image.getOffset(), image.getRangesList()) : null,
         image.getMetadata(),
-        image.getCommitTimeMillis());
+        image.getCommitTimeMillis(),
+        image.getOwner().intern());
   }
 }

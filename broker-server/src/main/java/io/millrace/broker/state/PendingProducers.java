@@ -7,6 +7,7 @@ import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Predicate;
 
 /**
  * Producer state that only the leader has: in-flight batches, and any rejected batch that must be
@@ -179,6 +180,11 @@ final class PendingProducers<H> {
     busy.clear();
     idle.clear();
     return handles;
+  }
+
+  /** Removes the matching producers that have no batch in flight. */
+  void forgetIdle(Predicate<Long> producerIds) {
+    idle.keySet().removeIf(producerIds);
   }
 
   int busyCount() {

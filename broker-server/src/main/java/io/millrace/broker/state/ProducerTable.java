@@ -1,5 +1,7 @@
 package io.millrace.broker.state;
 
+import io.millrace.broker.limit.LimitExceededException;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.message.ProducerImage;
 import io.millrace.common.ErrorCode;
 import java.util.List;
@@ -29,14 +31,20 @@ public final class ProducerTable<H> {
   /** Allows for the granularity of log time and for clock differences between leaders. */
   private static final long CLOCK_MARGIN_MILLIS = 10 * 60 * 1000L;
 
+  /** The heap usage of a producer's committed or pending state. */
+  public static final long PRODUCER_BYTES = 340;
+
   private final CommittedProducers committed = new CommittedProducers();
   private final PendingProducers<H> pendingProducers = new PendingProducers<>();
-  private final int maxProducers;
+  private final Quota.Account memory;
   private long expiredBefore;
+  private boolean discarded;
 
-  /** Creates a table that throttles new producers while it has {@code maxProducers} entries. */
-  public ProducerTable(int maxProducers) {
-    this.maxProducers = maxProducers;
+  /**
+   * Creates a table that throttles new producers while they do not fit into the account's quota.
+   */
+  public ProducerTable(Quota.Account memory) {
+    this.memory = memory;
   }
 
   /**
@@ -104,21 +112,19 @@ public final class ProducerTable<H> {
   }
 
   private Decision<H> decideUnknown(BatchId id, boolean resume, boolean idIsKnown) {
+    if (!idIsKnown) {
+      try {
+        memory.check(PRODUCER_BYTES);
+      } catch (LimitExceededException e) {
+        return reject(ErrorCode.THROTTLED, id + ": " + e.text()); // Idle producers will expire.
+      }
+    }
     if (id.firstSequence() != 0 && !resume) {
       return reject(
           ErrorCode.UNKNOWN_PRODUCER,
           id + ": an unknown producer must start at sequence 0 or set resume");
     }
-    if (!idIsKnown && committed.size() >= maxProducers) {
-      return reject(
-          ErrorCode.THROTTLED,
-          id
-              + ": the partition already tracks "
-              + committed.size()
-              + " producers (limit "
-              + maxProducers
-              + "). Reuse producers, or wait for idle ones to expire");
-    }
+
     return new Decision.Accept<>();
   }
 
@@ -152,6 +158,7 @@ public final class ProducerTable<H> {
   /** Records that a batch is about to be proposed. */
   public void accepted(BatchId id, H handle) {
     pendingProducers.accepted(id, handle);
+    charge();
   }
 
   /** Records that a batch was not proposed, which blocks the producer's later batches. */
@@ -166,15 +173,18 @@ public final class ProducerTable<H> {
         && Sequences.distance(Sequences.next(last), id.firstSequence()) < 0) {
       // This sequence can never be accepted, so waiting for it would block the producer forever.
       pendingProducers.unblock(id);
-    } else {
+    } else if (state != null || producer != null || memory.room() >= PRODUCER_BYTES) {
       pendingProducers.rejected(id);
     }
+    charge();
   }
 
   /** Records a committed batch and returns its in-flight handle, or null. */
   public H applied(BatchId id, long baseOffset, long term, long logTime) {
     committed.applied(id, baseOffset, term, logTime);
-    return pendingProducers.applied(id);
+    H handle = pendingProducers.applied(id);
+    charge();
+    return handle;
   }
 
   /**
@@ -184,6 +194,7 @@ public final class ProducerTable<H> {
    */
   public void failed(BatchId id, H handle, boolean certainlyNotAppended) {
     pendingProducers.failed(id, handle, certainlyNotAppended);
+    charge();
   }
 
   /** Handles leadership resuming in the same term after an aborted transfer. */
@@ -193,13 +204,41 @@ public final class ProducerTable<H> {
 
   /** Drops the leader-only state and returns the in-flight handles. */
   public List<H> clearPending() {
-    return pendingProducers.clear();
+    List<H> handles = pendingProducers.clear();
+    charge();
+    return handles;
   }
 
   /** Removes the producers whose last batch is older than a log time, and returns their number. */
   public int expire(long idleSinceBefore) {
     expiredBefore = Math.max(expiredBefore, idleSinceBefore);
-    return committed.expire(idleSinceBefore);
+    int expired = committed.expire(idleSinceBefore);
+    charge();
+    return expired;
+  }
+
+  /** Returns whether the producers of this topic use over half of the memory that they may use. */
+  public boolean isMemoryScarce() {
+    return memory.isOverHalf();
+  }
+
+  /**
+   * Forgets which batches of unknown producers were rejected. Nothing else would free that memory,
+   * and the sequence check still rejects a batch after a gap.
+   */
+  public void forgetRejections() {
+    pendingProducers.forgetIdle(id -> committed.get(id) == null);
+    charge();
+  }
+
+  /** Releases the table's heap accounting when the replica stops. */
+  public void discard() {
+    discarded = true;
+    charge();
+  }
+
+  private void charge() {
+    memory.set(discarded ? 0 : PRODUCER_BYTES * (size() + pendingCount()));
   }
 
   /** Returns the highest log time that was passed to {@link #expire}, or 0. */
@@ -228,5 +267,6 @@ public final class ProducerTable<H> {
   public void restore(List<ProducerImage> images, long expiredBefore) {
     this.expiredBefore = expiredBefore;
     committed.restore(images);
+    charge();
   }
 }

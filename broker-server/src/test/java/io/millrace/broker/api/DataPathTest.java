@@ -121,7 +121,6 @@ class DataPathTest {
             MAX_PENDING_BYTES,
             PartitionSettings.DEFAULT_MAX_PENDING_ENTRIES,
             PartitionSettings.DEFAULT_PRODUCER_EXPIRY_MILLIS,
-            PartitionSettings.DEFAULT_MAX_PRODUCERS,
             0);
     partition =
         new Partition(

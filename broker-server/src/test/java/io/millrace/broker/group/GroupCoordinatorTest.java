@@ -8,6 +8,8 @@ import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.message.RemoveGroup;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.Quota;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.AssignedPartition;
@@ -71,7 +73,9 @@ class GroupCoordinatorTest {
   private final List<ClusterTopics.Topic> topics = new ArrayList<>();
   private final Map<String, ConsumerGroupEntry> entries = new TreeMap<>();
   private final Deque<Effect> proposals = new ArrayDeque<>();
-  private GroupCoordinator coordinator = new GroupCoordinator();
+  private final Quota memory = new Quota(Limit.GROUP_MEMORY, 1 << 30);
+  private String user = Quota.ANONYMOUS;
+  private GroupCoordinator coordinator = new GroupCoordinator(memory);
   private GroupCoordinator.View view;
   private long index = 100;
   private long term;
@@ -158,7 +162,7 @@ class GroupCoordinatorTest {
   private Call send(GroupHeartbeatRequest.Builder request) {
     Heartbeat.validate(request.build());
     Call call = new Call();
-    perform(coordinator.heartbeat(view, Heartbeat.of(request.build(), "1.2.3.4"), call, now));
+    perform(coordinator.heartbeat(view, Heartbeat.of(request.build(), "1.2.3.4", user), call, now));
     return call;
   }
 
@@ -439,7 +443,7 @@ class GroupCoordinatorTest {
     Call b = joined("b");
     send(after("b", b));
     now += 5900;
-    coordinator = new GroupCoordinator();
+    coordinator = new GroupCoordinator(memory);
     perform(coordinator.started(view, ++term, now));
     pass(5900);
     assertThat(entries.get(GROUP).epoch()).isEqualTo(102);
@@ -454,7 +458,7 @@ class GroupCoordinatorTest {
   void failoverWaitsForUnfinishedRelease() {
     Call a = joined("a");
     Call b = joined("b");
-    coordinator = new GroupCoordinator();
+    coordinator = new GroupCoordinator(memory);
     perform(coordinator.started(view, ++term, now));
     Call first = send(after("b", b));
     assertThat(first.assigned()).isEmpty();
@@ -477,7 +481,7 @@ class GroupCoordinatorTest {
     send(after("a", reported));
     assertThat(poll.assigned()).containsExactly(2, 3);
     // The entry still lists them as releasing.
-    coordinator = new GroupCoordinator();
+    coordinator = new GroupCoordinator(memory);
     perform(coordinator.started(view, ++term, now));
     assertThat(send(after("b", poll)).assigned()).containsExactly(2, 3);
   }
@@ -582,6 +586,7 @@ class GroupCoordinatorTest {
         coordinator.delete(
             view,
             GroupDeleteRequest.newBuilder().setGroup(GROUP).setHoldMillis(1000).build(),
+            user,
             call,
             now));
     commit();
@@ -599,7 +604,7 @@ class GroupCoordinatorTest {
     Call call = new Call();
     GroupResetRequest request =
         GroupResetRequest.newBuilder().setGroup(GROUP).setForce(force).setHoldMillis(1000).build();
-    perform(coordinator.reset(view, request, call, now));
+    perform(coordinator.reset(view, request, user, call, now));
     commit();
     return call;
   }
@@ -646,6 +651,7 @@ class GroupCoordinatorTest {
         coordinator.reset(
             view,
             GroupResetRequest.newBuilder().setGroup(GROUP).setFinished(fenceEpoch).build(),
+            user,
             call,
             now));
     assertThat(call.error()).isEqualTo(ErrorCode.NONE);
@@ -659,7 +665,7 @@ class GroupCoordinatorTest {
     Call call = new Call();
     perform(
         coordinator.delete(
-            view, GroupDeleteRequest.newBuilder().setGroup(GROUP).build(), call, now));
+            view, GroupDeleteRequest.newBuilder().setGroup(GROUP).build(), user, call, now));
     commit();
     assertThat(((GroupDeleteResponse) call.reply).getFenceEpoch()).isEqualTo(103);
     assertThat(entries).isEmpty();
@@ -713,11 +719,125 @@ class GroupCoordinatorTest {
       last = send(join("m" + members++).addAllTopics(names));
       commit();
     } while (last.error() == ErrorCode.NONE && members < 100);
-    assertThat(last.error()).isEqualTo(ErrorCode.REJECTED);
-    assertThat(last.text()).contains("characters, the limit is 2097152");
-    assertThat(members).isEqualTo(10);
+    assertThat(last.error()).isEqualTo(ErrorCode.LIMIT_EXCEEDED);
+    assertThat(last.text()).contains("bytes of one consumer group, but the limit is 12582912");
+    assertThat(members).isEqualTo(6);
     assertThat(joined("small").error()).isEqualTo(ErrorCode.NONE);
     // The limit also applies to existing members.
-    assertThat(send(beat("small").addAllTopics(names)).error()).isEqualTo(ErrorCode.REJECTED);
+    assertThat(send(beat("small").addAllTopics(names)).error()).isEqualTo(ErrorCode.LIMIT_EXCEEDED);
+  }
+
+  private void leaveMemory(long bytes) {
+    memory.charge("other groups", memory.total().available() - bytes);
+  }
+
+  @Test
+  void joinsInFlightCountAndOneUserCannotTakeEverything() {
+    leaveMemory(1 << 20);
+    user = "billing";
+    List<Call> calls =
+        IntStream.range(0, 500).mapToObj(i -> send(join("m").setGroup("billing-" + i))).toList();
+
+    assertThat(calls.get(499).text()).contains("for billing alone is 786432");
+    proposals.clear();
+    assertThat(memory.used("billing")).isBetween(700_000L, 786_432L);
+
+    user = "shipping";
+    assertThat(joined("a").assigned()).hasSize(4);
+  }
+
+  @Test
+  void membersHeartbeatAndLeaveAtTheLimit() {
+    Call a = joined("a");
+    Call b = joined("b");
+    leaveMemory(0);
+
+    assertThat(joined("c").error()).isEqualTo(ErrorCode.LIMIT_EXCEEDED);
+    send(after("a", a).setKind(HeartbeatKind.HEARTBEAT_LEAVE));
+    commit();
+
+    assertThat(send(after("b", b)).assigned()).hasSize(4);
+    assertThat(joined("c").error()).as("in the place of a").isEqualTo(ErrorCode.NONE);
+  }
+
+  @Test
+  void joinWhosePartitionsDoNotFitStoresNothing() {
+    topics.add(new ClusterTopics.Topic(new UUID(2, 2), "wide", 1000));
+    changed();
+    leaveMemory(100_000);
+
+    Call call = send(join("a").addTopics("wide"));
+    pass(100);
+
+    assertThat(call.error()).isEqualTo(ErrorCode.LIMIT_EXCEEDED);
+    assertThat(entries).isEmpty();
+    assertThat(memory.total().available()).isEqualTo(100_000);
+  }
+
+  @Test
+  void groupThatOutgrowsTheLimitLosesItsMembersInsteadOfSkippingPartitions() {
+    Call a = send(join("a").addPatterns("*"));
+    commit();
+    leaveMemory(100_000);
+
+    topics.add(new ClusterTopics.Topic(new UUID(2, 2), "wide", 1000));
+    changed();
+    pass(100);
+
+    assertThat(send(after("a", a).addPatterns("*")).error()).isEqualTo(ErrorCode.UNKNOWN_MEMBER);
+    assertThat(send(join("a").addPatterns("*")).error()).isEqualTo(ErrorCode.LIMIT_EXCEEDED);
+  }
+
+  @Test
+  void nextCoordinatorChargesTheOwnerEvenAboveTheLimitAndDeletionWorks() {
+    user = "billing";
+    joined("a");
+    long charged = memory.used("billing");
+    perform(coordinator.stopped());
+    assertThat(memory.total().used()).isZero();
+
+    leaveMemory(0);
+    perform(coordinator.started(view, ++term, now));
+    pass(100);
+    assertThat(entries.get(GROUP).members()).containsKey("a");
+    assertThat(memory.used("billing")).isEqualTo(charged);
+
+    var request = GroupDeleteRequest.newBuilder().setGroup(GROUP).setForce(true).build();
+    perform(coordinator.delete(view, request, "admin", new Call(), now));
+    pass(100);
+    assertThat(entries).isEmpty();
+    assertThat(memory.used("billing")).isZero();
+  }
+
+  @Test
+  void atTheLimitAnUnknownGroupCanBeDeletedButNotReset() {
+    leaveMemory(0);
+    Call reset = new Call();
+    Call delete = new Call();
+
+    perform(
+        coordinator.reset(
+            view, GroupResetRequest.newBuilder().setGroup(GROUP).build(), user, reset, now));
+    var request = GroupDeleteRequest.newBuilder().setGroup(GROUP).setHoldMillis(60_000).build();
+    perform(coordinator.delete(view, request, user, delete, now));
+    pass(100);
+
+    assertThat(reset.error()).isEqualTo(ErrorCode.LIMIT_EXCEEDED);
+    assertThat(delete.reply).isInstanceOf(GroupDeleteResponse.class);
+    assertThat(memory.total().available()).isZero();
+  }
+
+  @Test
+  void inventedPartitionsAreNeitherKeptNorStored() {
+    Call a = joined("a");
+    GroupHeartbeatRequest.Builder lie = after("a", a);
+    HeldPartition real = lie.getHeld(0);
+    IntStream.range(4, 10_000).forEach(p -> lie.addHeld(real.toBuilder().setPartition(p)));
+    send(lie);
+    send(join("b").addAllHeld(lie.getHeldList()));
+    commit();
+
+    assertThat(entries.get(GROUP).members().get("a").releasing()).hasSize(2);
+    assertThat(entries.get(GROUP).members().get("b").releasing()).isEmpty();
   }
 }

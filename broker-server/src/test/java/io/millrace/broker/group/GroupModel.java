@@ -4,6 +4,8 @@ import com.google.protobuf.Message;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.message.ClaimCommand;
@@ -37,7 +39,8 @@ final class GroupModel {
 
   /** A partition's real claim table, and the records that were actually processed. */
   static final class Log {
-    final ConsumerGroupTable table = new ConsumerGroupTable(bytes -> {});
+    final ConsumerGroupTable table =
+        new ConsumerGroupTable(new Quota(Limit.OFFSET_MEMORY, 1 << 30));
     final BitSet processed = new BitSet();
 
     GroupOutcome apply(GroupCommand.Builder command) {
@@ -54,7 +57,8 @@ final class GroupModel {
   private final List<ClusterTopics.Topic> topics = new ArrayList<>();
   private final Deque<Pending> proposals = new ArrayDeque<>();
   private Map<String, ConsumerGroupEntry> entries = new TreeMap<>();
-  private GroupCoordinator coordinator = new GroupCoordinator();
+  private GroupCoordinator coordinator =
+      new GroupCoordinator(new Quota(Limit.GROUP_MEMORY, 1 << 30));
   private GroupCoordinator.View view;
   private long index = 1;
   private int life;
@@ -138,7 +142,7 @@ final class GroupModel {
     }
     perform(coordinator.stopped());
     life++;
-    coordinator = new GroupCoordinator();
+    coordinator = new GroupCoordinator(new Quota(Limit.GROUP_MEMORY, 1 << 30));
     perform(coordinator.started(view, life + 1, now));
   }
 
@@ -176,7 +180,7 @@ final class GroupModel {
 
   void heartbeat(GroupHeartbeatRequest request, RequestHandle handle) {
     Heartbeat.validate(request);
-    perform(coordinator.heartbeat(view, Heartbeat.of(request, "here"), handle, now));
+    perform(coordinator.heartbeat(view, Heartbeat.of(request, "here", ""), handle, now));
   }
 
   int life() {

@@ -8,6 +8,8 @@ import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.Quota;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
@@ -65,9 +67,19 @@ class GroupRuntimeTest {
   private final Wakes one = new Wakes();
   private final Wakes two = new Wakes();
   private final GroupRuntime first =
-      new GroupRuntime(1, cluster.node(1).group, one, () -> one.ended = true);
+      new GroupRuntime(
+          1,
+          cluster.node(1).group,
+          new Quota(Limit.GROUP_MEMORY, 1 << 30),
+          one,
+          () -> one.ended = true);
   private final GroupRuntime second =
-      new GroupRuntime(2, cluster.node(2).group, two, () -> two.ended = true);
+      new GroupRuntime(
+          2,
+          cluster.node(2).group,
+          new Quota(Limit.GROUP_MEMORY, 1 << 30),
+          two,
+          () -> two.ended = true);
 
   @BeforeEach
   void start() {
@@ -114,7 +126,7 @@ class GroupRuntimeTest {
       GroupRuntime to, GroupHeartbeatRequest.Builder request) {
     AtomicReference<Message> reply = new AtomicReference<>();
     to.heartbeat(
-        Heartbeat.of(request.build(), "1.2.3.4"),
+        Heartbeat.of(request.build(), "1.2.3.4", ""),
         given -> assertThat(reply.getAndSet(given)).as("first reply").isNull());
     return reply;
   }

@@ -75,6 +75,7 @@ class HostileBytesTest {
             1,
             1,
             defaults.maxFrameBytes(),
+            defaults.maxPeerFrameBytes(),
             100,
             defaults.inBytes(),
             defaults.outBytes(),

@@ -113,6 +113,7 @@ class NettyServerTest {
         2,
         2,
         FRAME_BYTES,
+        FRAME_BYTES,
         maxConnections,
         inBytes,
         outBytes,
@@ -728,7 +729,9 @@ class NettyServerTest {
             responder.respond(
                 FetchResponse.getDefaultInstance(), Unpooled.directBuffer().writeZero(8 << 20)));
     handle(ApiKind.METADATA, NettyServerTest::respondEmpty);
-    start(new NetworkConfig(1, 1, FRAME_BYTES, 10, 64 << 20, 64 << 20, 4 << 20, 100, 200, 300));
+    start(
+        new NetworkConfig(
+            1, 1, FRAME_BYTES, FRAME_BYTES, 10, 64 << 20, 64 << 20, 4 << 20, 100, 200, 300));
     try (RawClient silent = new RawClient(address);
         RawClient half = connect();
         RawClient deaf = new RawClient(address, 16 << 10);
@@ -768,7 +771,9 @@ class NettyServerTest {
 
   @Test
   void slowFrameLosesItsReservation() throws IOException {
-    start(new NetworkConfig(1, 1, FRAME_BYTES, 10, FRAME_BYTES, 64 << 20, 4 << 20, 100, 5000, 300));
+    start(
+        new NetworkConfig(
+            1, 1, FRAME_BYTES, FRAME_BYTES, 10, FRAME_BYTES, 64 << 20, 4 << 20, 100, 5000, 300));
     try (RawClient trickling = connect()) {
       trickling.write(prefix(ApiKind.PRODUCE.code(), 1, 3 << 20));
       await()

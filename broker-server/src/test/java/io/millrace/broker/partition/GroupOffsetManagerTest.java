@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.PartitionMessages;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.limit.Quota;
+import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
@@ -24,7 +26,9 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -49,6 +53,7 @@ class GroupOffsetManagerTest {
         fixture.partition,
         "billing",
         member,
+        "",
         ClaimPartition.newBuilder().setEpoch(epoch).setStart(start).build(),
         result::complete);
     return result;
@@ -62,7 +67,7 @@ class GroupOffsetManagerTest {
 
   private CompletableFuture<CommitResult> committing(CommitPartition.Builder commit) {
     CompletableFuture<CommitResult> result = new CompletableFuture<>();
-    PartitionMessages.commit(fixture.partition, "billing", commit.build(), result::complete);
+    PartitionMessages.commit(fixture.partition, "billing", "", commit.build(), result::complete);
     return result;
   }
 
@@ -223,14 +228,14 @@ class GroupOffsetManagerTest {
     raft.lead(1);
     List<CommitResult> results = new ArrayList<>();
     CommitPartition tool = CommitPartition.newBuilder().build();
-    PartitionMessages.commit(partition, "a", tool, results::add);
+    PartitionMessages.commit(partition, "a", "", tool, results::add);
     clock.millis += 2;
-    PartitionMessages.commit(partition, "b", tool, results::add);
+    PartitionMessages.commit(partition, "b", "", tool, results::add);
     assertThat(raft.inFlight()).isEqualTo(1);
     raft.commitAll();
     assertThat(raft.inFlight()).isZero();
     assertThat(delays).containsExactly(GroupCommandBatcher.INTERVAL_MILLIS - 2);
-    PartitionMessages.commit(partition, "c", tool, results::add);
+    PartitionMessages.commit(partition, "c", "", tool, results::add);
     delayed.remove().run();
     raft.commitAll();
     assertThat(results).hasSize(3).noneMatch(CommitResult::hasError);
@@ -412,6 +417,7 @@ class GroupOffsetManagerTest {
           fixture.partition,
           group,
           "m",
+          "",
           ClaimPartition.newBuilder().setEpoch(1).build(),
           new CompletableFuture<ClaimResult>()::complete);
       fixture.clock.millis += 1_000;
@@ -463,11 +469,82 @@ class GroupOffsetManagerTest {
     assertThat(code(committing(at(5, 3).addProcessed(range(2, 4))).join().getError()))
         .isEqualTo(ErrorCode.MALFORMED_REQUEST);
     assertThat(code(committing(at(5, 3).setMetadata("x".repeat(4097))).join().getError()))
-        .isEqualTo(ErrorCode.MALFORMED_REQUEST);
+        .isEqualTo(ErrorCode.LIMIT_EXCEEDED);
     assertThat(code(claiming(0, "m", StartPolicy.START_EARLIEST).join().getError()))
         .isEqualTo(ErrorCode.MALFORMED_REQUEST);
     assertThat(code(claiming(7, "", StartPolicy.START_EARLIEST).join().getError()))
         .isEqualTo(ErrorCode.MALFORMED_REQUEST);
     assertThat(fixture.raft.proposals()).isEqualTo(proposals);
+  }
+
+  /** Commits offset 0 without a claim. The result is incomplete while the entry is in flight. */
+  private CompletableFuture<GroupReply> commitAs(String user, String group, String metadata) {
+    CompletableFuture<GroupReply> reply = new CompletableFuture<>();
+    var commit = CommitCommand.newBuilder().setMetadata(metadata).build();
+    groups().commit(group, user, commit, reply::complete);
+    return reply;
+  }
+
+  /** Sends all commits before the first is applied, and returns the number that succeeded. */
+  private int flood(String user) {
+    List<CompletableFuture<GroupReply>> replies = new ArrayList<>();
+    for (int i = 0; i < 1000; i++) {
+      replies.add(commitAs(user, user + "-" + i, ""));
+    }
+    while (fixture.raft.inFlight() > 0) {
+      fixture.raft.commitAll();
+    }
+    return (int) replies.stream().filter(reply -> reply.join().error() == null).count();
+  }
+
+  private Quota leaveOffsetMemory(long bytes) {
+    Quota memory = fixture.environment.offsetMemory();
+    memory.charge("other partitions", memory.total().available() - bytes);
+    return memory;
+  }
+
+  @Test
+  void oneUsersFloodLeavesRoomForOthersAndDeletingItFreesEverything() {
+    Quota memory = leaveOffsetMemory(100_000);
+
+    int stored = flood("billing");
+
+    assertThat(memory.used("billing")).isBetween(74_000L, 75_000L);
+    assertThat(groups().names()).hasSize(stored);
+    assertThat(commitAs("billing", "more", "").join().error().message())
+        .contains("for billing alone is 75000", "group delete");
+    assertThat(flood("shipping")).isPositive();
+
+    for (String group : groups().names()) {
+      groups().erase(group, 7, reply -> assertThat(reply.error()).isNull());
+      fixture.raft.commitAll();
+    }
+    assertThat(memory.total().available()).isEqualTo(100_000);
+    assertThat(IntStream.range(0, 1000).filter(i -> groups().knows("shipping-" + i)))
+        .hasSize(GroupOffsetManager.MAX_TOMBSTONES);
+  }
+
+  @Test
+  void knownGroupClaimsAndCommitsAtTheLimitButCannotGrow() {
+    fixture.store(20);
+    claim(5, "m");
+    leaveOffsetMemory(0);
+
+    assertThat(claim(6, UUID.randomUUID().toString()).hasError()).isFalse();
+    assertThat(commit(at(6, 3).addProcessed(range(7, 9))).hasError()).isFalse();
+    assertThat(read().getOffset()).isEqualTo(3);
+    assertThat(read().getProcessedList()).as("dropped ranges").isEmpty();
+    assertThat(code(commit(at(6, 4).setMetadata("x".repeat(4096))).getError()))
+        .isEqualTo(ErrorCode.LIMIT_EXCEEDED);
+    assertThat(code(commit(at(6, 4).setRewind(true).addProcessed(range(7, 9))).getError()))
+        .isEqualTo(ErrorCode.LIMIT_EXCEEDED);
+  }
+
+  @Test
+  void waitingCommandsCountAgainstTheAppendBudget() {
+    fixture.budget.charge(fixture.budget.limit() - 10_000);
+
+    assertThat(flood("billing")).isBetween(1, 20);
+    assertThat(fixture.budget.available()).isEqualTo(10_000);
   }
 }

@@ -32,6 +32,8 @@ final class PartitionFixture implements AutoCloseable {
   final PartitionMetrics metrics = new PartitionMetrics(new SimpleMeterRegistry());
   final List<String> faults = new ArrayList<>();
   final ByteBudget budget = new ByteBudget(1 << 28);
+  final PartitionEnvironment environment =
+      TestEnvironments.of(clock.cluster, budget, metrics, faults::add);
   final PartitionId id;
   final PartitionLog log;
   final Partition partition;
@@ -69,11 +71,7 @@ final class PartitionFixture implements AutoCloseable {
   /** Creates a second state machine over the same log and Raft group. */
   Partition newPartition() {
     return new Partition(
-        id,
-        new PartitionSettings(1 << 20, 1 << 28, 100_000, 3_600_000, 1000, 0),
-        TestEnvironments.of(clock.cluster, budget, metrics, faults::add),
-        raft,
-        log);
+        id, new PartitionSettings(1 << 20, 1 << 28, 100_000, 3_600_000, 0), environment, raft, log);
   }
 
   CompletableFuture<AppendResult> produce(ByteBuffer batch) {

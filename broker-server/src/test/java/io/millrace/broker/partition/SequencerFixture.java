@@ -2,6 +2,8 @@ package io.millrace.broker.partition;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.PartitionState;
@@ -23,11 +25,12 @@ final class SequencerFixture {
   static final PartitionId ID = new PartitionId(new UUID(1, 2), 3, "orders");
 
   static final PartitionSettings SETTINGS =
-      new PartitionSettings(1024 * 1024, 4096, 16, 3_600_000, 1000, 0);
+      new PartitionSettings(1024 * 1024, 4096, 16, 3_600_000, 0);
 
   final TestClock clock = new TestClock();
   final FakeRaft raft = new FakeRaft();
   final ByteBudget budget;
+  final Quota producerMemory;
   final PartitionMetrics metrics = new PartitionMetrics(new SimpleMeterRegistry());
   final List<String> faults = new ArrayList<>();
   final PartitionState<Proposal.OfRecords> state;
@@ -40,10 +43,16 @@ final class SequencerFixture {
   }
 
   SequencerFixture(PartitionSettings settings, long budgetBytes) {
+    this(settings, budgetBytes, 1000);
+  }
+
+  SequencerFixture(PartitionSettings settings, long budgetBytes, int maxProducers) {
+    producerMemory = new Quota(Limit.PRODUCER_MEMORY, maxProducers * ProducerTable.PRODUCER_BYTES);
     budget = new ByteBudget(budgetBytes);
     state =
         new PartitionState<>(
-            new ProducerTable<>(settings.maxProducers()), new ConsumerGroupTable(bytes -> {}));
+            new ProducerTable<>(producerMemory.account(Quota.ANONYMOUS)),
+            new ConsumerGroupTable(new Quota(Limit.OFFSET_MEMORY, 1 << 30)));
     sequencer =
         new Sequencer(
             ID,

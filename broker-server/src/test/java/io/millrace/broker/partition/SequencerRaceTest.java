@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.RaftGroup;
@@ -102,11 +104,13 @@ class SequencerRaceTest {
   private final ByteBudget budget = new ByteBudget(10_000);
   private final List<String> faults = new ArrayList<>();
   private final PartitionState<Proposal.OfRecords> state =
-      new PartitionState<>(new ProducerTable<>(100), new ConsumerGroupTable(bytes -> {}));
+      new PartitionState<>(
+          new ProducerTable<>(new Quota(Limit.PRODUCER_MEMORY, 1 << 20).account("")),
+          new ConsumerGroupTable(new Quota(Limit.OFFSET_MEMORY, 1 << 30)));
   private final Sequencer sequencer =
       new Sequencer(
           SequencerFixture.ID,
-          new PartitionSettings(1 << 20, 2_000, 16, 1_000_000, 100, 0),
+          new PartitionSettings(1 << 20, 2_000, 16, 1_000_000, 0),
           TestEnvironments.of(
               new TestClock().cluster,
               budget,

@@ -302,7 +302,7 @@ class SequencerTest {
 
   @Test
   void aBatchLargerThanAllBudgetsPassesAlone() {
-    fixture = new SequencerFixture(new PartitionSettings(1 << 20, 100, 16, 1000, 10, 0), 100);
+    fixture = new SequencerFixture(new PartitionSettings(1 << 20, 100, 16, 1000, 0), 100);
     fixture.raft.lead(1);
     CompletableFuture<AppendResult> alone = fixture.send(Batches.plain(1, 10_000));
     assertThat(alone).isNotDone();
@@ -585,7 +585,7 @@ class SequencerTest {
 
   @Test
   void expiresProducersEvenWhenAllBatchesAreRejected() {
-    fixture = new SequencerFixture(new PartitionSettings(1 << 20, 4096, 16, 3_600_000, 1, 0), 4096);
+    fixture = new SequencerFixture(new PartitionSettings(1 << 20, 4096, 16, 3_600_000, 0), 4096, 1);
     fixture.raft.lead(1);
     send(batch(1, 0, 1));
     fixture.raft.commitAll();

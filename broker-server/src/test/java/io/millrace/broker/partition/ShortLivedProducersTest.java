@@ -20,13 +20,13 @@ class ShortLivedProducersTest {
   private static final long DAY = 24 * HOUR;
   private static final long LIVE_PRODUCER = 1;
 
-  /** Two producers per second against the real limit, with both scaled down by this factor. */
+  /** Two producers per second against a limit of 100,000, with both scaled down by this factor. */
   private static final int SCALE = 100;
 
-  private static final int MAX_PRODUCERS = PartitionSettings.DEFAULT_MAX_PRODUCERS / SCALE;
+  private static final int MAX_PRODUCERS = 100_000 / SCALE;
 
   private final SequencerFixture fixture =
-      new SequencerFixture(new PartitionSettings(1 << 20, 4096, 16, DAY, MAX_PRODUCERS, 0), 4096);
+      new SequencerFixture(new PartitionSettings(1 << 20, 4096, 16, DAY, 0), 4096, MAX_PRODUCERS);
   private long nextProducer = 100;
 
   @BeforeEach
@@ -97,5 +97,62 @@ class ShortLivedProducersTest {
     runShortLivedProducers(8 * HOUR);
     assertThat(code(append(LIVE_PRODUCER, 0, false, retryAfter(HOUR / 2))))
         .isEqualTo(ErrorCode.NONE);
+  }
+
+  private void fillTheQuota() {
+    while (code(append(nextProducer++, 0, false, null)) == ErrorCode.NONE) {}
+    assertThat(fixture.producerMemory.total().available()).isZero();
+  }
+
+  @Test
+  void partitionWithoutTrafficGivesUpItsIdleProducers() {
+    fillTheQuota();
+    fixture.clock.millis += HOUR + 1000;
+
+    fixture.sequencer.reclaimProducerMemory();
+    fixture.raft.commitAll();
+
+    assertThat(fixture.producerMemory.total().used()).isZero();
+  }
+
+  @Test
+  void administratorRemovesAFloodAndKeepsTheLiveProducer() {
+    append(LIVE_PRODUCER, 0, false, null);
+    fillTheQuota();
+    fixture.clock.millis += 60_000;
+    assertThat(code(append(LIVE_PRODUCER, 1, false, null))).isEqualTo(ErrorCode.NONE);
+
+    fixture.sequencer.expireProducers(30_000, error -> assertThat(error).isNull());
+    fixture.raft.commitAll();
+
+    assertThat(fixture.state.producers().size()).isEqualTo(1);
+    assertThat(append(LIVE_PRODUCER, 1, false, null).join().duplicate()).isTrue();
+    assertThat(code(append(nextProducer++, 0, false, null))).isEqualTo(ErrorCode.NONE);
+  }
+
+  @Test
+  void rejectedBatchesCannotExceedOrKeepTheQuota() {
+    for (int i = 0; i < 2 * MAX_PRODUCERS; i++) {
+      append(nextProducer++, 5, false, null);
+    }
+    assertThat(fixture.producerMemory.total().available()).isZero();
+
+    fixture.sequencer.reclaimProducerMemory();
+
+    assertThat(fixture.producerMemory.total().used()).isZero();
+  }
+
+  @Test
+  void producersInFlightCountAndAStoppedReplicaReleasesThem() {
+    var small = new SequencerFixture(SequencerFixture.SETTINGS, 4096, 2);
+    small.raft.lead(1);
+    small.send(SequencerFixture.batch(1, 0, 1));
+    small.send(SequencerFixture.batch(2, 0, 1));
+
+    assertThat(code(small.send(SequencerFixture.batch(3, 0, 1)))).isEqualTo(ErrorCode.THROTTLED);
+
+    small.raft.commitAll();
+    small.sequencer.stop(new PartitionError(ErrorCode.SHUTTING_DOWN, "stopped"));
+    assertThat(small.producerMemory.total().used()).isZero();
   }
 }

@@ -6,6 +6,8 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.peer.ClusterClock;
 import java.nio.file.Path;
 import java.util.function.BiConsumer;
@@ -51,7 +53,8 @@ public final class TestEnvironments {
         scheduler,
         space,
         appendBudget,
-        new ByteBudget(64 << 20),
+        new Quota(Limit.OFFSET_MEMORY, 64 << 20),
+        new Quota(Limit.PRODUCER_MEMORY, 64 << 20),
         metrics,
         new EventLog(),
         new FatalErrorHandler(onFatal),

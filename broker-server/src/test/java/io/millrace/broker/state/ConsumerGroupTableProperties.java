@@ -2,6 +2,8 @@ package io.millrace.broker.state;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.message.ClaimCommand;
 import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.broker.state.message.EraseCommand;
@@ -79,7 +81,7 @@ class ConsumerGroupTableProperties {
   @Property(tries = 2000)
   void fenceEpochNeverDecreasesAndOnlyOwnerCommits(
       @ForAll("histories") List<GroupCommand> history) {
-    ConsumerGroupTable table = new ConsumerGroupTable(bytes -> {});
+    ConsumerGroupTable table = new ConsumerGroupTable(new Quota(Limit.OFFSET_MEMORY, 1 << 30));
     for (GroupCommand command : history) {
       GroupOffsets before = table.get("g");
       GroupOutcome outcome = table.apply(command, 0, END);
@@ -118,8 +120,8 @@ class ConsumerGroupTableProperties {
 
   @Property(tries = 500)
   void replayFromAnyImageGivesTheSameState(@ForAll("histories") List<GroupCommand> history) {
-    ConsumerGroupTable whole = new ConsumerGroupTable(bytes -> {});
-    ConsumerGroupTable restored = new ConsumerGroupTable(bytes -> {});
+    ConsumerGroupTable whole = new ConsumerGroupTable(new Quota(Limit.OFFSET_MEMORY, 1 << 30));
+    ConsumerGroupTable restored = new ConsumerGroupTable(new Quota(Limit.OFFSET_MEMORY, 1 << 30));
     int half = history.size() / 2;
     List<GroupOutcome> outcomes = new ArrayList<>();
     for (int i = 0; i < history.size(); i++) {

@@ -3,6 +3,8 @@ package io.millrace.broker.state;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.message.ClaimCommand;
 import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.broker.state.message.EraseCommand;
@@ -10,7 +12,6 @@ import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.StartPolicy;
 import java.util.List;
-import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 
 class ConsumerGroupTableTest {
@@ -18,8 +19,8 @@ class ConsumerGroupTableTest {
   private static final long LOG_START = 10;
   private static final long END = 100;
 
-  private final AtomicLong bytes = new AtomicLong();
-  private final ConsumerGroupTable table = new ConsumerGroupTable(bytes::addAndGet);
+  private final Quota memory = new Quota(Limit.OFFSET_MEMORY, 1 << 20);
+  private final ConsumerGroupTable table = new ConsumerGroupTable(memory);
 
   private GroupOutcome apply(GroupCommand.Builder command) {
     return table.apply(command.setGroup("billing").build(), LOG_START, END);
@@ -209,7 +210,7 @@ class ConsumerGroupTableTest {
 
   @Test
   void fencesOfDeletedGroupsAreBounded() {
-    for (int i = 1; i <= ConsumerGroupTable.MAX_TOMBSTONES + 3; i++) {
+    for (int i = 1; i <= 1000 + 3; i++) {
       table.apply(
           GroupCommand.newBuilder()
               .setGroup("g" + i)
@@ -218,7 +219,7 @@ class ConsumerGroupTableTest {
           0,
           0);
     }
-    assertThat(table.size()).isEqualTo(ConsumerGroupTable.MAX_TOMBSTONES);
+    assertThat(table.size()).isEqualTo(1000);
     assertThat(table.get("g3")).isNull();
     assertThat(table.get("g4")).isNotNull();
   }
@@ -251,14 +252,14 @@ class ConsumerGroupTableTest {
             .build(),
         0,
         END);
-    AtomicLong copied = new AtomicLong();
-    ConsumerGroupTable copy = new ConsumerGroupTable(copied::addAndGet);
+    Quota copied = new Quota(Limit.OFFSET_MEMORY, 1); // State above the limit still opens.
+    ConsumerGroupTable copy = new ConsumerGroupTable(copied);
     copy.restore(table.toImage());
     assertThat(copy.toImage()).isEqualTo(table.toImage());
     assertThat(copy.get("billing")).isEqualTo(now());
-    assertThat(copied.get()).isEqualTo(bytes.get()).isPositive();
+    assertThat(copied.total().used()).isEqualTo(memory.total().used()).isPositive();
     copy.discard();
     copy.discard();
-    assertThat(copied.get()).isZero();
+    assertThat(copied.total().used()).isZero();
   }
 }

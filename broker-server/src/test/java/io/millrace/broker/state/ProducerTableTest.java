@@ -2,6 +2,8 @@ package io.millrace.broker.state;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.Quota;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 import org.junit.jupiter.api.Nested;
@@ -12,7 +14,7 @@ class ProducerTableTest {
   private static final long PRODUCER = 7;
   private static final int BATCH = 10;
 
-  private final ProducerTable<String> table = new ProducerTable<>(100);
+  private final ProducerTable<String> table = tableFor(100_000);
   private long nextOffset;
 
   private static BatchId batch(int firstSequence) {
@@ -191,7 +193,7 @@ class ProducerTableTest {
 
     @Test
     void isThrottledWhenTableIsFull() {
-      ProducerTable<String> small = new ProducerTable<>(1);
+      ProducerTable<String> small = tableFor(1);
       small.applied(new BatchId(1, (short) 0, 0, 0), 0, 1, 0);
       assertRejected(
           small.decide(new BatchId(2, (short) 0, 0, 0), false, Long.MAX_VALUE),
@@ -361,12 +363,12 @@ class ProducerTableTest {
     table.applied(new BatchId(3, (short) 2, 40, 44), 10, 6, 5);
     assertAccepted(send(batch(10))); // In flight, so not in the image.
 
-    ProducerTable<String> other = new ProducerTable<>(100);
+    ProducerTable<String> other = tableFor(100_000);
     other.applied(new BatchId(3, (short) 2, 40, 44), 10, 6, 5);
     other.applied(batch(0), 0, 1, 5);
     assertThat(other.toImage()).isEqualTo(table.toImage());
 
-    ProducerTable<String> restored = new ProducerTable<>(100);
+    ProducerTable<String> restored = tableFor(100_000);
     restored.restore(table.toImage(), 0);
     assertThat(restored.toImage()).isEqualTo(table.toImage());
     assertThat(restored.decide(batch(0), false, Long.MAX_VALUE))
@@ -374,5 +376,10 @@ class ProducerTableTest {
     assertThat(restored.decide(new BatchId(3, (short) 2, 40, 44), false, Long.MAX_VALUE))
         .isEqualTo(new Decision.Duplicate<String>(10, 6));
     assertAccepted(restored.decide(batch(10), false, Long.MAX_VALUE));
+  }
+
+  private static ProducerTable<String> tableFor(int producers) {
+    var quota = new Quota(Limit.PRODUCER_MEMORY, producers * ProducerTable.PRODUCER_BYTES);
+    return new ProducerTable<>(quota.account(Quota.ANONYMOUS));
   }
 }

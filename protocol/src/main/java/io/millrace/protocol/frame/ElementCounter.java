@@ -15,7 +15,12 @@ final class ElementCounter {
 
   private ElementCounter() {}
 
-  /** Counts the elements at all depths. Each byte of a packed list counts as one. */
+  /**
+   * Counts the elements at all depths. Each byte of a packed list counts as one.
+   *
+   * @throws IOException if the message is malformed, or a field is too long. A long name would be
+   *     copied into error messages, logs and state.
+   */
   static int count(CodedInputStream in, Descriptor type) throws IOException {
     int elements = 0;
     for (int tag = in.readTag(); tag != 0; tag = in.readTag()) {
@@ -37,6 +42,11 @@ final class ElementCounter {
     }
     int length = in.readRawVarint32();
     if (field.getType() != FieldDescriptor.Type.MESSAGE) {
+      if (length > Frame.MAX_FIELD_BYTES && !field.isPackable()) {
+        throw new IOException(
+            "%s has %d bytes, the limit is %d. Send a shorter value"
+                .formatted(field.getName(), length, Frame.MAX_FIELD_BYTES));
+      }
       in.skipRawBytes(length);
       return field.isPackable() ? length : 0;
     }

@@ -9,11 +9,19 @@ import io.millrace.protocol.message.ResponseContext;
 /** Converts between the public error types and their wire form. */
 public final class Errors {
 
+  /** A text may quote the request, and a response can have a text for each of 2,000 partitions. */
+  private static final int MAX_TEXT_CHARS = 2000;
+
   private Errors() {}
 
   /** Returns the wire form of an error. The text should give the value, limit and remedy. */
   public static ErrorInfo info(ErrorCode code, String text) {
-    return ErrorInfo.newBuilder().setCode(code.number()).setText(text == null ? "" : text).build();
+    String shown = text == null ? "" : text;
+    if (shown.length() > MAX_TEXT_CHARS) {
+      int half = MAX_TEXT_CHARS / 2; // The remedy is at the end.
+      shown = shown.substring(0, half) + " ... " + shown.substring(shown.length() - half);
+    }
+    return ErrorInfo.newBuilder().setCode(code.number()).setText(shown).build();
   }
 
   /** Returns the exception for a received error. */

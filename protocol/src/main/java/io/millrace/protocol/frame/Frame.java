@@ -17,6 +17,9 @@ public final class Frame implements ReferenceCounted {
   /** The maximum number of list elements in a request's header, at all depths. */
   static final int MAX_REQUEST_ELEMENTS = 250_000;
 
+  /** The maximum size of a string or bytes field in a request's header, as in Kafka's protocol. */
+  static final int MAX_FIELD_BYTES = 32 << 10;
+
   /** Headers up to this size are cheap to parse, whatever they contain. */
   private static final int SMALL_HEADER_BYTES = 16 << 10;
 
@@ -64,8 +67,11 @@ public final class Frame implements ReferenceCounted {
   public <M extends Message> M header(Parser<M> parser) throws MalformedFrameException {
     try {
       CodedInputStream in = headerInput();
-      boolean largeRequest = !response && headerBytes > SMALL_HEADER_BYTES;
-      M message = (largeRequest ? bounded(parser) : parser).parseFrom(in);
+      if (!response && headerBytes > SMALL_HEADER_BYTES) {
+        checkSize(parser);
+      }
+      // The unknown fields of a request would be stored along with its settings.
+      M message = (response ? parser : DiscardUnknownFieldsParser.wrap(parser)).parseFrom(in);
       in.checkLastTagWas(0);
       return message;
     } catch (IOException e) {
@@ -81,8 +87,8 @@ public final class Frame implements ReferenceCounted {
     }
   }
 
-  /** Checks the number of elements, and returns a parser that does not store unknown fields. */
-  private <M extends Message> Parser<M> bounded(Parser<M> parser) throws IOException {
+  /** Checks the number of list elements and the size of each field, without parsing them. */
+  private void checkSize(Parser<? extends Message> parser) throws IOException {
     var type = parser.parseFrom(new byte[0]).getDescriptorForType();
     int elements = ElementCounter.count(headerInput(), type);
     if (elements > MAX_REQUEST_ELEMENTS) {
@@ -90,7 +96,6 @@ public final class Frame implements ReferenceCounted {
           "it has %d list elements, the limit is %d. Split the request"
               .formatted(elements, MAX_REQUEST_ELEMENTS));
     }
-    return DiscardUnknownFieldsParser.wrap(parser);
   }
 
   private CodedInputStream headerInput() {

@@ -42,6 +42,24 @@ class LargeHeaderTest {
     assertThat(reparse(CommitRequest.parseFrom(emptyGroups)).getSerializedSize()).isZero();
   }
 
+  @Test
+  void unknownFieldsOfASmallHeaderAreNotStoredEither() throws Exception {
+    var withUnknownField = CommitRequest.parseFrom(HexFormat.of().parseHex("7801"));
+
+    assertThat(reparse(withUnknownField).getSerializedSize()).isZero();
+  }
+
+  @Test
+  void aLongStringIsRejectedAtAnyDepth() {
+    var request = CommitRequest.newBuilder();
+    request.getContextBuilder().setClientId("x".repeat(Frame.MAX_FIELD_BYTES));
+    assertThat(reparse(request.build())).isEqualTo(request.build());
+
+    request.getContextBuilder().setClientId("x".repeat(11 << 20));
+    assertThatThrownBy(() -> reparse(request.build()))
+        .hasMessageContaining("client_id has 11534336 bytes, the limit is 32768");
+  }
+
   private static void assertRejected(Message request) {
     assertThatThrownBy(() -> reparse(request))
         .isInstanceOf(MalformedFrameException.class)

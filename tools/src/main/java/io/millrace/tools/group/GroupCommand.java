@@ -15,6 +15,7 @@ import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.Deletion;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
 import java.time.Duration;
@@ -264,8 +265,7 @@ public final class GroupCommand {
 
     @Mixin private ConnectOptions connect;
 
-    @Parameters(paramLabel = "GROUP", description = "Consumer group name.")
-    private String group;
+    @Mixin private Deletion deletion;
 
     @Option(names = "--force", description = "Remove and fence active members.")
     private boolean force;
@@ -274,8 +274,25 @@ public final class GroupCommand {
       this.context = context;
     }
 
+    private static List<String> names(GroupAdmin.Listing listing) {
+      failIfIncomplete(listing.brokerErrors());
+      return listing.groups().stream()
+          .map(GroupAdmin.Group::name)
+          .filter(name -> !name.equals(DeadLetterTopics.PROGRESS_GROUP))
+          .toList();
+    }
+
     @Override
     public Integer call() throws InterruptedException {
+      if (deletion.isByPrefix()) {
+        deletion.deleteMatching(
+            context,
+            connect,
+            admin -> admin.groups().list().thenApply(Delete::names),
+            (admin, group) -> admin.groups().delete(group, force));
+        return ExitCodes.OK;
+      }
+      String group = deletion.name();
       try (MillraceClient client = connect.connect(context)) {
         GroupAdmin groups = client.admin().groups();
         // Describing the group first rejects a misspelled name.

@@ -2,11 +2,15 @@ package io.millrace.tools.queue;
 
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.Deletion;
+import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Output.Rows;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -150,18 +154,32 @@ public final class QueueCommand {
   }
 
   @Command(name = "delete", description = "Delete a queue. Its topic and dead letters are kept.")
-  static final class Delete extends QueueSubcommand {
-    @Parameters(index = "0", paramLabel = "NAME", description = "Queue name.")
-    private String name;
+  static final class Delete implements Callable<Integer> {
+    private final CommandContext context;
+    @Mixin private ConnectOptions connect;
+    @Mixin private Deletion deletion;
 
     Delete(CommandContext context) {
-      super(context);
+      this.context = context;
     }
 
     @Override
-    void run(QueueAdmin queues, Output output) throws InterruptedException {
-      await(queues.delete(name));
-      output.fields(Map.of("deleted", name));
+    public Integer call() throws InterruptedException {
+      if (deletion.isByPrefix()) {
+        deletion.deleteMatching(
+            context,
+            connect,
+            admin ->
+                admin
+                    .queues()
+                    .list()
+                    .thenApply(queues -> queues.stream().map(queue -> queue.name()).toList()),
+            (admin, name) -> admin.queues().delete(name));
+      } else {
+        connect.call(context, admin -> admin.queues().delete(deletion.name()));
+        context.output().fields(Map.of("deleted", deletion.name()));
+      }
+      return ExitCodes.OK;
     }
   }
 }

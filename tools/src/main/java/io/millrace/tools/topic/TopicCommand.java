@@ -10,6 +10,7 @@ import io.millrace.common.MillraceException;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.Deletion;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
 import java.util.LinkedHashMap;
@@ -35,14 +36,15 @@ import picocli.CommandLine.Parameters;
       RouteCommand.class,
       AlterCommand.class,
       TopicCommand.Delete.class,
-      DeleteRecordsCommand.class
+      DeleteRecordsCommand.class,
+      ExpireProducersCommand.class
     })
 public final class TopicCommand {
 
   private abstract static class WithAdmin implements Callable<Integer> {
     final CommandContext context;
 
-    @Mixin private ConnectOptions connect;
+    @Mixin ConnectOptions connect;
 
     WithAdmin(CommandContext context) {
       this.context = context;
@@ -125,8 +127,7 @@ public final class TopicCommand {
 
   @Command(name = "delete", description = "Permanently delete a topic and its records.")
   static final class Delete extends WithAdmin {
-    @Parameters(paramLabel = "TOPIC", description = "Topic name.")
-    private String topic;
+    @Mixin private Deletion deletion;
 
     Delete(CommandContext context) {
       super(context);
@@ -134,6 +135,11 @@ public final class TopicCommand {
 
     @Override
     public Integer call() throws InterruptedException {
+      if (deletion.isByPrefix()) {
+        deletion.deleteMatching(context, connect, Admin::listTopics, Admin::deleteTopic);
+        return ExitCodes.OK;
+      }
+      String topic = deletion.name();
       List<String> others =
           requestForTopic(
               topic,

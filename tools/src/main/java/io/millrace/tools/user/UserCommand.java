@@ -2,6 +2,7 @@ package io.millrace.tools.user;
 
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.Deletion;
 import io.millrace.tools.cli.Output.Rows;
 import java.io.IOException;
 import java.util.Map;
@@ -57,9 +58,21 @@ public final class UserCommand {
   @Command(
       name = "delete",
       description = "Delete and disconnect a user, and remove the user's ACLs.")
-  void delete(@Mixin UserName user, @Mixin ConnectOptions connect) throws InterruptedException {
-    connect.call(context, admin -> admin.security().deleteUser(user.name));
-    context.output().fields(Map.of("deleted", user.name));
+  void delete(@Mixin Deletion deletion, @Mixin ConnectOptions connect) throws InterruptedException {
+    if (deletion.isByPrefix()) {
+      deletion.deleteMatching(
+          context,
+          connect,
+          admin ->
+              admin
+                  .security()
+                  .listUsers()
+                  .thenApply(users -> users.stream().map(user -> user.name()).toList()),
+          (admin, name) -> admin.security().deleteUser(name));
+    } else {
+      connect.call(context, admin -> admin.security().deleteUser(deletion.name()));
+      context.output().fields(Map.of("deleted", deletion.name()));
+    }
   }
 
   @Command(name = "list", description = "List users. Only an administrator sees the others.")

@@ -8,6 +8,7 @@ import static org.apache.kafka.common.GroupState.STABLE;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
+import io.millrace.broker.limit.Limit;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.HashMap;
@@ -53,14 +54,15 @@ import org.apache.kafka.common.requests.JoinGroupRequest;
  */
 final class ClassicGroup {
 
-  static final int MAX_MEMBERS = 1000;
-
-  /** Limits subscriptions and assignments, because the group's log entry must fit in one frame. */
-  static final int MAX_BYTES = 2 << 20;
-
   private static final int MIN_SESSION_MILLIS = 500;
   private static final int MAX_SESSION_MILLIS = 3_600_000;
   private static final int PENDING_ID_BYTES = 400;
+
+  /** The heap usage of a member or of one of its protocols, without strings and payloads. */
+  private static final int OBJECT_BYTES = 256;
+
+  /** Strings and payloads are in the session and in the metadata, and strings can double. */
+  private static final long COPIES = 4;
 
   /** The group's view of the outside world. */
   interface Environment {
@@ -69,8 +71,8 @@ final class ClassicGroup {
     /** Returns an id that has never been used, and that starts with the prefix for readability. */
     String newMemberId(String prefix);
 
-    /** Returns the memory that is left for all groups together. */
-    long freeBytes();
+    /** Charges the size that the membership is about to have, or throws if it does not fit. */
+    void reserve(long bytes);
 
     /** Stores the images durably and in order. After a failure, the group must be closed. */
     CompletableFuture<Void> store(ClassicGroupImage image);
@@ -151,17 +153,18 @@ final class ClassicGroup {
       throw Errors.INCONSISTENT_GROUP_PROTOCOL.exception();
     }
     boolean isNew = known == null && joining.id().isEmpty();
-    if (isNew && members.size() + pendingIds.size() >= MAX_MEMBERS) {
+    if (isNew && members.size() + pendingIds.size() >= Limit.GROUP_MEMBERS.max()) {
       throw Errors.GROUP_MAX_SIZE_REACHED.exception();
     }
-    int replacedBytes =
-        known == null ? 0 : known.image.getSerializedSize() - known.image.getAssignment().size();
-    checkGrowth(joining.image.getSerializedSize() - replacedBytes);
+    long replacedBytes = known == null ? 0 : bytesWithoutAssignment(known.image);
+    long typeBytes = COPIES * (type.length() - protocolType.length());
+    long idBytes = isNew ? PENDING_ID_BYTES : 0;
+    checkGrowth(bytesWithoutAssignment(joining.image) - replacedBytes + typeBytes + idBytes);
   }
 
   private void checkGrowth(long addedBytes) {
-    if (addedBytes > 0 && addedBytes > Math.min(MAX_BYTES - bytes(), environment.freeBytes())) {
-      throw Errors.GROUP_MAX_SIZE_REACHED.exception();
+    if (addedBytes > 0) {
+      environment.reserve(bytes() + addedBytes);
     }
   }
 
@@ -298,7 +301,7 @@ final class ClassicGroup {
   }
 
   private void assign(List<SyncGroupRequestAssignment> assignments) {
-    checkGrowth(assignments.stream().mapToLong(each -> each.assignment().length).sum());
+    checkGrowth(COPIES * assignments.stream().mapToLong(each -> each.assignment().length).sum());
     for (SyncGroupRequestAssignment each : assignments) {
       if (members.containsKey(each.memberId())) {
         members.get(each.memberId()).assign(ByteString.copyFrom(each.assignment()));
@@ -497,14 +500,26 @@ final class ClassicGroup {
     return generation;
   }
 
+  boolean isRebalancing() {
+    return state == PREPARING_REBALANCE || state == COMPLETING_REBALANCE;
+  }
+
   /** Returns whether the group has no members and expects none. */
   boolean isUnused() {
     return members.isEmpty() && pendingIds.isEmpty();
   }
 
-  /** Returns the approximate size of the membership. */
+  /** Returns the approximate heap usage of the membership. */
   long bytes() {
-    return (long) pendingIds.size() * PENDING_ID_BYTES
-        + members.values().stream().mapToLong(member -> member.image.getSerializedSize()).sum();
+    long bytes = (long) pendingIds.size() * PENDING_ID_BYTES + COPIES * protocolType.length();
+    for (ClassicMember member : members.values()) {
+      bytes += bytesWithoutAssignment(member.image) + COPIES * member.image.getAssignment().size();
+    }
+    return bytes;
+  }
+
+  private static long bytesWithoutAssignment(ClassicMemberImage member) {
+    long serialized = member.toBuilder().clearAssignment().build().getSerializedSize();
+    return COPIES * serialized + OBJECT_BYTES * (2L + member.getProtocolsCount());
   }
 }

@@ -40,6 +40,7 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 
@@ -49,8 +50,10 @@ import org.apache.kafka.clients.consumer.OffsetAndMetadata;
  *
  * @param thread the coordinator thread
  * @param term the metadata term in which this broker is the coordinator
+ * @param owner returns the user whose quotas pay for the group and its offsets
  */
-record ClusterGroupStorage(BrokerServices services, Scheduler thread, long term, String group)
+record ClusterGroupStorage(
+    BrokerServices services, Scheduler thread, long term, String group, Supplier<String> owner)
     implements GroupStorage {
 
   /** The default of Kafka's {@code offsets.commit.timeout.ms}. */
@@ -77,9 +80,13 @@ record ClusterGroupStorage(BrokerServices services, Scheduler thread, long term,
 
   @Override
   public CompletableFuture<Long> append(MetadataCommand command) {
+    MetadataCommand.Builder owned = command.toBuilder();
+    if (command.hasUpdateGroup()) {
+      owned.getUpdateGroupBuilder().setOwner(owner.get());
+    }
     return services
         .metadataGroup()
-        .propose(command, term)
+        .propose(owned.build(), term)
         .thenApplyAsync(ClusterGroupStorage::appliedIndex, this::execute);
   }
 
@@ -115,7 +122,8 @@ record ClusterGroupStorage(BrokerServices services, Scheduler thread, long term,
       List<GroupPartition> batch,
       Map<GroupPartition, Optional<OffsetAndMetadata>> offsets,
       long fenceEpoch) {
-    var request = CommitRequest.newBuilder().setContext(CONTEXT).setGroup(group);
+    var request =
+        CommitRequest.newBuilder().setContext(CONTEXT).setGroup(group).setUser(owner.get());
     for (GroupPartition partition : batch) {
       OffsetAndMetadata offset = offsets.get(partition).orElseThrow();
       request

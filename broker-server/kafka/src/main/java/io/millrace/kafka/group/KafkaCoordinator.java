@@ -1,6 +1,7 @@
 package io.millrace.kafka.group;
 
 import io.millrace.broker.BrokerServices;
+import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
@@ -8,7 +9,11 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.group.GroupCoordinator;
 import io.millrace.broker.group.GroupRuntime;
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.LimitExceededException;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.protocol.message.GroupDescribeResponse;
 import java.util.HashMap;
@@ -21,6 +26,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.protocol.Errors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -38,8 +44,9 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
 
   private static final Logger LOG = LoggerFactory.getLogger(KafkaCoordinator.class);
 
-  private static final int MAX_GROUPS = 10_000;
-  private static final long MAX_BYTES = 32 << 20;
+  /** The heap usage of a loaded group without members. */
+  private static final long GROUP_BYTES = 1024;
+
   private static final int MAX_ID_PREFIX_CHARS = 100;
   private static final long NEVER = Long.MAX_VALUE;
   private static final long TICK_MILLIS = 100;
@@ -52,14 +59,21 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     final ReplicatedGroup replicated;
     final ClassicGroup membership;
     private final String name;
+    private final Quota.Account memory;
     private long expiryMillis = thread.nowMillis() + EXPIRY_MILLIS;
     private boolean deleting;
 
     private Group(String name) {
       this.name = name;
+      memory =
+          nativeGroups
+              .memory()
+              .account(entry(name) == null ? Quota.ANONYMOUS : entry(name).owner());
       replicated =
           new ReplicatedGroup(
-              name, entry(name), new ClusterGroupStorage(services, thread, term, name));
+              name,
+              entry(name),
+              new ClusterGroupStorage(services, thread, term, name, memory::owner));
       membership = new ClassicGroup(replicated.image(), this);
     }
 
@@ -76,9 +90,28 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     }
 
     @Override
-    public long freeBytes() {
-      return MAX_BYTES
-          - groups.values().stream().mapToLong(group -> group.membership.bytes()).sum();
+    public void reserve(long bytes) {
+      // A rebalance drops the assignments. They stay charged, so that it can finish at the limit.
+      try {
+        if (GROUP_BYTES + bytes > memory.bytes()) {
+          Limit.GROUP_BYTES.check(GROUP_BYTES + bytes);
+          memory.resize(GROUP_BYTES + bytes);
+        }
+      } catch (LimitExceededException e) {
+        throw rejection(Errors.GROUP_MAX_SIZE_REACHED, e);
+      }
+    }
+
+    /** Charges the present size, or keeps a larger reservation until a rebalance has ended. */
+    private void recharge() {
+      long bytes = GROUP_BYTES + membership.bytes();
+      memory.set(membership.isRebalancing() ? Math.max(bytes, memory.bytes()) : bytes);
+    }
+
+    /** Kafka's group responses have no error message, so the explanation goes to the log. */
+    private ApiException rejection(Errors error, LimitExceededException cause) {
+      rejections.recordEvent(memory.owner(), "Group " + name + ": " + cause.text());
+      return error.exception(cause.text());
     }
 
     @Override
@@ -102,6 +135,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   private final Scheduler thread;
   private final Map<String, Group> groups = new HashMap<>();
   private final AtomicBoolean tickScheduled = new AtomicBoolean();
+  private final DeduplicatingErrorLog rejections = new DeduplicatingErrorLog(LOG);
   private volatile boolean closed;
 
   /** The term in which the groups were loaded, or 0 if this broker is not the coordinator. */
@@ -179,19 +213,35 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   /**
    * Returns a group for writing, and creates it if necessary.
    *
+   * @param user pays for the group if it is new
    * @param conflict the error to throw if the group has native members
    */
-  Group acquire(String name, Errors conflict) {
-    Group group = get(name);
+  Group acquire(String name, String user, Errors conflict) {
+    Group group = acquire(get(name), conflict);
+    group.memory.adopt(user);
+    if (entry(name) == null && group.memory.bytes() == 0) {
+      try {
+        group.memory.resize(GROUP_BYTES + GroupCoordinator.EMPTY_GROUP_BYTES);
+      } catch (LimitExceededException e) {
+        if (group.isIdle()) {
+          unload(name);
+        }
+        throw group.rejection(Errors.POLICY_VIOLATION, e);
+      }
+    }
+    return group;
+  }
+
+  /** Keeps a group loaded, whatever the quota. */
+  private Group acquire(Group group, Errors conflict) {
+    String name = group.name;
     if (group.replicated.hasNativeMembers()) {
       throw conflict.exception();
     }
     if (group.deleting || nativeGroups.isHeld(name)) {
       throw Errors.COORDINATOR_LOAD_IN_PROGRESS.exception();
     }
-    if (groups.size() >= MAX_GROUPS && entry(name) == null && !groups.containsKey(name)) {
-      throw Errors.POLICY_VIOLATION.exception();
-    }
+
     groups.put(name, group);
     group.postponeExpiry();
     scheduleTick();
@@ -220,6 +270,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     Group group = groups.remove(name);
     group.membership.close();
     group.replicated.close();
+    group.memory.set(0);
   }
 
   private Optional<GroupDescribeResponse> describe(String name) {
@@ -242,7 +293,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
 
   /** Deletes a group without members, and its offsets. Joins and commits must wait meanwhile. */
   CompletableFuture<Void> delete(String name) {
-    Group group = acquire(name, Errors.NON_EMPTY_GROUP);
+    Group group = acquire(get(name), Errors.NON_EMPTY_GROUP);
     if (!group.membership.members().isEmpty()) {
       throw Errors.NON_EMPTY_GROUP.exception();
     }
@@ -303,10 +354,14 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     // Reload stale groups and load stored ones, so that sessions expire even without requests.
     List.copyOf(groups.keySet()).forEach(this::load);
     state().groups().keySet().forEach(this::load);
-    groups.values().removeIf(group -> group.isIdle() && !isStored(group.name));
+    groups.values().stream()
+        .filter(group -> group.isIdle() && !isStored(group.name))
+        .toList()
+        .forEach(group -> unload(group.name));
     for (Group group : groups.values()) {
       scheduleTick();
       group.membership.tick();
+      group.recharge();
       if (!expiring && group.isIdle() && thread.nowMillis() >= group.expiryMillis) {
         expire(group);
       }

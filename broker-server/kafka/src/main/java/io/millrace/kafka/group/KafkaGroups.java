@@ -167,7 +167,9 @@ public final class KafkaGroups implements AutoCloseable {
     }
     return coordinator.submit(
         () -> {
-          var group = coordinator.acquire(data.groupId(), Errors.INCONSISTENT_GROUP_PROTOCOL);
+          var group =
+              coordinator.acquire(
+                  data.groupId(), request.caller().user(), Errors.INCONSISTENT_GROUP_PROTOCOL);
           return group.membership.join(data.protocolType(), member.build(), request.version());
         });
   }

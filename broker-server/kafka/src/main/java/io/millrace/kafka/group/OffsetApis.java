@@ -3,7 +3,7 @@ package io.millrace.kafka.group;
 import io.millrace.broker.auth.Permission;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.partition.GroupOffsetManager;
+import io.millrace.broker.limit.Limit;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.KafkaRequest;
 import java.util.ArrayList;
@@ -68,7 +68,8 @@ record OffsetApis(KafkaCoordinator coordinator) {
   CompletableFuture<OffsetCommitResponseData> commit(
       KafkaRequest<OffsetCommitRequestData> request) {
     OffsetCommitRequestData data = request.data();
-    var group = coordinator.acquire(data.groupId(), Errors.UNKNOWN_MEMBER_ID);
+    var group =
+        coordinator.acquire(data.groupId(), request.caller().user(), Errors.UNKNOWN_MEMBER_ID);
     group.membership.checkCommit(
         data.memberId(),
         data.groupInstanceId(),
@@ -98,7 +99,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
       result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code());
     } else if (partition == null) {
       result.setErrorCode(Errors.UNKNOWN_TOPIC_OR_PARTITION.code());
-    } else if (metadata.length() > GroupOffsetManager.MAX_METADATA_CHARS) {
+    } else if (metadata.length() > Limit.COMMIT_METADATA_CHARS.max()) {
       result.setErrorCode(Errors.OFFSET_METADATA_TOO_LARGE.code());
     } else if (offset < 0) {
       // Clients read any negative offset as "none", and some commit one to reset a group.
@@ -173,10 +174,12 @@ record OffsetApis(KafkaCoordinator coordinator) {
 
   CompletableFuture<OffsetDeleteResponseData> delete(
       KafkaRequest<OffsetDeleteRequestData> request) {
-    var group = coordinator.acquire(request.data().groupId(), Errors.NON_EMPTY_GROUP);
-    if (coordinator.entry(request.data().groupId()) == null) {
+    String name = request.data().groupId();
+    coordinator.checkName(name);
+    if (coordinator.entry(name) == null) {
       throw Errors.GROUP_ID_NOT_FOUND.exception();
     }
+    var group = coordinator.acquire(name, request.caller().user(), Errors.NON_EMPTY_GROUP);
     Set<String> subscribed = new HashSet<>();
     for (ClassicMember member : group.membership.members()) {
       subscribed.addAll(

@@ -225,7 +225,7 @@ final class ReplicatedGroup {
     return switch (code) {
       case NONE -> Errors.NONE;
       case OFFSET_OUT_OF_RANGE -> Errors.OFFSET_OUT_OF_RANGE;
-      case REJECTED -> Errors.POLICY_VIOLATION; // The partition cannot hold more groups.
+      case LIMIT_EXCEEDED -> Errors.POLICY_VIOLATION;
       default -> Errors.COORDINATOR_LOAD_IN_PROGRESS; // Retriable.
     };
   }

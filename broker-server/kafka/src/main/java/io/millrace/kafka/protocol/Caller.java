@@ -3,6 +3,7 @@ package io.millrace.kafka.protocol;
 import io.millrace.broker.auth.Authorizer;
 import io.millrace.broker.auth.Permission;
 import io.millrace.broker.auth.Principal;
+import io.millrace.broker.limit.Quota;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 
@@ -12,6 +13,11 @@ import org.apache.kafka.common.protocol.Errors;
  * @param principal the user; null before the login, or if authentication is disabled
  */
 public record Caller(Authorizer authorizer, Principal principal, ApiKeys api) {
+
+  /** Returns the user whose {@link Quota} pays for the state that the request creates. */
+  public String user() {
+    return principal == null ? Quota.ANONYMOUS : principal.name();
+  }
 
   /** Decides without logging. Use it to filter listings. */
   public boolean allows(Permission permission, String name) {

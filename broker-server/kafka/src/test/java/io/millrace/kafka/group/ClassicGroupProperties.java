@@ -8,6 +8,7 @@ import static org.assertj.core.api.Assertions.catchThrowable;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
 import io.millrace.broker.cluster.metadata.message.ClassicProtocolImage;
+import io.millrace.broker.limit.Limit;
 import io.millrace.kafka.group.GroupSimulation.Client;
 import java.util.ArrayList;
 import java.util.List;
@@ -106,7 +107,7 @@ class ClassicGroupProperties {
     ClassicGroup group = simulation.group;
     var valid = member.image().clearMember();
     var other = ClassicProtocolImage.newBuilder().setName("other");
-    var huge = other.clone().setMetadata(ByteString.copyFrom(new byte[ClassicGroup.MAX_BYTES]));
+    var huge = other.clone().setMetadata(ByteString.copyFrom(new byte[4 << 20]));
 
     assertThat(join(group, "connect", valid)).isEqualTo(Errors.INCONSISTENT_GROUP_PROTOCOL);
     assertThat(join(group, "test", valid.clone().clearProtocols().addProtocols(other)))
@@ -119,7 +120,7 @@ class ClassicGroupProperties {
         .isEqualTo(Errors.GROUP_MAX_SIZE_REACHED);
     assertThat(catchThrowable(() -> group.checkCommit("", null, -1, 1)))
         .isInstanceOf(UnknownMemberIdException.class);
-    for (int i = 1; i < ClassicGroup.MAX_MEMBERS; i++) {
+    for (int i = 1; i < Limit.GROUP_MEMBERS.max(); i++) {
       assertThat(join(group, "test", valid)).isEqualTo(Errors.NONE);
     }
     assertThat(join(group, "test", valid)).isEqualTo(Errors.GROUP_MAX_SIZE_REACHED);

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
+import io.millrace.broker.limit.Limit;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
@@ -241,8 +242,10 @@ final class GroupSimulation implements ClassicGroup.Environment {
   }
 
   @Override
-  public long freeBytes() {
-    return Long.MAX_VALUE;
+  public void reserve(long bytes) {
+    if (bytes > Limit.GROUP_BYTES.max()) {
+      throw Errors.GROUP_MAX_SIZE_REACHED.exception();
+    }
   }
 
   @Override

@@ -7,6 +7,8 @@ import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.broker.state.message.GroupCommand;
@@ -38,7 +40,8 @@ class ReplicatedGroupProperties {
 
   private static final class Cluster implements GroupStorage {
     final List<Runnable> messages = new ArrayList<>();
-    final ConsumerGroupTable table = new ConsumerGroupTable(bytes -> {});
+    final ConsumerGroupTable table =
+        new ConsumerGroupTable(new Quota(Limit.OFFSET_MEMORY, 1 << 30));
     final Random random;
     ConsumerGroupEntry entry;
     long index;

@@ -10,6 +10,7 @@ import java.util.UUID;
  * @param maxFeatureLevel highest feature level that its software supports
  * @param draining whether it is being decommissioned
  * @param kafkaAddress the address for Kafka clients, or null without a Kafka listener
+ * @param maxPartitions the number of replicas that it can host, or {@link #UNKNOWN_LIMIT}
  */
 public record BrokerEntry(
     int id,
@@ -19,16 +20,20 @@ public record BrokerEntry(
     String version,
     int maxFeatureLevel,
     boolean draining,
-    HostPort kafkaAddress) {
+    HostPort kafkaAddress,
+    int maxPartitions) {
+
+  /** The broker was registered before it had a limit, and has not started since. */
+  public static final int UNKNOWN_LIMIT = 0;
 
   public BrokerEntry(
       int id, UUID incarnation, String host, int port, String version, int maxFeatureLevel) {
-    this(id, incarnation, host, port, version, maxFeatureLevel, false, null);
+    this(id, incarnation, host, port, version, maxFeatureLevel, false, null, UNKNOWN_LIMIT);
   }
 
   BrokerEntry draining(boolean drains) {
     return new BrokerEntry(
-        id, incarnation, host, port, version, maxFeatureLevel, drains, kafkaAddress);
+        id, incarnation, host, port, version, maxFeatureLevel, drains, kafkaAddress, maxPartitions);
   }
 
   /** Parses a stored address, which is empty if there is none. */

@@ -59,7 +59,8 @@ final class BrokerTransitions {
             command.getVersion(),
             command.getMaxFeatureLevel(),
             previous != null && previous.draining(),
-            BrokerEntry.parseAddress(command.getKafkaAddress()));
+            BrokerEntry.parseAddress(command.getKafkaAddress()),
+            command.getMaxPartitions());
     requireFeatureLevel(broker, state.featureLevel(), ErrorCode.UNSUPPORTED_VERSION);
     if (replacesDirectory) {
       for (RaftGroupId group : state.groupKeys()) {

@@ -22,6 +22,7 @@ import java.util.UUID;
  * @param topics every topic that the group has subscribed to, with its partition count at that time
  * @param subscriptions the members' distinct subscriptions; an empty group keeps its last ones
  * @param classic the membership if Kafka clients were the last to use the group, otherwise null
+ * @param owner the user whose quota the group counts against, or empty
  */
 public record ConsumerGroupEntry(
     String name,
@@ -30,7 +31,8 @@ public record ConsumerGroupEntry(
     NavigableMap<String, MemberEntry> members,
     NavigableMap<UUID, Integer> topics,
     List<Subscription> subscriptions,
-    ClassicGroupImage classic) {
+    ClassicGroupImage classic,
+    String owner) {
 
   public ConsumerGroupEntry {
     members = Collections.unmodifiableNavigableMap(members);
@@ -103,7 +105,8 @@ public record ConsumerGroupEntry(
         members,
         entry.topics,
         entry.subscriptions,
-        command.hasClassic() ? command.getClassic() : null);
+        command.hasClassic() ? command.getClassic() : null,
+        command.getOwner());
   }
 
   /** Returns the update that produces this state of a native group. */
@@ -112,6 +115,7 @@ public record ConsumerGroupEntry(
     return UpdateGroup.newBuilder()
         .setGroup(name)
         .setAssignor(assignor)
+        .setOwner(owner)
         .addAllMembers(image.getMembersList())
         .addAllTopics(image.getTopicsList())
         .addAllSubscriptions(image.getSubscriptionsList());
@@ -120,7 +124,11 @@ public record ConsumerGroupEntry(
   /** Returns the checkpoint form. Equal states serialize to equal bytes. */
   public GroupStateImage toImage() {
     GroupStateImage.Builder image =
-        GroupStateImage.newBuilder().setGroup(name).setEpoch(epoch).setAssignor(assignor);
+        GroupStateImage.newBuilder()
+            .setGroup(name)
+            .setEpoch(epoch)
+            .setAssignor(assignor)
+            .setOwner(owner);
     members.values().forEach(member -> image.addMembers(member.toImage()));
     topics.forEach(
         (id, partitions) ->
@@ -158,6 +166,7 @@ public record ConsumerGroupEntry(
         members,
         topics,
         subscriptions.stream().map(Subscription::of).toList(),
-        image.hasClassic() ? image.getClassic() : null);
+        image.hasClassic() ? image.getClassic() : null,
+        image.getOwner());
   }
 }

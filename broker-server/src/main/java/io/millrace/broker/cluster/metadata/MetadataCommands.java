@@ -64,6 +64,7 @@ public final class MetadataCommands {
                 .setKafkaAddress(Objects.toString(broker.kafkaAddress(), ""))
                 .setVersion(broker.version())
                 .setMaxFeatureLevel(broker.maxFeatureLevel())
+                .setMaxPartitions(broker.maxPartitions())
                 .setJoins(joins)
                 .addAllBootstrapVoters(bootstrapVoters))
         .build();

@@ -4,6 +4,8 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.broker.raft.RaftGroup;
@@ -139,6 +141,12 @@ public final class MetadataGroup implements ReplicaStateMachine {
 
   /** Proposes a command only if this broker is still the leader in the given term. */
   public CompletableFuture<ProposalOutcome> propose(MetadataCommand command, long term) {
+    try {
+      Limit.METADATA_ENTRY_BYTES.check(command.getSerializedSize());
+    } catch (LimitExceededException e) {
+      return CompletableFuture.completedFuture(
+          new ProposalOutcome.Applied(MetadataResults.error(e.code(), e.text())));
+    }
     Pending pending = new Pending();
     synchronized (proposeLock) {
       RaftGroup group = raft;

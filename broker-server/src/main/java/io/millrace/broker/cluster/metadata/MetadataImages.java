@@ -85,6 +85,7 @@ final class MetadataImages {
         .setVersion(broker.version())
         .setMaxFeatureLevel(broker.maxFeatureLevel())
         .setDraining(broker.draining())
+        .setMaxPartitions(broker.maxPartitions())
         .build();
   }
 
@@ -97,7 +98,8 @@ final class MetadataImages {
         image.getVersion(),
         image.getMaxFeatureLevel(),
         image.getDraining(),
-        BrokerEntry.parseAddress(image.getKafkaAddress()));
+        BrokerEntry.parseAddress(image.getKafkaAddress()),
+        image.getMaxPartitions());
   }
 
   private static TopicImage toImage(TopicEntry topic) {

@@ -6,7 +6,7 @@ import io.millrace.broker.raft.ProposalFailure;
 /** The outcome of proposing a metadata command. */
 public sealed interface ProposalOutcome {
 
-  /** The command was committed and applied. Its result may still be an error. */
+  /** The command has a final result. It was applied, or was rejected if the result is an error. */
   record Applied(MetadataResult result) implements ProposalOutcome {}
 
   record Failed(ProposalFailure failure) implements ProposalOutcome {}

@@ -15,7 +15,6 @@ public final class QueueRules {
   public static final long MIN_LEASE_MILLIS = 100;
   public static final long MAX_LEASE_MILLIS = TimeUnit.HOURS.toMillis(12);
 
-  private static final int MAX_QUEUES = 1000;
   private static final int MAX_ATTEMPTS = 1_000_000;
   private static final long MAX_DEDUP_WINDOW_MILLIS = TimeUnit.DAYS.toMillis(7);
   private static final int MAX_PATTERNS = 32;
@@ -47,10 +46,7 @@ public final class QueueRules {
           MetadataState.QUEUES_FEATURE_LEVEL);
     }
     checkConflicts(state, name, topic);
-    if (state.queues().size() >= MAX_QUEUES) {
-      throw new CommandRejectedException(
-          "the limit of %d queues is reached; delete unused queues", MAX_QUEUES);
-    }
+
     QueueSettings settings = withDefaults(given);
     checkSettings(settings);
     return QueueInfo.newBuilder().setName(name).setTopic(topic).setSettings(settings).build();

@@ -19,11 +19,9 @@ public record Subscription(List<String> topics, List<String> patterns, List<Stri
     excluded = List.copyOf(excluded);
   }
 
-  public long chars() {
-    return Stream.of(topics, patterns, excluded)
-        .flatMap(List::stream)
-        .mapToLong(String::length)
-        .sum();
+  /** Returns all topic names and patterns. */
+  public Stream<String> names() {
+    return Stream.of(topics, patterns, excluded).flatMap(List::stream);
   }
 
   public boolean covers(String topic) {

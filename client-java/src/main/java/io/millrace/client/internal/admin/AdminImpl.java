@@ -46,17 +46,13 @@ import java.util.concurrent.CompletableFuture;
 /** Implements {@link Admin} on top of the {@link RequestDriver}. */
 public final class AdminImpl implements Admin {
 
-  private static final PartitionCall.Format<DeleteRecordsPartition, ?, DeleteRecordsResult>
-      DELETE_RECORDS =
-          new PartitionCall.Format<>(
-              Api.DELETE_RECORDS,
-              (ctx, entries) ->
-                  DeleteRecordsRequest.newBuilder()
-                      .setContext(ctx)
-                      .addAllPartitions(entries)
-                      .build(),
-              DeleteRecordsResponse::getResultsList,
-              DeleteRecordsResult::getError);
+  static final PartitionCall.Format<DeleteRecordsPartition, ?, DeleteRecordsResult> DELETE_RECORDS =
+      new PartitionCall.Format<>(
+          Api.DELETE_RECORDS,
+          (ctx, entries) ->
+              DeleteRecordsRequest.newBuilder().setContext(ctx).addAllPartitions(entries).build(),
+          DeleteRecordsResponse::getResultsList,
+          DeleteRecordsResult::getError);
 
   final ClientContext context;
   private final RequestDriver requests;

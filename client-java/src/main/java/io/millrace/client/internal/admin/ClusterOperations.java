@@ -3,6 +3,7 @@ package io.millrace.client.internal.admin;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.ClusterView;
 import io.millrace.client.internal.metadata.PartitionCall;
@@ -11,6 +12,7 @@ import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.network.BrokerAddress;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
+import io.millrace.client.internal.util.Futures;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
@@ -18,6 +20,7 @@ import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.DecommissionAction;
 import io.millrace.protocol.message.DecommissionRequest;
+import io.millrace.protocol.message.DeleteRecordsPartition;
 import io.millrace.protocol.message.FaultsAction;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
@@ -36,6 +39,7 @@ import io.millrace.protocol.message.ReassignResponse;
 import io.millrace.protocol.message.RebuildReplicaRequest;
 import io.millrace.protocol.message.RecoverGroupRequest;
 import io.millrace.protocol.message.RecoverGroupResponse;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -90,6 +94,24 @@ public final class ClusterOperations {
     var groups =
         new GroupAdminImpl(context).groupsAt(partition, new ArrayList<>(), context.newDeadline());
     return context.callbacks().deliver(groups);
+  }
+
+  /** Makes every partition of a topic forget the producers that have been idle for this long. */
+  public CompletableFuture<Void> expireProducers(TopicDescription topic, Duration idle) {
+    var template =
+        DeleteRecordsPartition.newBuilder().setProducersIdleMillis(idle.toMillis()).build();
+    var results =
+        context
+            .requests()
+            .toLeaders(
+                AdminImpl.DELETE_RECORDS,
+                topic.partitions().stream()
+                    .map(each -> new TopicPartition(topic.name(), each.partition()))
+                    .toList(),
+                context.newDeadline(),
+                (tp, id) ->
+                    template.toBuilder().setTopicId(id).setPartition(tp.partition()).build());
+    return context.callbacks().deliver(Futures.all(results).thenApply(all -> null));
   }
 
   /** Asks a broker to read its replica and return digests for comparison with other replicas. */

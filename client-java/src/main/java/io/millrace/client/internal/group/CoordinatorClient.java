@@ -53,6 +53,7 @@ final class CoordinatorClient {
   private final MetadataCache metadata;
 
   private boolean running;
+  private boolean hasJoined;
   private boolean urgent;
   private boolean backingOff;
   private int inFlight;
@@ -145,6 +146,7 @@ final class CoordinatorClient {
   }
 
   private void apply(long requestNumber, GroupHeartbeatResponse response) {
+    hasJoined = true;
     failures = 0;
     lastError = "";
     lastResponseNanos = Ticks.now();
@@ -176,7 +178,13 @@ final class CoordinatorClient {
   }
 
   private void handleError(MillraceException error) {
-    if (GroupErrors.isFatal(error) || error.code() == ErrorCode.REJECTED) {
+    boolean overLimit = error.code() == ErrorCode.LIMIT_EXCEEDED;
+    if (overLimit && hasJoined) {
+      // A consumer that was running waits for room. Otherwise a flood would stop it for good.
+      if (!lastError.startsWith(error.code().name())) {
+        LOG.warn("Group {}: cannot rejoin, will retry: {}", config.group(), error.getMessage());
+      }
+    } else if (overLimit || GroupErrors.isFatal(error) || error.code() == ErrorCode.REJECTED) {
       session.fail(error instanceof BrokerErrorException e ? e.toPublic() : error);
       return;
     }

@@ -1,0 +1,61 @@
+package io.millrace.broker.group;
+
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.Subscription;
+
+/**
+ * Estimates the heap that a consumer group takes on the coordinator, which has the sessions as well
+ * as the replicated entry.
+ *
+ * <p>The estimate depends only on the members and the subscribed partitions. A heartbeat, a leave
+ * or a partition that changes its owner never raises it, so those succeed at the limit.
+ */
+final class GroupFootprint {
+
+  static final long GROUP_BYTES = 2048;
+
+  /** A member's entry and session, with its ids and {@link Heartbeat#MAX_NOTE_BYTES} of notes. */
+  private static final long MEMBER_BYTES = 6144;
+
+  /** A partition in the target assignment, and in the sessions of its old and new owner. */
+  private static final long PARTITION_BYTES = 400;
+
+  private static final long TOPIC_BYTES = 100;
+  private static final long STRING_BYTES = 48;
+
+  /** A subscription is in the member's entry, the group's entry and the last heartbeat. */
+  private static final long SUBSCRIPTION_COPIES = 3;
+
+  private GroupFootprint() {}
+
+  /** Returns the size of a group, which is null if it is not in the metadata log. */
+  static long of(ConsumerGroupEntry entry) {
+    if (entry == null) {
+      return GROUP_BYTES;
+    }
+    long bytes = GROUP_BYTES + TOPIC_BYTES * entry.topics().size();
+    if (entry.members().isEmpty()) {
+      return bytes + entry.subscriptions().stream().mapToLong(GroupFootprint::of).sum();
+    }
+    for (MemberEntry member : entry.members().values()) {
+      bytes += of(member.clientId(), member.subscription());
+      bytes += PARTITION_BYTES * member.target().size();
+    }
+    return bytes;
+  }
+
+  /** Returns the size of a member without its partitions. */
+  static long of(String clientId, Subscription subscription) {
+    return MEMBER_BYTES + of(clientId) + SUBSCRIPTION_COPIES * of(subscription);
+  }
+
+  private static long of(Subscription subscription) {
+    return subscription.names().mapToLong(GroupFootprint::of).sum();
+  }
+
+  /** Three bytes per character cover the string on the heap, and also its UTF-8 in a log entry. */
+  private static long of(String text) {
+    return STRING_BYTES + 3L * text.length();
+  }
+}

@@ -1,0 +1,113 @@
+package io.millrace.broker.limit;
+
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.ConfigKey;
+
+/**
+ * The limits on stored state. Each has a subject, a maximum and a remedy, which together form its
+ * error message and its row in the reference page. The maximum is fixed or a broker setting.
+ *
+ * <p>A limit on memory counts a fixed size for every object, so it also limits their number.
+ */
+public enum Limit {
+  // Topics
+  PARTITIONS(
+      "partition replicas on a broker",
+      BrokerConfig.MAX_PARTITIONS,
+      "Use fewer partitions, delete topics or add brokers"),
+  DELETED_REPLICAS(
+      "replicas of deleted topics that their brokers have not removed yet",
+      20_000,
+      "Start or decommission the brokers that are down"),
+  PRODUCER_MEMORY(
+      "bytes of producer state on a broker",
+      BrokerConfig.PRODUCER_MEMORY_BYTES,
+      "Reuse producers, or remove idle ones with `topic expire-producers`"),
+
+  // Consumer groups
+  GROUP_MEMORY(
+      "bytes of consumer groups in the cluster",
+      BrokerConfig.GROUP_MEMORY_BYTES,
+      "Delete unused groups with `group delete`"),
+  GROUP_BYTES(
+      "bytes of one consumer group", 12 << 20, "Use fewer members or smaller subscriptions"),
+  GROUP_MEMBERS("members of one consumer group", 1000, "Use fewer members with more workers"),
+  SUBSCRIBED_NAMES("topics and patterns of one member", 1000, "Subscribe by pattern"),
+  CLIENT_ID_CHARS("characters in a member's client id", 1024, "Use a shorter client.id"),
+  OFFSET_MEMORY(
+      "bytes of committed offsets on a broker",
+      BrokerConfig.OFFSET_MEMORY_BYTES,
+      "Delete unused groups with `group delete`"),
+  COMMIT_METADATA_CHARS("characters of metadata in a commit", 4096, "Commit less metadata"),
+
+  // Queues
+  QUEUES("queues", 1000, "Delete unused queues"),
+  QUEUE_PARTITIONS(
+      "replicas on a broker, counted once for each queue on their topic",
+      BrokerConfig.MAX_PARTITIONS,
+      "Delete queues, or use topics with fewer partitions"),
+  QUEUE_DEFINITION_BYTES("bytes of queue definitions", 2 << 20, "Delete queues or their filters"),
+
+  // The rest of the metadata
+  USER_BYTES("bytes of users and ACLs", 8 << 20, "Delete users, or grant access by prefix"),
+  /** Followers cannot receive an entry above the frame size, and it would block all later ones. */
+  METADATA_ENTRY_BYTES("bytes in one metadata change", 8 << 20, "Split the change");
+
+  private final String subject;
+  private final long fixedMax;
+  private final ConfigKey<? extends Number> setting;
+  private final String remedy;
+
+  Limit(String subject, long fixedMax, String remedy) {
+    this.subject = subject;
+    this.fixedMax = fixedMax;
+    this.setting = null;
+    this.remedy = remedy;
+  }
+
+  Limit(String subject, ConfigKey<? extends Number> setting, String remedy) {
+    this.subject = subject;
+    this.fixedMax = 0;
+    this.setting = setting;
+    this.remedy = remedy + ", or raise the heap size or " + setting.name();
+  }
+
+  /** Returns the maximum of a fixed limit. */
+  public long max() {
+    if (setting != null) {
+      throw new IllegalStateException(this + " depends on " + setting.name());
+    }
+    return fixedMax;
+  }
+
+  /** Returns the maximum on a broker with the given settings. */
+  public long max(BrokerConfig config) {
+    return setting == null ? fixedMax : config.get(setting).longValue();
+  }
+
+  /** Throws {@link LimitExceededException} if the value is above this fixed limit. */
+  public void check(long value) {
+    check(value, max(), "");
+  }
+
+  /**
+   * Throws {@link LimitExceededException} if the value is above the given maximum.
+   *
+   * @param whose tells whose maximum it is, such as {@code " for broker 2"}; may be empty
+   */
+  public void check(long value, long max, String whose) {
+    if (value > max) {
+      throw new LimitExceededException(
+          "There would be %s %s, but the limit%s is %s. %s"
+              .formatted(value, subject, whose, max, remedy));
+    }
+  }
+
+  String subject() {
+    return subject;
+  }
+
+  String remedy() {
+    return remedy;
+  }
+}

@@ -1,0 +1,74 @@
+package io.millrace.broker.limit;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
+
+import java.util.ArrayList;
+import java.util.List;
+import net.jqwik.api.Example;
+import net.jqwik.api.ForAll;
+import net.jqwik.api.Property;
+import net.jqwik.api.constraints.IntRange;
+
+class QuotaProperties {
+  private static final long LIMIT = 1600;
+  private static final List<String> OWNERS = List.of(Quota.ANONYMOUS, "billing", "shipping");
+
+  private final Quota quota = new Quota(Limit.OFFSET_MEMORY, LIMIT);
+
+  @Property
+  void usageIsTheSumOfTheAccountsAndNeverExceedsTheLimit(
+      @ForAll List<@IntRange(max = 6 * 900) Integer> steps) {
+    Quota shared = new Quota(Limit.OFFSET_MEMORY, LIMIT);
+    List<Quota.Account> accounts = new ArrayList<>();
+    for (int i = 0; i < 6; i++) {
+      accounts.add(shared.account(OWNERS.get(i % 3)));
+    }
+    for (int step : steps) {
+      Quota.Account account = accounts.get(step % 6);
+      long before = account.bytes();
+      long wanted = step / 6;
+      boolean fits = wanted <= before || wanted - before <= account.room();
+
+      Throwable rejection = catchThrowable(() -> account.resize(wanted));
+
+      assertThat(rejection == null).isEqualTo(fits);
+      assertThat(account.bytes()).isEqualTo(fits ? wanted : before);
+      assertThat(shared.total().used())
+          .isEqualTo(accounts.stream().mapToLong(Quota.Account::bytes).sum())
+          .isLessThanOrEqualTo(LIMIT);
+    }
+  }
+
+  @Example
+  void eachGreedyOwnerLeavesAQuarter() {
+    assertThat(List.of(fill("billing"), fill("shipping"), fill("audit")))
+        .containsExactly(1200L, 300L, 75L);
+    assertThat(fill(Quota.ANONYMOUS)).isEqualTo(25);
+  }
+
+  @Example
+  void errorNamesTheValueTheLimitAndTheRemedy() {
+    assertThatThrownBy(() -> quota.acquire("billing", 1201))
+        .hasMessage(
+            "LIMIT_EXCEEDED: There would be 1201 bytes of committed offsets on a broker, but the"
+                + " limit for billing alone is 1200. Delete unused groups with `group delete`, or"
+                + " raise the heap size or offset.memory.bytes");
+  }
+
+  @Example
+  void stateAboveTheLimitCanShrink() {
+    Quota.Account account = quota.account("billing");
+    account.set(3 * LIMIT);
+
+    account.resize(2 * LIMIT);
+
+    assertThat(quota.used("billing")).isEqualTo(2 * LIMIT);
+  }
+
+  private long fill(String owner) {
+    while (catchThrowable(() -> quota.acquire(owner, 1)) == null) {}
+    return quota.used(owner);
+  }
+}

@@ -1,0 +1,102 @@
+package io.millrace.tools.cli;
+
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.common.MillraceException;
+import io.millrace.tools.cli.Output.Rows;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.List;
+import java.util.concurrent.Future;
+import java.util.function.BiFunction;
+import java.util.function.Function;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/**
+ * The arguments of a {@code delete} command: one name, or a prefix. A prefix removes a flood of
+ * objects with one command, because ACLs confine a user's names to prefixes too.
+ */
+public final class Deletion {
+
+  /** Deletions that are in flight together share their fsyncs. */
+  private static final int IN_FLIGHT = 64;
+
+  @Parameters(arity = "0..1", paramLabel = "NAME", description = "The name to delete.")
+  private String name;
+
+  @Option(
+      names = "--prefix",
+      paramLabel = "TEXT",
+      description = "Instead of one name, delete all that start with this text.")
+  private String prefix;
+
+  @Option(names = "--dry-run", description = "With --prefix: only list what would be deleted.")
+  private boolean dryRun;
+
+  /** Returns whether a prefix was given, or throws {@link UsageException}. */
+  public boolean isByPrefix() {
+    if ((name == null) == (prefix == null)) {
+      throw new UsageException("give either a NAME or --prefix");
+    }
+    if (prefix == null && dryRun) {
+      throw new UsageException("--dry-run needs --prefix");
+    }
+    if (prefix != null && prefix.isEmpty()) {
+      throw new UsageException("--prefix is empty, which would delete everything");
+    }
+    return prefix != null;
+  }
+
+  public String name() {
+    return name;
+  }
+
+  /**
+   * Deletes every name with the prefix, and prints a row for each. It continues after a failure,
+   * and then fails the command.
+   *
+   * @param list returns all names of this kind
+   */
+  public void deleteMatching(
+      CommandContext context,
+      ConnectOptions connect,
+      Function<Admin, Future<List<String>>> list,
+      BiFunction<Admin, String, Future<?>> delete)
+      throws InterruptedException {
+    Duration timeout = connect.requestTimeout();
+    var rows = Rows.of("name", "deleted", "error");
+    int failures = 0;
+    try (MillraceClient client = connect.connect(context)) {
+      List<String> names =
+          Calls.await(list.apply(client.admin()), timeout).stream()
+              .filter(each -> each.startsWith(prefix))
+              .toList();
+      Deque<Future<?>> inFlight = new ArrayDeque<>();
+      for (int done = 0; done < names.size() && !dryRun; done++) {
+        while (inFlight.size() < Math.min(IN_FLIGHT, names.size() - done)) {
+          inFlight.add(delete.apply(client.admin(), names.get(done + inFlight.size())));
+        }
+        try {
+          Calls.await(inFlight.remove(), timeout);
+          rows.add(names.get(done), true, null);
+        } catch (MillraceException e) {
+          rows.add(names.get(done), false, e.getMessage());
+          failures++;
+        }
+        if (context.progress().due()) {
+          context.progress().show("deleted %d of %d", done + 1 - failures, names.size());
+        }
+      }
+      if (dryRun) {
+        names.forEach(each -> rows.add(each, false, null));
+      }
+    }
+    context.progress().clear();
+    context.output().rows(rows);
+    if (failures > 0) {
+      throw new CommandException("%d deletions failed; repeating the command is safe", failures);
+    }
+  }
+}

@@ -1,0 +1,298 @@
+package io.millrace.tools;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.catchThrowable;
+import static org.awaitility.Awaitility.await;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.Message;
+import io.millrace.broker.net.RawClient;
+import io.millrace.broker.partition.PartitionId;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Acl;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.QueueSpec;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.internal.admin.ClusterOperations;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.common.Compression;
+import io.millrace.common.TopicPartition;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.BatchWriter;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.CommitRequest;
+import io.millrace.protocol.message.Gauge;
+import io.millrace.protocol.message.GroupHeartbeatRequest;
+import io.millrace.protocol.message.HeartbeatKind;
+import io.millrace.protocol.message.ProduceRequest;
+import io.millrace.protocol.message.QueueReceiveRequest;
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.Future;
+import java.util.function.IntFunction;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
+
+/** Fills every limit at once on broker processes with a 256 MB heap and default settings. */
+@Tag("faults")
+@Timeout(1800)
+class LimitsIT {
+  private static final int PARTITIONS = 100;
+  private static final List<String> TOPICS = List.of("flood-a", "flood-b", "flood-c", "flood-d");
+  private static final Duration PATIENCE = Duration.ofMinutes(5);
+  private static final byte[] VALUE = "value".getBytes(UTF_8);
+
+  @RegisterExtension static final RunningCluster CLUSTER = new RunningCluster(3);
+
+  private MillraceClient client;
+  private Admin admin;
+  private int counter;
+
+  @Test
+  void clusterServesRestartsAndResyncsAtAllLimitsAndTheFloodCanBeRemoved() throws Exception {
+    try (var connected = MillraceClient.connect("127.0.0.1:" + CLUSTER.basePort());
+        var producer = connected.producer()) {
+      client = connected;
+      admin = connected.admin();
+      CLUSTER.succeed("topic", "create", "orders");
+      assertServes(producer);
+
+      fillTopicsAndQueues();
+      fillUsers();
+      fillQueueMemory();
+      fillProducers();
+      fillOffsets();
+      fillGroups();
+
+      assertServes(producer);
+
+      CLUSTER.succeed("cluster", "down");
+      CLUSTER.succeed("cluster", "up", "--timeout", "5m");
+      awaitHealthy();
+      assertServes(producer);
+
+      CLUSTER.succeed("cluster", "stop", "3");
+      CLUSTER.succeed("cluster", "wipe", "3");
+      CLUSTER.succeed("cluster", "start", "3", "--timeout", "5m");
+      awaitHealthy();
+      await().atMost(PATIENCE).until(() -> usage(3, "offsets") > 0.9);
+      assertServes(producer);
+
+      removeTheFlood();
+    }
+    for (int broker = 1; broker <= 3; broker++) {
+      assertThat(Files.readString(CLUSTER.home().resolve("broker-" + broker + "/log/broker.out")))
+          .doesNotContain("OutOfMemoryError");
+    }
+  }
+
+  /** The producer and the group existed before the flood, so they must keep working. */
+  private static void assertServes(Producer<byte[], byte[]> producer) throws Exception {
+    producer.send(ProducerRecord.of("orders", null, VALUE)).get();
+    var consumed = CLUSTER.succeed("consume", "orders", "--group", "billing", "--max", "1");
+    assertThat(consumed.out()).isEqualTo("value\n");
+  }
+
+  private void fillTopicsAndQueues() throws Exception {
+    for (String topic : TOPICS) {
+      admin.createTopic(TopicSpec.of(topic, PARTITIONS, 3)).get();
+    }
+    awaitHealthy();
+    untilRejected(i -> admin.queues().create(QueueSpec.of("flood-q" + i, TOPICS.get(0))));
+    assertThat(admin.listTopics().get()).filteredOn(name -> name.endsWith(".dlq")).hasSize(5);
+    untilRejected(i -> admin.createTopic(TopicSpec.of("flood-t" + i, 53, 3)));
+    assertThat(CLUSTER.fail("topic", "create", "one-more")).contains("513", "max.partitions");
+    awaitHealthy();
+  }
+
+  private void fillUsers() throws Exception {
+    admin.security().createUser("flood-user").get();
+    untilRejected(
+        i ->
+            admin
+                .security()
+                .grant(
+                    IntStream.range(0, 3000)
+                        .mapToObj(n -> Acl.topic("flood-user", Acl.Operation.READ, i + "-" + n))
+                        .toArray(Acl[]::new)));
+  }
+
+  /** Invents producer ids. Four topics that grow evenly can take 12/13 of the budget. */
+  private void fillProducers() throws Exception {
+    List<ByteString> topicIds = List.of(idOf(0), idOf(1), idOf(2), idOf(3));
+    fill(
+        "producers",
+        () -> {
+          var request = ProduceRequest.newBuilder();
+          var payload = new ByteArrayOutputStream();
+          for (int i = 0; i < 2000; i++) {
+            var writer = new BatchWriter(Compression.NONE, 1024);
+            writer.tryAppend(System.currentTimeMillis(), null, VALUE, List.of());
+            ByteBuffer batch = writer.build(1_000_000L + counter++, (short) 0, 0);
+            request
+                .addBatchesBuilder()
+                .setTopicId(topicIds.get(i / PARTITIONS % TOPICS.size()))
+                .setPartition(i % PARTITIONS)
+                .setSize(batch.remaining())
+                .setCrc(BatchHeader.crc(batch, batch.position()));
+            payload.write(ByteString.copyFrom(batch).toByteArray());
+          }
+          return sendToAll(ApiKind.PRODUCE, List.of(request.build()), payload.toByteArray());
+        });
+  }
+
+  /** Takes leases for an hour, and never settles them. */
+  private void fillQueueMemory() throws Exception {
+    CLUSTER.succeedWith("job\n".repeat(100_000), "produce", TOPICS.get(0));
+    fill(
+        "queues",
+        () -> sendToAll(ApiKind.QUEUE_RECEIVE, generate(5 * PARTITIONS, this::lease), new byte[0]));
+  }
+
+  private Message lease(int number) {
+    return QueueReceiveRequest.newBuilder()
+        .setQueue("flood-q" + number % 5)
+        .addPartitions(number / 5 % PARTITIONS)
+        .setLease(number + 1)
+        .setLeaseMillis(3_600_000)
+        .setMaxRecords(10_000)
+        .build();
+  }
+
+  private void fillOffsets() throws Exception {
+    ByteString topicId = idOf(1);
+    IntFunction<Message> commit =
+        number -> {
+          var request = CommitRequest.newBuilder().setGroup("flood-o" + number);
+          for (int partition = 0; partition < PARTITIONS; partition++) {
+            request.addPartitionsBuilder().setTopicId(topicId).setPartition(partition);
+          }
+          return request.build();
+        };
+    fill("offsets", () -> sendToAll(ApiKind.COMMIT, generate(50, commit), new byte[0]));
+    var partition = new TopicPartition(TOPICS.get(1), 0);
+    untilRejected(i -> admin.markProcessed("flood-last" + i, partition, 0, List.of()));
+  }
+
+  /** Mixes long subscriptions, many partitions and many small groups. */
+  private void fillGroups() throws Exception {
+    IntFunction<Message> join =
+        number -> {
+          var request =
+              GroupHeartbeatRequest.newBuilder()
+                  .setKind(HeartbeatKind.HEARTBEAT_JOIN)
+                  .setGroup("flood-g" + number)
+                  .setMember("member")
+                  .setSessionTimeoutMillis(3_600_000)
+                  .addPatterns(number % 50 == 0 ? "flood-*" : "orders");
+          for (int i = 0; i < (number % 200 == 1 ? 999 : 0); i++) {
+            request.addExcluded("%0249d".formatted(i));
+          }
+          return request.build();
+        };
+    // The group billing gives back its member's share when it leaves, and needs it to join again.
+    var placeholder = ((GroupHeartbeatRequest) join.apply(1)).toBuilder().setGroup("placeholder");
+    sendToAll(ApiKind.GROUP_HEARTBEAT, List.of(placeholder.build()), new byte[0]);
+    fill("groups", () -> sendToAll(ApiKind.GROUP_HEARTBEAT, generate(200, join), new byte[0]));
+    sendToAll(ApiKind.GROUP_HEARTBEAT, generate(200, join), new byte[0]);
+    assertThat(CLUSTER.fail("consume", "flood-a", "--group", "new", "--timeout", "5m"))
+        .contains("bytes of consumer groups", "group.memory.bytes");
+    CLUSTER.succeed("group", "delete", "placeholder", "--force");
+  }
+
+  private void removeTheFlood() throws Exception {
+    CLUSTER.succeed("group", "delete", "--prefix", "flood-", "--force");
+    CLUSTER.succeed("queue", "delete", "--prefix", "flood-");
+    CLUSTER.succeed("user", "delete", "--prefix", "flood-");
+    for (String topic : TOPICS) {
+      CLUSTER.succeed("topic", "expire-producers", topic, "--idle", "0s");
+    }
+    for (String budget : List.of("groups", "offsets", "producers", "queues")) {
+      await(budget).atMost(PATIENCE).until(() -> highestUsage(budget) < 0.01);
+    }
+    CLUSTER.succeed("topic", "delete", "--prefix", "flood-");
+
+    assertThat(admin.listTopics().get()).containsExactly("orders");
+    CLUSTER.succeed("topic", "create", "one-more");
+    CLUSTER.succeedWith("new\n", "produce", "one-more");
+    assertThat(CLUSTER.succeed("consume", "one-more", "--group", "new", "--max", "1").out())
+        .isEqualTo("new\n");
+  }
+
+  private static void untilRejected(IntFunction<Future<?>> request) {
+    Throwable failure = null;
+    for (int i = 0; i < 10_000 && failure == null; i++) {
+      failure = catchThrowable(request.apply(i)::get);
+    }
+    assertThat(failure).hasMessageContaining("LIMIT_EXCEEDED");
+  }
+
+  /** Repeats a burst of requests until a budget is nearly full, and checks that it holds. */
+  private void fill(String budget, Callable<?> burst) throws Exception {
+    await(budget)
+        .atMost(PATIENCE)
+        .pollInSameThread()
+        .until(
+            () -> {
+              burst.call();
+              return highestUsage(budget) > 0.9;
+            });
+    burst.call();
+    assertThat(highestUsage(budget)).as(budget).isLessThan(budget.equals("queues") ? 1.75 : 1.05);
+  }
+
+  private List<Message> generate(int count, IntFunction<Message> request) {
+    return IntStream.range(0, count).mapToObj(i -> request.apply(counter++)).toList();
+  }
+
+  /** Sends the requests to every broker, of which only the leader acts on each. */
+  private static Void sendToAll(ApiKind kind, List<Message> requests, byte[] payload)
+      throws IOException {
+    for (int broker = 0; broker < 3; broker++) {
+      try (var raw =
+          new RawClient(new InetSocketAddress("127.0.0.1", CLUSTER.basePort() + broker))) {
+        raw.hello();
+        for (Message request : requests) {
+          raw.send(kind, 2, request, payload);
+        }
+        for (int i = 0; i < requests.size(); i++) {
+          raw.read();
+        }
+      }
+    }
+    return null;
+  }
+
+  private ByteString idOf(int topic) throws Exception {
+    return PartitionId.toBytes(admin.describeTopic(TOPICS.get(topic)).get().id());
+  }
+
+  private double highestUsage(String budget) throws Exception {
+    return Math.max(usage(1, budget), Math.max(usage(2, budget), usage(3, budget)));
+  }
+
+  private double usage(int broker, String budget) throws Exception {
+    Map<String, Long> gauges =
+        ClusterOperations.of(client.admin()).brokerStatus(broker).get().getGaugesList().stream()
+            .collect(Collectors.toMap(Gauge::getName, Gauge::getUsed, (first, second) -> first));
+    return (double) gauges.get("millrace.budget.used.bytes,budget=" + budget)
+        / gauges.get("millrace.budget.limit.bytes,budget=" + budget);
+  }
+
+  private static void awaitHealthy() {
+    await().atMost(PATIENCE).until(() -> CLUSTER.run("cluster", "status").exitCode() == 0);
+  }
+}
