@@ -11,6 +11,6 @@ COPY docker/broker.properties /etc/millrace/
 ENV PATH=/opt/millrace/bin:$PATH
 RUN MILLRACE_CDS=wait millrace --version
 WORKDIR /var/lib/millrace
-RUN useradd --system --create-home millrace && mkdir data shared && chown -R millrace .
+RUN useradd --system --create-home millrace && mkdir -m 700 data shared && chown -R millrace .
 USER millrace
 CMD ["start-broker", "/etc/millrace/broker.properties"]

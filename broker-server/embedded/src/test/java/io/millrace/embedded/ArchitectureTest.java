@@ -111,7 +111,8 @@ class ArchitectureTest {
         .and()
         .resideOutsideOfPackages("..broker.config", "..broker.security")
         .and()
-        .haveNameNotMatching(".*\\.(LocalDisk|LocalFile|DirectoryLock|DataDirectory)(\\$.*)?")
+        .haveNameNotMatching(
+            ".*\\.(LocalDisk|LocalFile|PrivateFiles|DirectoryLock|DataDirectory)(\\$.*)?")
         .should()
         .accessClassesThat()
         .belongToAnyOf(

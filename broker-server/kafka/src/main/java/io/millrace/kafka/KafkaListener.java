@@ -2,7 +2,6 @@ package io.millrace.kafka;
 
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Listener;
-import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
@@ -35,9 +34,8 @@ public final class KafkaListener implements Listener {
     new FetchApi(broker, partitions).register(apis);
     new LogOffsetApis(broker, partitions).register(apis);
     groups = new KafkaGroups(broker, apis);
-    var budget = new ByteBudget(broker.config().get(BrokerConfig.NETWORK_IN_BYTES));
     var login = new KafkaLogin(broker.authorizer(), broker.authenticator());
-    var protocol = new KafkaProtocol(apis, login, budget, broker.meters());
+    var protocol = new KafkaProtocol(apis, login, broker.server().requestBudget(), broker.meters());
     HostPort forwarded = broker.config().get(BrokerConfig.KAFKA_FORWARDED_LISTEN);
     if (forwarded != null) {
       broker.server().listen(forwarded.resolve(), true, protocol);

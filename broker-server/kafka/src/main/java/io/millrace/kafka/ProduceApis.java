@@ -3,6 +3,7 @@ package io.millrace.kafka;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionWrites;
+import io.millrace.broker.auth.Authorizer;
 import io.millrace.broker.auth.Permission;
 import io.millrace.broker.partition.AppendOptions;
 import io.millrace.broker.partition.AppendResult;
@@ -67,6 +68,7 @@ final class ProduceApis {
         .metadataApis()
         .producerIds()
         .next()
+        .thenApply(request.caller()::assignProducerId)
         .thenApply(response::setProducerId)
         .exceptionally(
             unavailable -> response.setErrorCode(Errors.COORDINATOR_LOAD_IN_PROGRESS.code()));
@@ -88,6 +90,11 @@ final class ProduceApis {
       for (PartitionProduceData item : topic.partitionData()) {
         ByteBuffer batch = takeBatch(item);
         BatchId id = batch.remaining() < BatchHeader.SIZE ? null : BatchId.of(batch, 0);
+        if (id != null && !request.caller().authorizeProducerId(id.producerId())) {
+          String reason = Authorizer.explainProducerId(id.producerId());
+          writes.reject(denied(topic.name(), item).setErrorMessage(reason));
+          continue;
+        }
         Target target = new Target(topic.name(), item.index(), id);
         writes.start(
             topicId,

@@ -5,7 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.auth.Authorizer;
-import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Account;
+import io.millrace.broker.common.SharedBudget;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.CloseConnectionException;
 import io.millrace.kafka.protocol.KafkaLogin;
@@ -50,14 +51,15 @@ final class KafkaTarget implements FuzzTarget {
           MemoryRecords.EMPTY,
           new TreeMap<>());
 
-  private final ByteBudget budget = new ByteBudget(64 << 20);
+  private final SharedBudget budget = new SharedBudget(64 << 20, 0);
   private final KafkaProtocol protocol;
   private final Connection connection =
       (Connection)
           Proxy.newProxyInstance(
               Connection.class.getClassLoader(),
               new Class<?>[] {Connection.class},
-              (proxy, method, arguments) -> null);
+              (proxy, method, arguments) ->
+                  method.getName().equals("account") ? Account.NEW_CONNECTIONS : null);
 
   KafkaTarget() {
     ApiTable apis = new ApiTable();

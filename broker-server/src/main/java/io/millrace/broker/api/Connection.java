@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import io.millrace.broker.common.Account;
 import io.millrace.broker.security.PeerTranscript;
 import java.net.InetAddress;
 import java.util.Set;
@@ -30,8 +31,19 @@ public interface Connection {
   /** Returns the remote broker's id, or 0 unless the role is PEER. */
   int peerBrokerId();
 
-  /** Completes a client's handshake. */
+  /** Like {@link #acceptUser}, for a broker without logins. The connection has its own account. */
   void acceptClient();
+
+  /**
+   * Completes a client's handshake, and charges the connection and its requests to an account.
+   *
+   * @throws RequestRejectedException if the account has too many connections. The caller must
+   *     report that and close the connection.
+   */
+  void acceptUser(Account account);
+
+  /** Returns the account that this connection's requests are charged to. Thread-safe. */
+  Account account();
 
   /** Returns the names in the remote certificate, or null unless the connection uses peer TLS. */
   Set<String> certificateNames();

@@ -44,13 +44,23 @@ public final class FetchHandler implements RequestHandler {
         fetch(
             request.header(FetchRequest.parser()),
             (response, data) -> {
-              responded.complete(null);
+              if (!responded.complete(null)) {
+                data.release(); // The connection has just closed.
+                return;
+              }
               if (response.getContext().getThrottleMillis() > 0) {
                 request.connection().throttle(THROTTLE_MILLIS);
               }
               responder.respond(response, data.slices(), data::release);
             });
-    Runnable removeCloseListener = request.connection().onClose(cancel);
+    Runnable abandon =
+        () -> {
+          cancel.run();
+          if (responded.complete(null)) {
+            responder.noResponse();
+          }
+        };
+    Runnable removeCloseListener = request.connection().onClose(abandon);
     responded.thenRun(removeCloseListener);
   }
 

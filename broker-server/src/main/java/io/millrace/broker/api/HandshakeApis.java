@@ -58,7 +58,12 @@ public record HandshakeApis(
     }
     boolean loginRequired = request.connection().requiresLogin();
     if (!loginRequired) {
-      request.connection().acceptClient();
+      try {
+        request.connection().acceptClient();
+      } catch (RequestRejectedException e) {
+        responder.failAndClose(e.code(), e.getMessage());
+        return;
+      }
     }
     responder.respond(
         HelloResponse.newBuilder()

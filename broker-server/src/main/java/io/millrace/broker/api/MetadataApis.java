@@ -83,6 +83,7 @@ public record MetadataApis(
     responder.respondWhenDone(
         producerIds
             .next()
+            .thenApply(request.scope()::assignProducerId)
             .thenApply(id -> InitProducerIdResponse.newBuilder().setProducerId(id).build()));
   }
 

@@ -26,7 +26,8 @@ import java.util.function.Consumer;
  * result or the deadline passes.
  *
  * <p>Each batch is copied to the heap, because it must outlive the receive buffer. If the sizes do
- * not match the payload, the whole request is rejected. All other errors affect a single batch.
+ * not match the payload, or a producer id belongs to another user, the whole request is rejected.
+ * All other errors affect a single batch.
  */
 public final class ProduceHandler implements RequestHandler {
 
@@ -54,6 +55,7 @@ public final class ProduceHandler implements RequestHandler {
     ProduceRequest header = request.header(ProduceRequest.parser());
     ByteBuf payload = request.payload();
     check(header, payload.readableBytes());
+    checkProducerIds(header, payload, request.scope());
     PartitionWrites<ProduceResult> writes =
         new PartitionWrites<>(request.scope().writable(partitions), timer, header.getContext());
     int position = payload.readerIndex();
@@ -89,6 +91,16 @@ public final class ProduceHandler implements RequestHandler {
               + sum
               + " bytes, the payload has "
               + payloadBytes);
+    }
+  }
+
+  private static void checkProducerIds(ProduceRequest header, ByteBuf payload, Scope scope) {
+    int position = payload.readerIndex();
+    for (ProduceBatch batch : header.getBatchesList()) {
+      if (batch.getSize() >= BatchHeader.SIZE) { // The partition rejects a shorter batch.
+        scope.requireProducerId(payload.getLong(position + BatchHeader.PRODUCER_ID_OFFSET));
+      }
+      position += batch.getSize();
     }
   }
 

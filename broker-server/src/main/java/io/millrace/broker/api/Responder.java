@@ -14,7 +14,8 @@ import java.util.concurrent.RejectedExecutionException;
  * Sends the single response to a request. Thread-safe.
  *
  * <p>A second response releases its payload and throws {@link IllegalStateException}. A response to
- * a closed connection is dropped.
+ * a closed connection is dropped. Even then, a handler must respond or call {@link #noResponse},
+ * because the request counts against {@code network.request.bytes} until it does.
  */
 public interface Responder {
 
@@ -41,7 +42,7 @@ public interface Responder {
    */
   void respond(Message header, List<FetchSlice> slices, Runnable release);
 
-  /** Completes a one-way request. */
+  /** Completes a one-way request, or one whose connection has closed. */
   void noResponse();
 
   /** Responds with an error. */

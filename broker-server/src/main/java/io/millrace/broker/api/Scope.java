@@ -18,6 +18,14 @@ public interface Scope {
     return partitions;
   }
 
+  /** Turns a newly allocated producer id into one that only the caller may use. */
+  default long assignProducerId(long allocated) {
+    return allocated;
+  }
+
+  /** Throws {@link RequestRejectedException} if a producer id belongs to another user. */
+  default void requireProducerId(long producerId) {}
+
   default boolean canSeeGroup(String group) {
     return true;
   }

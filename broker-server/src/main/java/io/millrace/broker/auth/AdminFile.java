@@ -4,6 +4,7 @@ import io.millrace.broker.cluster.message.AlterUser;
 import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.PrivateFiles;
 import io.millrace.protocol.auth.Scram;
 import io.millrace.protocol.message.UserChange;
 import java.io.IOException;
@@ -27,6 +28,7 @@ public record AdminFile(Disk disk, Path dataDir) {
    */
   public void write(String user, char[] password, boolean reset) throws IOException {
     AlterUser command = command(user, password, reset);
+    PrivateFiles.restrict(dataDir); // An earlier release may have left it readable.
     new ChecksummedProperties(disk, path())
         .write(Map.of("command", HexFormat.of().formatHex(command.toByteArray())));
   }

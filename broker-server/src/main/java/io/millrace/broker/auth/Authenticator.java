@@ -7,7 +7,6 @@ import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.message.UserImage;
 import io.millrace.broker.cluster.metadata.Users;
-import io.millrace.broker.common.ConnectionEviction;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.auth.Scram;
@@ -15,8 +14,6 @@ import io.millrace.protocol.message.ScramCredential;
 import java.net.InetAddress;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.LongSupplier;
@@ -33,11 +30,7 @@ public final class Authenticator {
   private final UserDirectory directory;
   private final Authorizer authorizer;
   private final LoginLimiter limiter;
-  private final int maxPending;
   private final Map<Connection, Session> sessions = new ConcurrentHashMap<>();
-
-  /** Connections that may not have logged in yet, oldest first. Guarded by this. */
-  private final List<Connection> pending = new ArrayList<>();
 
   public Authenticator(
       BrokerConfig config,
@@ -47,20 +40,12 @@ public final class Authenticator {
     this.directory = directory;
     this.authorizer = authorizer;
     limiter = new LoginLimiter(config.get(BrokerConfig.AUTH_MAX_FAILED_LOGINS), clockMillis);
-    maxPending = config.get(BrokerConfig.AUTH_MAX_PENDING_CONNECTIONS);
   }
 
-  /** Starts the session of a new connection, and evicts another if too many have not logged in. */
-  public synchronized void open(Connection connection) {
+  /** Starts the session of a new connection. */
+  public void open(Connection connection) {
     sessions.put(connection, new Session(this, authorizer, connection));
     connection.onClose(() -> sessions.remove(connection));
-    pending.removeIf(each -> each.role().isAdmitted() || !sessions.containsKey(each));
-    pending.add(connection);
-    if (pending.size() > maxPending) {
-      Connection evicted = ConnectionEviction.evict(pending, Connection::address);
-      evicted.disconnect();
-      authorizer.logDenial(null, evicted.remote() + " exceeded auth.max.pending.connections");
-    }
   }
 
   /** Returns the session of a connection. A closed connection is anonymous. */

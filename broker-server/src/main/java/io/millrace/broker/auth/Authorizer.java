@@ -3,6 +3,7 @@ package io.millrace.broker.auth;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.message.UserImage;
 import io.millrace.broker.cluster.metadata.Users;
+import io.millrace.broker.common.Account;
 import io.millrace.broker.common.EventLog;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.AclEntry;
@@ -55,6 +56,30 @@ public final class Authorizer {
   public boolean canWriteAnyTopic(Principal principal) {
     return !enabled
         || hasAcl(principal, acl -> Permission.TOPIC_WRITE.isGrantedBy(acl, acl.getName()));
+  }
+
+  /** Returns the account that the connections and requests of a user are charged to. */
+  public Account accountOf(Principal principal) {
+    return new Account("user " + principal.name(), allows(principal, Permission.CLUSTER_ADMIN, ""));
+  }
+
+  /** Turns a newly allocated producer id into one that only this user may use. */
+  public long assignProducerId(Principal principal, long allocated) {
+    return enabled ? ProducerIdOwner.assign(principal.name(), allocated) : allocated;
+  }
+
+  /** Decides whether the user may send a batch with this producer id, and logs a denial. */
+  public boolean authorizeProducerId(Principal principal, long producerId) {
+    boolean allowed = !enabled || ProducerIdOwner.mayUse(principal.name(), producerId);
+    if (!allowed) {
+      logDenial(principal, explainProducerId(producerId));
+    }
+    return allowed;
+  }
+
+  /** Returns the error message for a denial by {@link #authorizeProducerId}. */
+  public static String explainProducerId(long producerId) {
+    return "Producer id %d belongs to another user. Request a new id".formatted(producerId);
   }
 
   /** Decides, and logs a denial with the name of the attempted action. */

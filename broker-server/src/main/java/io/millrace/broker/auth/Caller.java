@@ -93,6 +93,19 @@ final class Caller implements Scope {
     }
   }
 
+  @Override
+  public long assignProducerId(long allocated) {
+    return authorizer.assignProducerId(principal, allocated);
+  }
+
+  @Override
+  public void requireProducerId(long producerId) {
+    if (!authorizer.authorizeProducerId(principal, producerId)) {
+      throw new RequestRejectedException(
+          ErrorCode.NOT_AUTHORIZED, Authorizer.explainProducerId(producerId));
+    }
+  }
+
   /** Also returns the queue. Its id, if known, is the metadata index of its creation. */
   QueueInfo requireQueue(
       Permission permission,

@@ -11,6 +11,7 @@ import io.millrace.broker.api.Responder;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupDescribeResponse;
@@ -30,51 +31,112 @@ import io.millrace.protocol.message.QueueWhereResponse;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.TopicInfo;
 import io.netty.buffer.ByteBuf;
+import io.netty.util.ReferenceCountUtil;
 import java.util.List;
+import java.util.Set;
 import java.util.function.Function;
 
 /**
  * Removes the topics, groups and record keys that a caller may not see from a response.
  *
+ * <p>It fails closed. Like {@link RequestRules}, {@link #filter} has no default, so a new request
+ * kind does not compile until someone has decided what its response reveals. A response of an
+ * unexpected type, or with an unexpected payload, is replaced by SERVER_ERROR.
+ *
  * @param namedTopics whether the request is a METADATA request that names its topics
  */
-record ResponseFilter(Caller caller, boolean namedTopics, Responder responder)
+record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responder responder)
     implements Responder {
+
+  /** The kinds whose payload is records. Their rule requires read access to all of them. */
+  private static final Set<ApiKind> WITH_RECORDS = Set.of(ApiKind.FETCH, ApiKind.QUEUE_RECEIVE);
 
   ResponseFilter(Caller caller, RequestContext request, Responder responder) {
     this(
         caller,
+        request.frame().kind(),
         request.frame().kind() == ApiKind.METADATA
             && request.header(MetadataRequest.parser()).getTopicsCount() > 0,
         responder);
   }
 
+  /** Returns the part of a response that the caller may see. Its type is the kind's. */
   private Message filter(Message response) {
-    if (response instanceof MetadataResponse metadata) {
-      return filterMetadata(metadata);
-    } else if (response instanceof BrokerStatusResponse status && !caller.can(CLUSTER_READ, "")) {
-      var replicas = visible(status.getReplicasList(), TOPIC_DESCRIBE, ReplicaStatus::getTopic);
-      return status.toBuilder().clearGauges().clearReplicas().addAllReplicas(replicas).build();
+    return switch (kind) {
+      case METADATA -> filterMetadata((MetadataResponse) response);
+      case BROKER_STATUS -> filterStatus((BrokerStatusResponse) response);
+      case GROUP_LIST -> filterGroups((GroupListResponse) response);
+      case GROUP_DESCRIBE -> filterGroup((GroupDescribeResponse) response);
+      case OFFSET_FETCH -> filterOffsets((OffsetFetchResponse) response);
+      case QUEUE_LIST -> filterQueues((QueueListResponse) response);
+      case QUEUE_DESCRIBE -> filterQueue((QueueDescribeResponse) response);
+      case QUEUE_WHERE -> filterRecord((QueueWhereResponse) response);
 
-    } else if (response instanceof GroupListResponse list) {
-      var groups = visible(list.getGroupsList(), GROUP_DESCRIBE, GroupListing::getGroup);
-      return list.toBuilder().clearGroups().addAllGroups(groups).build();
-    } else if (response instanceof GroupDescribeResponse group) {
-      return filterGroup(group);
-    } else if (response instanceof OffsetFetchResponse offsets) {
-      var results = visible(offsets.getResultsList(), TOPIC_DESCRIBE, OffsetFetchResult::getTopic);
-      return offsets.toBuilder().clearResults().addAllResults(results).build();
-    } else if (response instanceof QueueListResponse list) {
-      var queues = visible(list.getQueuesList(), GROUP_DESCRIBE, QueueInfo::getName);
-      return list.toBuilder().clearQueues().addAllQueues(queues).build();
-    } else if (response instanceof QueueDescribeResponse queue && !caller.canReadQueue()) {
-      return queue.toBuilder().clearDead().build();
-    } else if (response instanceof QueueWhereResponse where && !caller.canReadQueue()) {
-      return where.toBuilder()
-          .setRecord(where.getRecord().toBuilder().clearKey().clearReason())
-          .build();
+      // These concern only the topics, group or queue for which the rule requires a permission.
+      case FETCH, LIST_OFFSETS, DELETE_RECORDS, CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC -> response;
+      case GROUP_HEARTBEAT, CLAIM, COMMIT, GROUP_DELETE, GROUP_RESET, GROUP_ERASE -> response;
+      case QUEUE_CREATE, QUEUE_DELETE, QUEUE_PURGE -> response;
+      case QUEUE_RECEIVE, QUEUE_SETTLE, QUEUE_RESOLVE -> response;
+
+      // Their handlers limit the response to what belongs to the caller.
+      case PRODUCE, INIT_PRODUCER_ID, USER_LIST -> response;
+
+      // Only a cluster administrator may send these.
+      case USER_ALTER, REASSIGN, DECOMMISSION, REBUILD_REPLICA, RECOVER_GROUP -> response;
+      case PARTITION_DIGESTS, PARTITION_SALVAGE, NETWORK_FAULTS -> response;
+
+      case HELLO,
+          AUTHENTICATE,
+          PEER_HELLO,
+          PEER_PROOF,
+          PEER_PING,
+          RAFT,
+          METADATA_COMMAND,
+          LEADER_ANNOUNCEMENT,
+          TRANSFER_LEADER,
+          DEAD_LETTER,
+          BARRIER_PROGRESS,
+          REPLICA_STATE,
+          REPLICA_FETCH,
+          REPLICA_CHECKPOINT ->
+          throw new IllegalStateException(kind + " is not a request of a user");
+    };
+  }
+
+  private Message filterStatus(BrokerStatusResponse status) {
+    if (caller.can(CLUSTER_READ, "")) {
+      return status;
     }
-    return response;
+    var replicas = visible(status.getReplicasList(), TOPIC_DESCRIBE, ReplicaStatus::getTopic);
+    return status.toBuilder().clearGauges().clearReplicas().addAllReplicas(replicas).build();
+  }
+
+  private Message filterGroups(GroupListResponse list) {
+    var groups = visible(list.getGroupsList(), GROUP_DESCRIBE, GroupListing::getGroup);
+    return list.toBuilder().clearGroups().addAllGroups(groups).build();
+  }
+
+  private Message filterOffsets(OffsetFetchResponse offsets) {
+    var results = visible(offsets.getResultsList(), TOPIC_DESCRIBE, OffsetFetchResult::getTopic);
+    return offsets.toBuilder().clearResults().addAllResults(results).build();
+  }
+
+  private Message filterQueues(QueueListResponse list) {
+    var queues = visible(list.getQueuesList(), GROUP_DESCRIBE, QueueInfo::getName);
+    return list.toBuilder().clearQueues().addAllQueues(queues).build();
+  }
+
+  private Message filterQueue(QueueDescribeResponse queue) {
+    return caller.canReadQueue() ? queue : queue.toBuilder().clearDead().build();
+  }
+
+  private Message filterRecord(QueueWhereResponse where) {
+    if (caller.canReadQueue()) {
+      return where;
+    }
+    return where.toBuilder()
+        .setRecord(where.getRecord().toBuilder().clearKey().clearReason())
+        .build();
   }
 
   /** A named topic is denied whether or not it exists. */
@@ -117,19 +179,48 @@ record ResponseFilter(Caller caller, boolean namedTopics, Responder responder)
         .toList();
   }
 
+  /** Returns whether a response is of the expected form. If it is not, the request has failed. */
+  private boolean accept(Message header, boolean hasPayload) {
+    if (header.getParserForType() == kind.response()
+        && (!hasPayload || WITH_RECORDS.contains(kind))) {
+      return true;
+    }
+    responder.fail(
+        new IllegalStateException(
+            "%s%s is not a response to %s that can be filtered"
+                .formatted(
+                    header.getDescriptorForType().getName(),
+                    hasPayload ? " with a payload" : "",
+                    kind)));
+    return false;
+  }
+
   @Override
   public void respond(Message header) {
-    responder.respond(filter(header));
+    if (header instanceof BareResponse) {
+      responder.respond(header); // Holds only an error, and is valid for every kind.
+    } else if (accept(header, false)) {
+      responder.respond(filter(header));
+    }
   }
 
   @Override
   public void respond(Message header, ByteBuf payload, Runnable release) {
-    responder.respond(header, payload, release);
+    if (accept(header, payload != null)) {
+      responder.respond(filter(header), payload, release);
+    } else {
+      ReferenceCountUtil.release(payload);
+      release.run();
+    }
   }
 
   @Override
   public void respond(Message header, List<FetchSlice> slices, Runnable release) {
-    responder.respond(header, slices, release);
+    if (accept(header, true)) {
+      responder.respond(filter(header), slices, release);
+    } else {
+      release.run();
+    }
   }
 
   @Override

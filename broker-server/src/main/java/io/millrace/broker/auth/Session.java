@@ -40,7 +40,8 @@ public final class Session {
    * Runs one SASL step on the connection's event loop, and returns the data for the client. The
    * login is complete once there is a {@link #principal}.
    *
-   * @throws RequestRejectedException if the login fails. The caller must close the connection.
+   * @throws RequestRejectedException if the login fails, or the user has too many connections. The
+   *     caller must close the connection.
    */
   public String authenticate(String mechanism, String data) {
     if (principal != null) {
@@ -72,8 +73,8 @@ public final class Session {
 
   private void accept(Principal user) {
     revocations = revocationsOf(user);
+    connection.acceptUser(authorizer.accountOf(user));
     principal = user;
-    connection.acceptClient();
   }
 
   /** Closes the connection, and so ends its long polls, if the user has lost any right. */

@@ -138,8 +138,8 @@ public final class BrokerConfig {
           "auth.max.pending.connections",
           integer(1, 10_000),
           config -> 256,
-          "Maximum native and Kafka connections that have not logged in, 1 to 10000. Above it,"
-              + " the address with the most loses its oldest. Default: 256.");
+          "Maximum native and Kafka connections that have not completed their handshake or login,"
+              + " 1 to 10000. Above it, the address with the most loses its oldest. Default: 256.");
 
   public static final ConfigKey<Integer> AUTH_MAX_FAILED_LOGINS =
       define(
@@ -169,8 +169,8 @@ public final class BrokerConfig {
           "cluster.secret.file",
           ConfigKey::parsePath,
           config -> null,
-          "File with the secret that brokers use to authenticate each other. It must be"
-              + " readable only by its owner. Required with more than one broker.");
+          "File with the secret that brokers use to authenticate each other. It must have"
+              + " mode 640 or stricter. Required with more than one broker.");
 
   public static final ConfigKey<Path> PEER_TLS_CERTIFICATE =
       define(
@@ -184,7 +184,7 @@ public final class BrokerConfig {
           "peer.tls.key",
           ConfigKey::parsePath,
           config -> null,
-          "Unencrypted PKCS #8 private key in PEM format, readable only by its owner.");
+          "Unencrypted PKCS #8 private key in PEM format, with mode 640 or stricter.");
 
   public static final ConfigKey<Path> PEER_TLS_TRUST =
       define(
@@ -206,7 +206,7 @@ public final class BrokerConfig {
           "tls.key",
           ConfigKey::parsePath,
           config -> null,
-          "Unencrypted PKCS #8 key of tls.certificate in PEM format, readable only by its owner.");
+          "Unencrypted PKCS #8 key of tls.certificate in PEM format, with mode 640 or stricter.");
 
   public static final ConfigKey<Path> TLS_TRUST =
       define(
@@ -250,8 +250,19 @@ public final class BrokerConfig {
       define(
           "max.connections",
           integer(1, 1_000_000),
-          config -> 1000,
-          "Maximum number of client connections, 1 to 1000000. Default: 1000.");
+          config -> (int) Math.max(100, Math.min(1000, config.maxHeapBytes / (512 * KIB))),
+          "Maximum number of native and Kafka client connections, 1 to 1000000. A user may hold"
+              + " no more than remain free, so at most half. Administrators may exceed it by 32."
+              + " Default: two per MiB of heap, between 100 and 1000.");
+
+  public static final ConfigKey<Long> NETWORK_REQUEST_BYTES =
+      define(
+          "network.request.bytes",
+          size(MIB),
+          config -> Math.max(config.maxHeapBytes / 8, 16 * MIB),
+          "Heap for client requests that wait for their response, without record batches. A user"
+              + " may hold no more than remains free, and is throttled above that. Minimum: 1 MiB."
+              + " Default: 1/8 of the heap, at least 16 MiB.");
 
   public static final ConfigKey<Long> NETWORK_IN_BYTES =
       define(

@@ -4,6 +4,7 @@ import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.PrivateFiles;
 import io.millrace.broker.log.segment.LogFormatException;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -20,7 +21,7 @@ import java.util.stream.Stream;
  * An open, exclusively locked data directory with a verified broker identity.
  *
  * <p>Errors are reported as {@link DataDirectoryException}. A rejected directory is left unchanged.
- * The broker's main thread opens and closes it.
+ * An accepted one is made private to its owner. The broker's main thread opens and closes it.
  */
 public final class DataDirectory implements AutoCloseable {
 
@@ -76,6 +77,7 @@ public final class DataDirectory implements AutoCloseable {
         disk.createDirectory(dataDir);
       }
       Files.createDirectories(dataDir); // The lock needs a real file, even with a simulated disk.
+      PrivateFiles.restrict(dataDir);
       DirectoryLock lock = DirectoryLock.acquire(dataDir);
       try (lock) {
         requireEmpty(disk, dataDir); // Another format may have finished before we got the lock.
@@ -117,6 +119,7 @@ public final class DataDirectory implements AutoCloseable {
       readId(disk, dataDir, brokerId, clusterId); // Leaves no lock file in a foreign directory.
       DirectoryLock lock = DirectoryLock.acquire(dataDir);
       try {
+        PrivateFiles.restrict(dataDir);
         return new DataDirectory(disk, dataDir, readId(disk, dataDir, brokerId, clusterId), lock);
       } catch (IOException | RuntimeException e) {
         try (lock) {

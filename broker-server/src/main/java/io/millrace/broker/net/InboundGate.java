@@ -2,6 +2,7 @@ package io.millrace.broker.net;
 
 import io.millrace.broker.api.Connection.Role;
 import io.netty.buffer.ByteBuf;
+import io.netty.buffer.Unpooled;
 import io.netty.channel.ChannelDuplexHandler;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.util.ReferenceCountUtil;
@@ -25,6 +26,7 @@ final class InboundGate extends ChannelDuplexHandler {
   private final FrameBudget peerBudget;
   private final NetworkMetrics metrics;
   private FrameBudget.Grant grant;
+  private boolean passing;
 
   /** TLS turns one socket read into several buffers, so some can arrive after the pause. */
   private final Queue<ByteBuf> held = new ArrayDeque<>();
@@ -40,6 +42,17 @@ final class InboundGate extends ChannelDuplexHandler {
     this.clientBudget = clientBudget;
     this.peerBudget = peerBudget;
     this.metrics = metrics;
+  }
+
+  /** An empty buffer makes the decoder continue with the requests that it deferred in a pause. */
+  @Override
+  public void handlerAdded(ChannelHandlerContext ctx) {
+    connection.onResume(
+        () -> {
+          if (!passing && ctx.channel().isActive()) {
+            channelRead(ctx, Unpooled.EMPTY_BUFFER);
+          }
+        });
   }
 
   @Override
@@ -66,7 +79,9 @@ final class InboundGate extends ChannelDuplexHandler {
       return;
     }
     int before = pendingFrameBytes.getAsInt();
+    passing = true;
     ctx.fireChannelRead(message);
+    passing = false;
     int pending = pendingFrameBytes.getAsInt();
     connection.received(bytes, pending > 0);
     if (grant != null && pending != before) {

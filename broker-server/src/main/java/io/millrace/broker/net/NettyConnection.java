@@ -1,6 +1,8 @@
 package io.millrace.broker.net;
 
 import io.millrace.broker.api.Connection;
+import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.common.Account;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.peer.NetworkFaults;
@@ -57,10 +59,12 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private final String remote;
   private final InetAddress address;
   private final NetworkFaults faults;
-  private final boolean overLimit;
+  private final Admission admission;
   private final long openedNanos = System.nanoTime();
 
   private volatile Role role = Role.NEW;
+  private volatile Account account = Account.NEW_CONNECTIONS;
+  private volatile boolean overLimit;
   private volatile int peerBrokerId;
   private volatile boolean closing;
   private volatile int pauseReasons;
@@ -71,8 +75,8 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private PeerTranscript challenge;
   private long throttleMillis;
   private boolean requiresLogin;
+  private Runnable onResume = () -> {};
 
-  /** Creates a connection. If {@code overLimit} is set, only a broker may use it. */
   NettyConnection(
       Channel channel,
       NetworkConfig config,
@@ -80,14 +84,14 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
       ByteBudget outBudget,
       EventLoopGroup peerLoops,
       NetworkFaults faults,
-      boolean overLimit) {
+      Admission admission) {
     this.channel = channel;
     this.config = config;
     this.metrics = metrics;
     this.outBudget = outBudget;
     this.peerLoops = peerLoops;
     this.faults = faults;
-    this.overLimit = overLimit;
+    this.admission = admission;
     this.remote = String.valueOf(channel.remoteAddress()).replaceFirst("^/", "");
     this.address =
         channel.remoteAddress() instanceof InetSocketAddress socket
@@ -143,9 +147,27 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
 
   @Override
   public void acceptClient() {
-    if (role == Role.NEW) {
-      role = Role.CLIENT;
+    acceptUser(new Account("the client at " + remote, false));
+  }
+
+  @Override
+  public void acceptUser(Account user) {
+    if (role != Role.NEW) {
+      return;
     }
+    try {
+      admission.admit(this, user);
+    } catch (RequestRejectedException e) {
+      overLimit = true;
+      throw e;
+    }
+    account = user;
+    role = Role.CLIENT;
+  }
+
+  @Override
+  public Account account() {
+    return account;
   }
 
   @Override
@@ -254,8 +276,9 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     return metrics;
   }
 
-  boolean isOverLimit() {
-    return overLimit;
+  /** Returns the reason to count if the connection is closed after a rejected request. */
+  CloseReason rejectionReason() {
+    return overLimit ? CloseReason.TOO_MANY_CONNECTIONS : CloseReason.REJECTED;
   }
 
   /** Returns the current frame size limit, which is small until the handshake completes. */
@@ -301,10 +324,12 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
 
   /**
    * Pausing reads does not stop responses to requests that are already in flight. Without a hard
-   * limit, clients that never read could exhaust direct memory, which is fatal.
+   * limit, clients that never read could exhaust direct memory, which is fatal. An administrator
+   * who reads the responses is exempt, or such clients could keep it from listing what to delete.
    */
   private boolean exceedsHardLimit(OutboundResponse response) {
     return role != Role.PEER
+        && !(account.administrator() && writer.pendingBytes() < config.outBytesPerConnection())
         && (metrics.bufferedBytesOut.get() - config.maxFrameBytes()) / 2 > config.outBytes()
         && writer.pendingBytes() + response.bufferedBytes() > InboundGate.SMALL_FRAME_BYTES;
   }
@@ -338,8 +363,22 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
       if (pauseReasons == 0) {
         received.begin(System.nanoTime());
         channel.config().setAutoRead(true);
+        onResume.run();
       }
     }
+  }
+
+  /** Sets the action that runs whenever the last pause reason ends. */
+  void onResume(Runnable action) {
+    onResume = action;
+  }
+
+  /**
+   * Returns whether the decoder must leave further requests as bytes. One socket read can contain
+   * thousands of tiny frames, which would take up to a megabyte of heap while the connection waits.
+   */
+  boolean defersRequests() {
+    return role != Role.PEER && isPaused();
   }
 
   @Override

@@ -25,11 +25,17 @@ final class NettyResponder implements Responder {
   private final int correlation;
   private final long startNanos = System.nanoTime();
   private final AtomicBoolean responded = new AtomicBoolean();
+  private volatile Runnable releaseRequest = () -> {};
 
   NettyResponder(NettyConnection connection, ApiKind kind, int correlation) {
     this.connection = connection;
     this.kind = kind;
     this.correlation = correlation;
+  }
+
+  /** Sets the action that frees the request's memory once it has a response. */
+  void onResponse(Runnable release) {
+    releaseRequest = release;
   }
 
   @Override
@@ -122,7 +128,9 @@ final class NettyResponder implements Responder {
     failAndClose(
         code,
         text,
-        code == ErrorCode.UNAUTHENTICATED ? CloseReason.UNAUTHENTICATED : CloseReason.REJECTED);
+        code == ErrorCode.UNAUTHENTICATED
+            ? CloseReason.UNAUTHENTICATED
+            : connection.rejectionReason());
   }
 
   void failAndClose(ErrorCode code, String text, CloseReason reason) {
@@ -149,6 +157,7 @@ final class NettyResponder implements Responder {
       throw new IllegalStateException(
           kind + " #" + Integer.toUnsignedString(correlation) + " already has a response");
     }
+    releaseRequest.run();
     connection
         .metrics()
         .requests(kind)

@@ -2,10 +2,12 @@ package io.millrace.broker.net;
 
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.api.Connection;
+import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.Meters;
+import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.PeerFaultHandler;
 import io.millrace.broker.security.PeerTls;
@@ -68,9 +70,6 @@ public final class NettyServer implements AutoCloseable {
 
   static final AttributeKey<Boolean> FORWARDED = AttributeKey.valueOf("forwarded");
 
-  /** Headroom above max.connections, for brokers and for sending clients an error. */
-  private static final int SURPLUS_CONNECTIONS = 64;
-
   private final NetworkConfig config;
   private final Routes routes;
   private final NetworkMetrics metrics;
@@ -80,6 +79,7 @@ public final class NettyServer implements AutoCloseable {
   private final FrameBudget clientInBudget;
   private final FrameBudget peerInBudget;
   private final ByteBudget outBudget;
+  private final Admission admission;
   private final EventLoopGroup acceptLoop;
   private final EventLoopGroup clientLoops;
   private final EventLoopGroup peerLoops;
@@ -122,6 +122,7 @@ public final class NettyServer implements AutoCloseable {
     this.clientInBudget = new FrameBudget(config.inBytes());
     this.peerInBudget = new FrameBudget(config.inBytes());
     this.outBudget = new ByteBudget(config.outBytes());
+    this.admission = new Admission(config, metrics);
     this.acceptLoop = executors.newEventLoops("net-accept", 1);
     this.clientLoops = executors.newEventLoops("net-client", config.clientThreads());
     this.peerLoops = executors.newEventLoops("net-peer", config.peerThreads());
@@ -231,6 +232,11 @@ public final class NettyServer implements AutoCloseable {
     return true;
   }
 
+  /** Returns the budget that an {@link OrderedProtocol} must charge its decoded requests to. */
+  public SharedBudget requestBudget() {
+    return admission.requests;
+  }
+
   public int connectionCount() {
     return connections.size();
   }
@@ -243,6 +249,7 @@ public final class NettyServer implements AutoCloseable {
     clientInBudget.register(meters, "network_in");
     peerInBudget.register(meters, "network_in_peer");
     Meters.budget(meters, "network_out", outBudget);
+    admission.requests.register(meters, "network_request");
   }
 
   /** Stops listening, closes all connections and stops the event loops. */
@@ -275,25 +282,13 @@ public final class NettyServer implements AutoCloseable {
     @Override
     protected void initChannel(SocketChannel channel) {
       metrics.accepted.increment();
-      int open = connections.size();
-      if (open >= config.maxConnections() + SURPLUS_CONNECTIONS) {
-        metrics.closed(CloseReason.TOO_MANY_CONNECTIONS).increment();
-        channel.close();
-        return;
-      }
       // These calls have no effect on platforms without the option.
       channel.config().setOption(KEEP_IDLE, 60);
       channel.config().setOption(KEEP_INTERVAL, 10);
       channel.config().setOption(KEEP_COUNT, 3);
       NettyConnection connection =
-          new NettyConnection(
-              channel,
-              config,
-              metrics,
-              outBudget,
-              peerLoops,
-              faults,
-              open >= config.maxConnections());
+          new NettyConnection(channel, config, metrics, outBudget, peerLoops, faults, admission);
+      admission.opened(connection);
       connections.add(connection);
       channel.closeFuture().addListener(closed -> connections.remove(connection));
       if (sessionStarter != null) {
@@ -305,25 +300,28 @@ public final class NettyServer implements AutoCloseable {
   }
 
   void addHandlers(Channel channel, NettyConnection connection) {
-    FrameDecoder decoder = new FrameDecoder(connection::maxFrameBytes);
+    FrameDecoder decoder = new FrameDecoder(connection::maxFrameBytes, connection::defersRequests);
     channel.pipeline().addLast(new TlsDetector(connection, peerTls, clientTls, tlsReadPool));
     channel
         .pipeline()
         .addLast(gate(connection, decoder::pendingFrameBytes))
         .addLast(decoder)
         .addLast(new PeerFaultHandler(faults, connection::peerBrokerId))
-        // Buffers decoded frames while the connection is paused.
+        // Buffers the frames that complete while the connection is paused.
         .addLast(new FlowControlHandler())
-        .addLast(new RequestDispatcher(connection, routes, metrics, () -> shuttingDown));
+        .addLast(
+            new RequestDispatcher(
+                connection, admission.requests, routes, metrics, () -> shuttingDown));
   }
 
   void addHandlers(Channel channel, NettyConnection connection, OrderedProtocol protocol) {
-    if (connection.isOverLimit()) {
-      connection.close(CloseReason.TOO_MANY_CONNECTIONS);
-      return;
-    }
     if (!connection.requiresLogin()) {
-      connection.acceptClient(); // There is no other handshake.
+      try {
+        connection.acceptClient(); // There is no other handshake.
+      } catch (RequestRejectedException tooMany) {
+        connection.close(CloseReason.TOO_MANY_CONNECTIONS);
+        return;
+      }
     }
     // A client with a certificate sends no login, so its first request may be large.
     SizePrefixDecoder decoder =
@@ -331,7 +329,8 @@ public final class NettyServer implements AutoCloseable {
             () ->
                 connection.role().isAdmitted() || connection.certificatePrincipal() != null
                     ? config.maxFrameBytes()
-                    : NetworkConfig.HANDSHAKE_FRAME_BYTES);
+                    : NetworkConfig.HANDSHAKE_FRAME_BYTES,
+            connection::defersRequests);
     channel
         .pipeline()
         .addLast(gate(connection, decoder::pendingFrameBytes))

@@ -13,7 +13,9 @@ public record NetworkConfig(
     int outBytesPerConnection,
     int requestsPerConnection,
     int handshakeMillis,
-    int stallMillis) {
+    int stallMillis,
+    int maxPendingConnections,
+    long requestBytes) {
 
   /** The maximum frame size before the handshake completes. */
   static final int HANDSHAKE_FRAME_BYTES = 4 * 1024;
@@ -29,6 +31,8 @@ public record NetworkConfig(
         config.get(BrokerConfig.CONNECTION_OUT_BYTES),
         config.get(BrokerConfig.CONNECTION_REQUESTS),
         config.get(BrokerConfig.HANDSHAKE_TIMEOUT_MILLIS),
-        config.get(BrokerConfig.STALL_TIMEOUT_MILLIS));
+        config.get(BrokerConfig.STALL_TIMEOUT_MILLIS),
+        config.get(BrokerConfig.AUTH_MAX_PENDING_CONNECTIONS),
+        config.get(BrokerConfig.NETWORK_REQUEST_BYTES));
   }
 }

@@ -85,7 +85,7 @@ final class OrderedDispatcher extends ChannelInboundHandlerAdapter {
         send(slot.exchange.response().join());
       } else if (!connection.isClosing()) {
         connection.closeAfter(
-            OutboundResponse.thenClose(Unpooled.EMPTY_BUFFER, CloseReason.REJECTED));
+            OutboundResponse.thenClose(Unpooled.EMPTY_BUFFER, connection.rejectionReason()));
       }
     }
     if (!isFull()) {

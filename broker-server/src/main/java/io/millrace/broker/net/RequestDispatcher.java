@@ -3,8 +3,11 @@ package io.millrace.broker.net;
 import io.millrace.broker.api.Connection.Role;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
+import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Routes;
+import io.millrace.broker.common.Account;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.SharedBudget;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
@@ -26,17 +29,23 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
 
   private static final int FIRST_PEER_CODE = ApiKind.PEER_HELLO.code();
 
+  /** Covers the responder, callbacks and timer of a waiting request. */
+  private static final int REQUEST_OVERHEAD_BYTES = 2048;
+
   private final NettyConnection connection;
+  private final SharedBudget requestBudget;
   private final Routes routes;
   private final NetworkMetrics metrics;
   private final BooleanSupplier shuttingDown;
 
   RequestDispatcher(
       NettyConnection connection,
+      SharedBudget requestBudget,
       Routes routes,
       NetworkMetrics metrics,
       BooleanSupplier shuttingDown) {
     this.connection = connection;
+    this.requestBudget = requestBudget;
     this.routes = routes;
     this.metrics = metrics;
     this.shuttingDown = shuttingDown;
@@ -106,13 +115,6 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
       return reject(responder, "This port requires TLS. Enable TLS in the client");
     }
     if (kind == ApiKind.HELLO || kind == ApiKind.AUTHENTICATE) {
-      if (role == Role.NEW && connection.isOverLimit()) {
-        responder.failAndClose(
-            ErrorCode.REJECTED,
-            "The broker has reached max.connections. Close connections or raise the limit",
-            CloseReason.TOO_MANY_CONNECTIONS);
-        return false;
-      }
       return true;
     }
     if (role == Role.NEW) {
@@ -135,10 +137,38 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
 
   private void call(RequestHandler handler, RequestContext request, NettyResponder responder) {
     try {
+      if (connection.role() == Role.CLIENT) {
+        reserveHeap(request.frame(), responder);
+      }
       handler.handle(request, responder);
     } catch (RuntimeException e) {
       responder.fail(e);
     }
+  }
+
+  /**
+   * Charges a request to its account until it has a response, or throws if the account has no room.
+   * Limiting the number of requests is not enough: a fetch of 4,096 partitions holds a megabyte
+   * while it waits, so the 256 requests of one connection would fill a small heap.
+   */
+  private void reserveHeap(Frame frame, NettyResponder responder) {
+    Account account = connection.account();
+    long bytes = REQUEST_OVERHEAD_BYTES + frame.headerHeapBytes();
+    if (bytes > requestBudget.limit()) {
+      throw new RequestRejectedException(
+          ErrorCode.MALFORMED_REQUEST,
+          "The request needs %d bytes of heap, and network.request.bytes is %d. Split the request",
+          bytes,
+          requestBudget.limit());
+    }
+    if (!requestBudget.tryAcquire(account, bytes)) {
+      throw new RequestRejectedException(
+          ErrorCode.THROTTLED,
+          "The request needs %d bytes of heap: %s. Retry later, or raise network.request.bytes",
+          bytes,
+          requestBudget.describeUse(account));
+    }
+    responder.onResponse(() -> requestBudget.release(account, bytes));
   }
 
   private void sendError(Frame frame, ErrorCode code, String text) {

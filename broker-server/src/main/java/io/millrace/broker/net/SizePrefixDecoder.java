@@ -6,6 +6,9 @@ import io.netty.channel.ChannelInboundHandlerAdapter;
 import io.netty.handler.codec.TooLongFrameException;
 import io.netty.util.ReferenceCountUtil;
 import java.nio.ByteBuffer;
+import java.util.ArrayDeque;
+import java.util.Queue;
+import java.util.function.BooleanSupplier;
 import java.util.function.IntSupplier;
 
 /**
@@ -16,9 +19,16 @@ final class SizePrefixDecoder extends ChannelInboundHandlerAdapter {
 
   private final IntSupplier maxFrameBytes;
   private final ByteBuffer prefix = ByteBuffer.allocate(Integer.BYTES);
+  private final BooleanSupplier paused;
+  private final Queue<ByteBuf> unread = new ArrayDeque<>();
   private ByteBuf frame;
 
-  SizePrefixDecoder(IntSupplier maxFrameBytes) {
+  /**
+   * Creates a decoder that starts no new frame while {@code paused} is true. It continues with the
+   * next buffer that it receives, which may be empty.
+   */
+  SizePrefixDecoder(IntSupplier maxFrameBytes, BooleanSupplier paused) {
+    this.paused = paused;
     this.maxFrameBytes = maxFrameBytes;
   }
 
@@ -30,22 +40,37 @@ final class SizePrefixDecoder extends ChannelInboundHandlerAdapter {
   @Override
   public void channelRead(ChannelHandlerContext ctx, Object message) {
     ByteBuf in = (ByteBuf) message;
-    try {
-      if (frame != null) {
-        frame.ensureWritable(frame.maxWritableBytes()); // The gate has reserved the memory by now.
-      }
-      while (frame != null || beginFrame(ctx, in)) {
-        frame.writeBytes(in, Math.min(in.readableBytes(), frame.maxWritableBytes()));
-        if (frame.maxWritableBytes() > 0) {
-          return;
-        }
-        ByteBuf complete = frame;
-        frame = null;
-        ctx.fireChannelRead(complete);
-      }
-    } finally {
+    if (in.isReadable()) {
+      unread.add(in);
+    } else {
       in.release();
     }
+    if (frame != null) {
+      frame.ensureWritable(frame.maxWritableBytes()); // The gate has reserved the memory by now.
+    }
+    while (!unread.isEmpty() && (frame != null || !paused.getAsBoolean())) {
+      ByteBuf complete = readFrame(ctx, unread.peek());
+      if (!unread.peek().isReadable()) {
+        unread.remove().release();
+      }
+      if (complete != null) {
+        ctx.fireChannelRead(complete);
+      }
+    }
+  }
+
+  /** Returns the next frame, or null if the buffer ends before the frame does. */
+  private ByteBuf readFrame(ChannelHandlerContext ctx, ByteBuf in) {
+    if (frame == null && !beginFrame(ctx, in)) {
+      return null;
+    }
+    frame.writeBytes(in, Math.min(in.readableBytes(), frame.maxWritableBytes()));
+    if (frame.maxWritableBytes() > 0) {
+      return null;
+    }
+    ByteBuf complete = frame;
+    frame = null;
+    return complete;
   }
 
   private boolean beginFrame(ChannelHandlerContext ctx, ByteBuf in) {
@@ -68,6 +93,8 @@ final class SizePrefixDecoder extends ChannelInboundHandlerAdapter {
 
   @Override
   public void handlerRemoved(ChannelHandlerContext ctx) {
+    unread.forEach(ByteBuf::release);
+    unread.clear();
     ReferenceCountUtil.release(frame);
     frame = null;
   }

@@ -2,6 +2,7 @@ package io.millrace.broker.security;
 
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.io.PrivateFiles;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -12,7 +13,6 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.EnumSet;
@@ -20,21 +20,26 @@ import java.util.Set;
 import java.util.UUID;
 
 /**
- * Reads and creates the cluster secret file, which has one line and mode 600. An invalid file
- * causes a {@link ConfigException} that never includes the secret.
+ * Reads and creates the cluster secret file, which has one line. An invalid file causes a {@link
+ * ConfigException} that never includes the secret.
  */
 public final class ClusterSecretFile {
 
   static final Set<PosixFilePermission> OWNER_ONLY = PosixFilePermissions.fromString("rw-------");
-  private static final Set<PosixFilePermission> OF_OTHERS =
-      PosixFilePermissions.fromString("---rwxrwx");
+
+  /** Kubernetes mounts a secret for a pod's fsGroup with the owner root and mode 440. */
+  private static final Set<PosixFilePermission> ALLOWED =
+      PosixFilePermissions.fromString("rwxr-----");
 
   /** Avoids reading a large file that was configured by mistake. */
   private static final int MAX_BYTES = 4096;
 
   private ClusterSecretFile() {}
 
-  /** Durably creates a random secret unless the file exists, and returns whether it did. */
+  /**
+   * Durably creates a random secret with mode 600 unless the file exists, and returns whether it
+   * did.
+   */
   public static boolean createIfMissing(Path file) throws IOException {
     if (Files.exists(file)) {
       read(file);
@@ -47,7 +52,8 @@ public final class ClusterSecretFile {
     try {
       Set<StandardOpenOption> options =
           EnumSet.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE);
-      try (FileChannel channel = FileChannel.open(temporary, options, ownerOnly(directory))) {
+      try (FileChannel channel =
+          FileChannel.open(temporary, options, PrivateFiles.attributes(temporary))) {
         ByteBuffer line =
             StandardCharsets.UTF_8.encode(ClusterSecret.random().print() + System.lineSeparator());
         while (line.hasRemaining()) {
@@ -68,7 +74,7 @@ public final class ClusterSecretFile {
 
   public static ClusterSecret read(Path file) {
     try {
-      requireOwnerOnly(file);
+      requirePrivate(file);
       if (Files.size(file) > MAX_BYTES) {
         throw new ConfigException(
             file + " has " + Files.size(file) + " bytes, too many for a cluster secret");
@@ -94,28 +100,22 @@ public final class ClusterSecretFile {
         : failure.getMessage();
   }
 
-  /** Rejects a file that is accessible to other users. */
-  public static void requireOwnerOnly(Path file) throws IOException {
-    if (!hasModes(file)) {
+  /**
+   * Rejects a file with a secret, key or password unless only its owner can change it, and only its
+   * owner and group can read it. For a symbolic link, the mode of the target counts.
+   */
+  public static void requirePrivate(Path file) throws IOException {
+    if (!PrivateFiles.hasModes(file)) {
       return;
     }
     Set<PosixFilePermission> mode = Files.getPosixFilePermissions(file);
-    if (mode.stream().anyMatch(OF_OTHERS::contains)) {
+    if (!ALLOWED.containsAll(mode)) {
       throw new ConfigException(
           file
               + " has mode "
               + PosixFilePermissions.toString(mode)
-              + " and is accessible to other users; run chmod 600 on it");
+              + " and is accessible to other users; run chmod 600 on it, or chmod 640 if its group"
+              + " must read it");
     }
-  }
-
-  private static FileAttribute<?>[] ownerOnly(Path directory) {
-    return hasModes(directory)
-        ? new FileAttribute<?>[] {PosixFilePermissions.asFileAttribute(OWNER_ONLY)}
-        : new FileAttribute<?>[0];
-  }
-
-  private static boolean hasModes(Path path) {
-    return path.getFileSystem().supportedFileAttributeViews().contains("posix");
   }
 }

@@ -33,7 +33,7 @@ public final class PeerSecurity {
       return null;
     }
     try {
-      ClusterSecretFile.requireOwnerOnly(files.key());
+      ClusterSecretFile.requirePrivate(files.key());
       return PeerTls.load(files, brokerId);
     } catch (IOException unusable) {
       throw new ConfigException("peer.tls: " + ClusterSecretFile.describe(unusable), unusable);

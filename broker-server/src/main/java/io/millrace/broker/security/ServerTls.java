@@ -103,7 +103,7 @@ public final class ServerTls {
   }
 
   private void install(Certificates found) throws IOException {
-    ClusterSecretFile.requireOwnerOnly(files.key());
+    ClusterSecretFile.requirePrivate(files.key());
     SslContextBuilder builder =
         SslContextBuilder.forServer(Pem.privateKey(files, found.own()), found.chain())
             .sslProvider(SslProvider.JDK)

@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import io.millrace.broker.common.Account;
 import io.millrace.broker.security.PeerTranscript;
 import java.net.InetAddress;
 import java.util.ArrayList;
@@ -59,6 +60,16 @@ final class FakeConnection implements Connection {
   @Override
   public void acceptClient() {
     role = Role.CLIENT;
+  }
+
+  @Override
+  public void acceptUser(Account account) {
+    role = Role.CLIENT;
+  }
+
+  @Override
+  public Account account() {
+    return Account.NEW_CONNECTIONS;
   }
 
   @Override

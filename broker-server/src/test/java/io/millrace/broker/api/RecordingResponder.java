@@ -7,14 +7,14 @@ import io.netty.buffer.ByteBuf;
 import java.util.List;
 
 /** Records the response. */
-final class RecordingResponder implements Responder {
+public final class RecordingResponder implements Responder {
 
-  volatile Message header;
+  public volatile Message header;
   volatile ByteBuf payload;
   volatile ErrorCode error;
   volatile String text;
   volatile boolean closed;
-  volatile Throwable failure;
+  public volatile Throwable failure;
 
   private synchronized void once() {
     if (header != null || error != null || silent) {

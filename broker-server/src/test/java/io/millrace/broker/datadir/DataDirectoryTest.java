@@ -16,6 +16,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
@@ -28,6 +29,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 @Timeout(30)
@@ -50,6 +52,29 @@ class DataDirectoryTest {
 
   private DataDirectory open() {
     return BrokerStorage.open(disk, dir, 1, "");
+  }
+
+  private String mode() throws IOException {
+    return PosixFilePermissions.toString(Files.getPosixFilePermissions(dir));
+  }
+
+  @ParameterizedTest
+  @CsvSource({"rwxr-xr-x, rwx------", "rwx--x--x, rwx------", "rwxr-x---, rwxr-x---"})
+  void formattingAndOpeningRemoveAccessForEveryone(String before, String after) throws IOException {
+    Files.createDirectories(dir);
+    Files.setPosixFilePermissions(dir, PosixFilePermissions.fromString(before));
+    format();
+    assertThat(mode()).isEqualTo(after);
+
+    Files.setPosixFilePermissions(dir, PosixFilePermissions.fromString(before));
+    open().close();
+    assertThat(mode()).isEqualTo(after);
+  }
+
+  @Test
+  void newDirectoryIsClosedToOtherAccounts() throws IOException {
+    format();
+    assertThat(mode()).endsWith("---");
   }
 
   private Map<String, String> content() throws IOException {

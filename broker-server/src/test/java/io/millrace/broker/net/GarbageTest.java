@@ -89,7 +89,13 @@ class GarbageTest {
     channel.config().setAllocator(allocator);
     NettyConnection connection =
         new NettyConnection(
-            channel, config, metrics, outBudget, peerLoops, new NetworkFaults(), false);
+            channel,
+            config,
+            metrics,
+            outBudget,
+            peerLoops,
+            new NetworkFaults(),
+            new Admission(config, metrics));
     server.addHandlers(channel, connection);
     // Deliver the bytes in fragments.
     for (int i = 0; i < bytes.length && channel.isOpen(); i += 7) {

@@ -81,7 +81,9 @@ class HostileBytesTest {
             defaults.outBytesPerConnection(),
             100,
             600_000,
-            600_000);
+            600_000,
+            defaults.maxPendingConnections(),
+            defaults.requestBytes());
     PeerCredentials credentials = new PeerCredentials(SECRET, null);
     Routes routes =
         TestRoutes.handshake(

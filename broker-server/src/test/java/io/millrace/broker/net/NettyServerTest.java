@@ -11,6 +11,7 @@ import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.api.TestRoutes;
+import io.millrace.broker.common.Account;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.TestExecutors;
@@ -27,6 +28,7 @@ import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameFormat;
 import io.millrace.protocol.message.BrokerStatusRequest;
+import io.millrace.protocol.message.FetchPartition;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
 import io.millrace.protocol.message.HelloRequest;
@@ -80,6 +82,8 @@ class NettyServerTest {
       new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
   private static final LocalBroker IDENTITY = new LocalBroker("shop", 1, new UUID(1, 2));
   private static final int FRAME_BYTES = 4 << 20;
+  private static final int MAX_PENDING = 20;
+  private static final int REQUEST_BYTES = 8 << 20;
   private static final ClusterSecret SECRET = ClusterSecret.random();
 
   private final Map<ApiKind, RequestHandler> handlers = new EnumMap<>(ApiKind.class);
@@ -119,7 +123,9 @@ class NettyServerTest {
         outPerConnection,
         requests,
         5_000,
-        5_000);
+        5_000,
+        MAX_PENDING,
+        REQUEST_BYTES);
   }
 
   private static NetworkConfig config() {
@@ -721,6 +727,89 @@ class NettyServerTest {
   }
 
   @Test
+  void silentConnectionsKeepOutNeitherBrokersNorClients() throws IOException {
+    start(config(2, 64 << 20, 64 << 20, 4 << 20, 100));
+    List<RawClient> silent = new ArrayList<>();
+    try {
+      while (silent.size() < 100) {
+        silent.add(new RawClient(address));
+      }
+      await().until(() -> metrics.accepted.count() == silent.size());
+      try (RawClient broker = new RawClient(address);
+          RawClient client = new RawClient(address)) {
+        assertThat(broker.peerHello("shop", 2, SECRET).error().getCode()).isZero();
+        assertThat(client.hello().error().getCode()).isZero();
+        await().until(() -> server.connectionCount() <= MAX_PENDING + 2);
+      }
+    } finally {
+      for (RawClient each : silent) {
+        each.close();
+      }
+    }
+  }
+
+  @Test
+  void waitingRequestsShareABudgetThatOneClientCannotFill() throws IOException {
+    List<Responder> waiting = new CopyOnWriteArrayList<>();
+    handle(ApiKind.FETCH, (request, responder) -> waiting.add(responder));
+    handle(ApiKind.METADATA, NettyServerTest::respondEmpty);
+    start(config());
+    try (RawClient greedy = connect();
+        RawClient other = connect()) {
+      // Each has 8 KiB on the wire and takes 1 MiB of heap. The fifth would pass half the budget.
+      for (int i = 1; i <= 5; i++) {
+        greedy.send(ApiKind.FETCH, i, fetchOf(4096));
+      }
+      RawClient.Response throttled = greedy.read();
+      assertThat(throttled.correlation()).isEqualTo(5);
+      assertThat(throttled.error().getCode()).isEqualTo(ErrorCode.THROTTLED.number());
+      assertThat(throttled.error().getText()).contains("network.request.bytes");
+
+      other.send(ApiKind.METADATA, 1, MetadataRequest.getDefaultInstance());
+      assertThat(other.read().error().getCode()).isZero();
+      other.send(ApiKind.FETCH, 2, fetchOf(100_000)); // No retry could succeed.
+      assertThat(other.read().error().getCode()).isEqualTo(ErrorCode.MALFORMED_REQUEST.number());
+    }
+    // Closing a connection frees nothing while the handlers still hold its requests.
+    await().until(() -> server.connectionCount() == 0);
+    assertThat(budget("network_request")).isGreaterThan(4 << 20);
+    waiting.forEach(Responder::noResponse);
+    assertThat(budget("network_request")).isZero();
+  }
+
+  private static FetchRequest fetchOf(int partitions) {
+    return FetchRequest.newBuilder()
+        .addAllPartitions(Collections.nCopies(partitions, FetchPartition.getDefaultInstance()))
+        .build();
+  }
+
+  @Test
+  void administratorGetsALargeResponseWhileOthersFillTheOutputBudget() throws IOException {
+    handle(
+        ApiKind.AUTHENTICATE,
+        (request, responder) -> {
+          request.connection().acceptUser(new Account("user admin", true));
+          respondEmpty(request, responder);
+        });
+    handle(
+        ApiKind.METADATA,
+        (request, responder) ->
+            responder.respond(
+                MetadataResponse.getDefaultInstance(), Unpooled.buffer().writeZero(1 << 20)));
+    start(config());
+    metrics.bufferedBytesOut.addAndGet(1L << 30);
+    try (RawClient user = connect();
+        RawClient admin = new RawClient(address)) {
+      user.send(ApiKind.METADATA, 1, MetadataRequest.getDefaultInstance());
+      assertThat(user.isClosed()).isTrue();
+      admin.send(ApiKind.AUTHENTICATE, 1, HelloRequest.getDefaultInstance());
+      admin.read();
+      admin.send(ApiKind.METADATA, 2, MetadataRequest.getDefaultInstance());
+      assertThat(admin.read().payload()).hasSize(1 << 20);
+    }
+  }
+
+  @Test
   void closesStalledConnections() throws IOException {
     handle(
         ApiKind.FETCH,
@@ -728,7 +817,20 @@ class NettyServerTest {
             responder.respond(
                 FetchResponse.getDefaultInstance(), Unpooled.directBuffer().writeZero(8 << 20)));
     handle(ApiKind.METADATA, NettyServerTest::respondEmpty);
-    start(new NetworkConfig(1, 1, FRAME_BYTES, 10, 64 << 20, 64 << 20, 4 << 20, 100, 200, 300));
+    start(
+        new NetworkConfig(
+            1,
+            1,
+            FRAME_BYTES,
+            10,
+            64 << 20,
+            64 << 20,
+            4 << 20,
+            100,
+            200,
+            300,
+            MAX_PENDING,
+            REQUEST_BYTES));
     try (RawClient silent = new RawClient(address);
         RawClient half = connect();
         RawClient deaf = new RawClient(address, 16 << 10);
@@ -768,7 +870,20 @@ class NettyServerTest {
 
   @Test
   void slowFrameLosesItsReservation() throws IOException {
-    start(new NetworkConfig(1, 1, FRAME_BYTES, 10, FRAME_BYTES, 64 << 20, 4 << 20, 100, 5000, 300));
+    start(
+        new NetworkConfig(
+            1,
+            1,
+            FRAME_BYTES,
+            10,
+            FRAME_BYTES,
+            64 << 20,
+            4 << 20,
+            100,
+            5000,
+            300,
+            MAX_PENDING,
+            REQUEST_BYTES));
     try (RawClient trickling = connect()) {
       trickling.write(prefix(ApiKind.PRODUCE.code(), 1, 3 << 20));
       await()

@@ -57,7 +57,7 @@ public final class RawClient implements AutoCloseable {
   }
 
   /** Wraps a connected socket, such as a TLS socket. */
-  RawClient(Socket connected) throws IOException {
+  public RawClient(Socket connected) throws IOException {
     socket = connected;
     socket.setSoTimeout(READ_TIMEOUT_MILLIS);
     out = socket.getOutputStream();

@@ -17,6 +17,8 @@ import java.util.Properties;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests the secret file and the startup errors without it. */
 @Timeout(60)
@@ -41,15 +43,27 @@ class ClusterSecretFileTest {
     }
   }
 
+  /** Kubernetes links each key of a secret to a file in a directory that it replaces. */
   @Test
-  void aFileThatOthersMayReadIsRejected() throws IOException {
+  void acceptsAMountedSecretThatItsGroupMayRead() throws IOException {
+    Path file = dir.resolve("..2026_01_01/secret");
+    ClusterSecretFile.createIfMissing(file);
+    Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("r--r-----"));
+    Files.createSymbolicLink(dir.resolve("..data"), Path.of("..2026_01_01"));
+    Path link = Files.createSymbolicLink(dir.resolve("secret"), Path.of("..data/secret"));
+    assertThat(file).hasContent(ClusterSecretFile.read(link).print());
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"rw-r--r--", "rw-rw----", "rw-----w-"})
+  void rejectsAFileThatEveryoneMayReadOrOthersMayChange(String mode) throws IOException {
     Path file = dir.resolve("cluster.secret");
     ClusterSecretFile.createIfMissing(file);
-    Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-r-----"));
+    Files.setPosixFilePermissions(file, PosixFilePermissions.fromString(mode));
     assertThatThrownBy(() -> ClusterSecretFile.read(file))
         .isInstanceOf(ConfigException.class)
-        .hasMessage(
-            file + " has mode rw-r----- and is accessible to other users; run chmod 600 on it");
+        .hasMessageStartingWith(
+            file + " has mode " + mode + " and is accessible to other users; run chmod 600 on it");
     assertThatThrownBy(() -> ClusterSecretFile.createIfMissing(file))
         .isInstanceOf(ConfigException.class);
   }

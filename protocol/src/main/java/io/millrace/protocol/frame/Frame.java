@@ -17,8 +17,11 @@ public final class Frame implements ReferenceCounted {
   /** The maximum number of list elements in a request's header, at all depths. */
   static final int MAX_REQUEST_ELEMENTS = 250_000;
 
-  /** Headers up to this size are cheap to parse, whatever they contain. */
+  /** Headers up to this size cannot have too many elements. */
   private static final int SMALL_HEADER_BYTES = 16 << 10;
+
+  /** Covers a parsed partition of a fetch and the objects with which the broker waits for it. */
+  private static final int HEAP_BYTES_PER_ELEMENT = 256;
 
   private final int kindCode;
   private final boolean response;
@@ -64,25 +67,32 @@ public final class Frame implements ReferenceCounted {
   public <M extends Message> M header(Parser<M> parser) throws MalformedFrameException {
     try {
       CodedInputStream in = headerInput();
-      boolean largeRequest = !response && headerBytes > SMALL_HEADER_BYTES;
-      M message = (largeRequest ? bounded(parser) : parser).parseFrom(in);
+      if (!response && headerBytes > SMALL_HEADER_BYTES) {
+        countElements(parser);
+      }
+      // An unknown field of three bytes would take a hundred on the heap.
+      M message = (response ? parser : DiscardUnknownFieldsParser.wrap(parser)).parseFrom(in);
       in.checkLastTagWas(0);
       return message;
     } catch (IOException e) {
-      throw MalformedFrameException.header(
-          "Header of "
-              + describeKind()
-              + " ("
-              + headerBytes
-              + " bytes) cannot be parsed: "
-              + e.getMessage(),
-          e,
-          this);
+      throw unparsable(e);
     }
   }
 
-  /** Checks the number of elements, and returns a parser that does not store unknown fields. */
-  private <M extends Message> Parser<M> bounded(Parser<M> parser) throws IOException {
+  /**
+   * Estimates the heap in bytes that a request of a known kind takes once it is parsed, without
+   * parsing it. A byte of text can become two, and each list element becomes several objects.
+   */
+  public long headerHeapBytes() throws MalformedFrameException {
+    try {
+      return 2L * headerBytes + (long) HEAP_BYTES_PER_ELEMENT * countElements(kind().request());
+    } catch (IOException e) {
+      throw unparsable(e);
+    }
+  }
+
+  /** Returns the number of list elements in a request, or throws if there are too many. */
+  private int countElements(Parser<? extends Message> parser) throws IOException {
     var type = parser.parseFrom(new byte[0]).getDescriptorForType();
     int elements = ElementCounter.count(headerInput(), type);
     if (elements > MAX_REQUEST_ELEMENTS) {
@@ -90,7 +100,15 @@ public final class Frame implements ReferenceCounted {
           "it has %d list elements, the limit is %d. Split the request"
               .formatted(elements, MAX_REQUEST_ELEMENTS));
     }
-    return DiscardUnknownFieldsParser.wrap(parser);
+    return elements;
+  }
+
+  private MalformedFrameException unparsable(IOException cause) {
+    return MalformedFrameException.header(
+        "Header of %s (%d bytes) cannot be parsed: %s"
+            .formatted(describeKind(), headerBytes, cause.getMessage()),
+        cause,
+        this);
   }
 
   private CodedInputStream headerInput() {

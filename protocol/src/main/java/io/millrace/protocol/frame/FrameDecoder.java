@@ -17,6 +17,7 @@ import io.netty.buffer.ByteBufAllocator;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.handler.codec.ByteToMessageDecoder;
 import java.util.List;
+import java.util.function.BooleanSupplier;
 import java.util.function.IntSupplier;
 
 /**
@@ -40,6 +41,7 @@ public final class FrameDecoder extends ByteToMessageDecoder {
   private static final int READ_AHEAD_BYTES = 64 << 10;
 
   private final IntSupplier maxFrameBytes;
+  private final BooleanSupplier paused;
   private int pendingFrameBytes;
   private boolean broken;
 
@@ -49,6 +51,15 @@ public final class FrameDecoder extends ByteToMessageDecoder {
    * @param maxFrameBytes supplies the length limit for each frame, which rises after the handshake
    */
   public FrameDecoder(IntSupplier maxFrameBytes) {
+    this(maxFrameBytes, () -> false);
+  }
+
+  /**
+   * Creates a decoder that starts no new frame while {@code paused} is true. It continues with the
+   * next buffer that it receives, which may be empty.
+   */
+  public FrameDecoder(IntSupplier maxFrameBytes, BooleanSupplier paused) {
+    this.paused = paused;
     this.maxFrameBytes = maxFrameBytes;
     setCumulator(this::cumulate);
   }
@@ -76,6 +87,9 @@ public final class FrameDecoder extends ByteToMessageDecoder {
   protected void decode(ChannelHandlerContext ctx, ByteBuf in, List<Object> out) {
     if (broken) {
       in.skipBytes(in.readableBytes());
+      return;
+    }
+    if (pendingFrameBytes == 0 && paused.getAsBoolean()) {
       return;
     }
     try {

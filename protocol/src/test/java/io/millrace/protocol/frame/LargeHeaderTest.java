@@ -38,8 +38,10 @@ class LargeHeaderTest {
 
   @Test
   void unknownFieldsAreNotStored() throws Exception {
-    byte[] emptyGroups = HexFormat.of().parseHex("7b7c".repeat(10_000));
-    assertThat(reparse(CommitRequest.parseFrom(emptyGroups)).getSerializedSize()).isZero();
+    for (int count : new int[] {10, 10_000}) {
+      byte[] emptyGroups = HexFormat.of().parseHex("7b7c".repeat(count));
+      assertThat(reparse(CommitRequest.parseFrom(emptyGroups)).getSerializedSize()).isZero();
+    }
   }
 
   private static void assertRejected(Message request) {

@@ -9,11 +9,11 @@ import java.util.Objects;
  * The directory layout of a local cluster.
  *
  * <pre>
- * HOME/
+ * HOME/                      mode 700, unless it existed before
  *   cluster.json             cluster id, broker addresses and JVM settings
  *   cluster.secret           shared secret that authenticates the brokers, mode 600
  *   security/                certificates and credentials, if created with --secure
- *   broker-N/
+ *   broker-N/                mode 700
  *     broker.properties      generated at each start
  *     pid                    process id and process start time
  *     data/                  data directory

@@ -115,13 +115,13 @@ public final class ConnectOptions {
     return ClientConfig.builder(properties);
   }
 
-  /** Reads a credentials file. If it has a password, only its owner may have access. */
+  /** Reads a credentials file. If it has a password, it must have mode 640 or stricter. */
   public static Properties readCredentials(Path file) {
     var properties = new Properties();
     try (var reader = Files.newBufferedReader(file)) {
       properties.load(reader);
       if (properties.containsKey("auth.password")) {
-        ClusterSecretFile.requireOwnerOnly(file);
+        ClusterSecretFile.requirePrivate(file);
       }
       return properties;
     } catch (IOException e) {

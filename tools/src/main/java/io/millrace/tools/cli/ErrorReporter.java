@@ -2,6 +2,7 @@ package io.millrace.tools.cli;
 
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.datadir.DataDirectoryException;
+import io.millrace.broker.io.PrivateFiles;
 import io.millrace.client.internal.inspect.Formats;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
@@ -9,6 +10,8 @@ import java.io.IOException;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.io.UncheckedIOException;
+import java.nio.channels.Channels;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
@@ -16,6 +19,7 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Instant;
+import java.util.Set;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import picocli.CommandLine;
@@ -116,9 +120,11 @@ public final class ErrorReporter implements IExecutionExceptionHandler, IParamet
     Path temporary = Path.of(System.getProperty("java.io.tmpdir"));
     Path file =
         (Files.isDirectory(logDirectory) ? logDirectory : temporary).resolve("millrace-errors.log");
-    try {
-      Files.writeString(
-          file, entry.toString(), StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+    var options = Set.of(StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+    // An exception's message can quote a record, and the directory may be shared.
+    try (var channel = Files.newByteChannel(file, options, PrivateFiles.attributes(file));
+        var out = Channels.newWriter(channel, StandardCharsets.UTF_8)) {
+      out.write(entry.toString());
       return "details: " + file;
     } catch (IOException e) {
       return "cannot write details to " + file + ": " + e.getMessage();

@@ -7,6 +7,7 @@ import io.millrace.broker.datadir.DirectoryLock;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.io.PrivateFiles;
 import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.broker.security.ClusterSecretFile;
 import io.millrace.client.ClientConfig;
@@ -297,8 +298,9 @@ public final class LocalCluster {
     int id = member.id();
     Path data = home.dataDirectory(id);
     finishWipe(id);
+    // Also covers the broker's log. The home itself may be a directory with other uses.
+    PrivateFiles.restrict(PrivateFiles.createDirectory(home.brokerDirectory(id)));
     if (!member.formatted()) {
-      Files.createDirectories(data.getParent());
       if (!DataDirectory.isFormatted(disk, data)) {
         List<Integer> voters = member.joins() ? List.of() : file.initialVoters();
         BrokerStorage.format(disk, data, file.clusterId(), id, voters);
@@ -511,7 +513,7 @@ public final class LocalCluster {
 
   /** Waits for exclusive access to the home directory. Closing the channel releases the lock. */
   private static FileChannel lock(ClusterHome home) throws IOException {
-    Path path = Files.createDirectories(home.directory()).resolve("lock");
+    Path path = PrivateFiles.createDirectory(home.directory()).resolve("lock");
     FileChannel channel =
         FileChannel.open(path, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
     channel.lock();

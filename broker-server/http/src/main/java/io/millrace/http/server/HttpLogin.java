@@ -18,7 +18,8 @@ public record HttpLogin(Authorizer authorizer, Authenticator authenticator) {
    * Returns the user, or null if authentication is disabled. It hashes the password, so call it
    * from a {@link Route} and not on the event loop.
    *
-   * @throws HttpException with 401, or with 503 if the broker does not know the users yet
+   * @throws HttpException with 401, or with 503 if the broker does not know the users yet or the
+   *     user has too many pending requests
    */
   public Principal identify(Request request) {
     if (!authorizer.enabled()) {
@@ -26,9 +27,12 @@ public record HttpLogin(Authorizer authorizer, Authenticator authenticator) {
     }
     Credentials given = request.credentials();
     try {
-      return given.user() == null
-          ? authenticator.loginWithCertificate(given.certificateName(), given.address())
-          : authenticator.login(given.user(), given.password().toCharArray(), given.address());
+      Principal user =
+          given.user() == null
+              ? authenticator.loginWithCertificate(given.certificateName(), given.address())
+              : authenticator.login(given.user(), given.password().toCharArray(), given.address());
+      request.onLogin().accept(authorizer.accountOf(user));
+      return user;
     } catch (RequestRejectedException e) {
       throw new HttpException(e.code() == ErrorCode.NOT_READY ? 503 : 401, e.getMessage());
     }

@@ -1,10 +1,12 @@
 package io.millrace.http.server;
 
+import io.millrace.broker.common.Account;
 import io.netty.handler.codec.http.HttpMethod;
 import io.netty.handler.codec.http.HttpRequest;
 import io.netty.handler.codec.http.QueryStringDecoder;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.function.Consumer;
 import java.util.regex.Pattern;
 
 /**
@@ -13,8 +15,14 @@ import java.util.regex.Pattern;
  * @param path the decoded path. It starts with a slash and has no dot segments, repeated slashes,
  *     backslashes or control characters.
  * @param parameters the first value of each query parameter, decoded
+ * @param onLogin charges the request to its user, or throws {@link HttpException} if that user has
+ *     too many pending requests
  */
-public record Request(String path, Map<String, String> parameters, Credentials credentials) {
+public record Request(
+    String path,
+    Map<String, String> parameters,
+    Credentials credentials,
+    Consumer<Account> onLogin) {
 
   private static final Pattern UNSAFE_PATH = Pattern.compile("/\\.\\.?(/|$)|//|[\\\\\\p{Cntrl}]");
 
@@ -40,6 +48,10 @@ public record Request(String path, Map<String, String> parameters, Credentials c
     }
     Map<String, String> parameters = new HashMap<>();
     target.parameters().forEach((name, values) -> parameters.put(name, values.get(0)));
-    return new Request(target.path(), Map.copyOf(parameters), credentials);
+    return new Request(target.path(), Map.copyOf(parameters), credentials, account -> {});
+  }
+
+  Request withOnLogin(Consumer<Account> action) {
+    return new Request(path, parameters, credentials, action);
   }
 }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.broker.common.Account;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.HostPort;
@@ -16,6 +17,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -27,6 +29,7 @@ class HttpServerTest {
   private final CountDownLatch unblock = new CountDownLatch(1);
   private final List<String> fatalErrors = new CopyOnWriteArrayList<>();
   private final List<Socket> sockets = new ArrayList<>();
+  private final AtomicInteger blocked = new AtomicInteger();
   private HttpServer server;
   private InetSocketAddress address;
 
@@ -45,7 +48,12 @@ class HttpServerTest {
   }
 
   private Response console(Request request) throws InterruptedException {
+    String user = request.parameters().get("user");
+    if (user != null) {
+      request.onLogin().accept(new Account(user, user.equals("admin")));
+    }
     if (request.path().equals("/block")) {
+      blocked.incrementAndGet();
       unblock.await();
     }
     if (request.path().equals("/bug")) {
@@ -152,6 +160,20 @@ class HttpServerTest {
 
     unblock.countDown();
     await().forever().untilAsserted(() -> assertStatus(200, get("/", "localhost")));
+  }
+
+  @Test
+  void userWithManyPendingRequestsLeavesRoomForOthersAtItsAddress() throws IOException {
+    for (int i = 1; i <= Workers.MAX_PENDING / 2; i++) {
+      send(get("/block?user=greedy", "localhost"));
+      int sent = i;
+      await().forever().until(() -> blocked.get() == sent);
+    }
+    assertThat(read(send(get("/?user=greedy", "localhost"))))
+        .startsWith("HTTP/1.1 503")
+        .contains("16 of them by greedy");
+    assertStatus(200, get("/?user=other", "localhost"));
+    assertStatus(200, get("/?user=admin", "localhost"));
   }
 
   private boolean anyResponded() throws IOException {

@@ -47,6 +47,16 @@ public record Caller(Authorizer authorizer, Principal principal, ApiKeys api) {
     }
   }
 
+  /** Turns a newly allocated producer id into one that only this user may use. */
+  public long assignProducerId(long allocated) {
+    return authorizer.assignProducerId(principal, allocated);
+  }
+
+  /** Decides whether the user may send a batch with this producer id, and logs a denial. */
+  public boolean authorizeProducerId(long producerId) {
+    return authorizer.authorizeProducerId(principal, producerId);
+  }
+
   /** Logs a permitted administrative action, such as "delete topic orders". */
   public void audit(String action) {
     authorizer.audit(principal, "to " + action);

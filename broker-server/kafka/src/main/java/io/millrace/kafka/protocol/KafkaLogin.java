@@ -122,9 +122,9 @@ public final class KafkaLogin {
       return next.getBytes(UTF_8);
     } catch (RequestRejectedException e) {
       // Clients give up after any SASL error, but retry after a disconnect.
-      throw e.code() == ErrorCode.NOT_READY
-          ? new CloseConnectionException(e.getMessage())
-          : Errors.SASL_AUTHENTICATION_FAILED.exception(e.getMessage());
+      throw e.code() == ErrorCode.UNAUTHENTICATED
+          ? Errors.SASL_AUTHENTICATION_FAILED.exception(e.getMessage())
+          : new CloseConnectionException(e.getMessage());
     }
   }
 }

@@ -6,8 +6,9 @@ import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.DeduplicatingErrorLog;
-import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Account;
 import io.millrace.broker.common.Meters;
+import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.net.OrderedProtocol;
 import io.millrace.kafka.protocol.BoundedReader.ArrayLimits;
 import java.nio.ByteBuffer;
@@ -50,7 +51,7 @@ public final class KafkaProtocol implements OrderedProtocol {
 
   private final ApiTable apis;
   private final KafkaLogin login;
-  private final ByteBudget budget;
+  private final SharedBudget budget;
   private final MeterRegistry meters;
   private final Map<ApiKeys, Timer> timers = new ConcurrentHashMap<>();
   private final DeduplicatingErrorLog errors =
@@ -61,7 +62,7 @@ public final class KafkaProtocol implements OrderedProtocol {
    *
    * @param budget limits the memory of decoded requests until their responses are sent
    */
-  public KafkaProtocol(ApiTable apis, KafkaLogin login, ByteBudget budget, MeterRegistry meters) {
+  public KafkaProtocol(ApiTable apis, KafkaLogin login, SharedBudget budget, MeterRegistry meters) {
     this.apis = apis;
     this.login = login;
     this.budget = budget;
@@ -105,11 +106,16 @@ public final class KafkaProtocol implements OrderedProtocol {
       RequestHeader header,
       AbstractRequest request,
       long heapBytes) {
-    boolean withinBudget = budget.tryAcquire(heapBytes);
+    Account account = connection.account();
+    boolean withinBudget = budget.tryAcquire(account, heapBytes);
     if (!withinBudget && heapBytes > SMALL_REQUEST_BYTES) {
-      return close(connection, "No memory for a Kafka request", "raise network.in.bytes");
+      return close(
+          connection,
+          "No memory for a Kafka request",
+          "it needs %d bytes: %s. Raise network.request.bytes"
+              .formatted(heapBytes, budget.describeUse(account)));
     }
-    Runnable release = () -> budget.release(withinBudget ? heapBytes : 0);
+    Runnable release = withinBudget ? () -> budget.release(account, heapBytes) : () -> {};
     Timer.Sample started = Timer.start();
     CompletableFuture<Response> response =
         call(connection, caller, header, request)

@@ -6,7 +6,8 @@ import com.sun.management.ThreadMXBean;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.auth.Authorizer;
-import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Account;
+import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.net.OrderedProtocol.Exchange;
 import java.lang.management.ManagementFactory;
 import java.lang.reflect.Proxy;
@@ -45,11 +46,12 @@ class KafkaProtocolTest {
           Proxy.newProxyInstance(
               Connection.class.getClassLoader(),
               new Class<?>[] {Connection.class},
-              (proxy, method, arguments) -> null);
+              (proxy, method, arguments) ->
+                  method.getName().equals("account") ? Account.NEW_CONNECTIONS : null);
 
   private final ByteBuffer frame = ByteBuffer.allocate(20 << 20);
   private final ApiTable apis = new ApiTable();
-  private final ByteBudget budget = new ByteBudget(1 << 20);
+  private final SharedBudget budget = new SharedBudget(2 << 20, 0);
   private final KafkaProtocol protocol =
       new KafkaProtocol(
           apis,
