@@ -11,6 +11,7 @@ import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.group.GroupRuntime;
 import java.util.UUID;
 
@@ -26,9 +27,11 @@ final class ClusterLayer {
   final GroupRuntime groups;
 
   private final RaftLayer raft;
+  private final boolean balancing;
 
   ClusterLayer(BrokerContext context, RaftLayer raft, LeaderMover localMover) {
     this.raft = raft;
+    balancing = context.config.get(BrokerConfig.LEADER_BALANCING_ENABLED);
     int id = context.self.id();
     Scheduler scheduler = context.scheduler;
     MetadataGroup group = raft.metadataGroup;
@@ -60,7 +63,9 @@ final class ClusterLayer {
 
   void start() {
     announcer.start();
-    balancer.start();
+    if (balancing) {
+      balancer.start();
+    }
     groups.start();
   }
 

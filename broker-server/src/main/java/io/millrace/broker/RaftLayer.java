@@ -78,7 +78,8 @@ final class RaftLayer {
             peerLoops,
             context.timer,
             new NetworkFaults(),
-            config.get(BrokerConfig.MAX_FRAME_BYTES));
+            config.get(BrokerConfig.MAX_FRAME_BYTES),
+            config.get(BrokerConfig.FAILURE_DETECTION_MILLIS));
     transport = new RaftTransport(network, context.timer);
     replicas =
         new ReplicaManager(

@@ -50,6 +50,9 @@ import java.util.stream.Stream;
  * learn from the other brokers. The brokers print only errors, to standard error; set the system
  * property {@code millrace.log.level=info} to see more.
  *
+ * <p>Leaders are {@linkplain Builder#stableLeaders stable} by default: they change when a broker is
+ * stopped or killed, but not because the machine is busy.
+ *
  * <p>This class is not thread-safe.
  *
  * @see EmbeddedMillrace
@@ -65,6 +68,9 @@ public final class EmbeddedCluster implements AutoCloseable {
 
   static final int DEFAULT_ELECTION_TIMEOUT_MILLIS = 600;
 
+  /** Far longer than any stall of a busy machine. */
+  private static final int STABLE_FAILURE_DETECTION_MILLIS = 120_000;
+
   static {
     // The build relocates these keys together with SLF4J, so they affect only the brokers.
     System.setProperty(
@@ -77,6 +83,7 @@ public final class EmbeddedCluster implements AutoCloseable {
   public static final class Builder {
     private final Map<String, IntFunction<?>> settings = new TreeMap<>();
     private int brokers = 3;
+    private boolean stableLeaders = true;
     private Path directory;
     private String adminUser;
     private String adminPassword;
@@ -90,6 +97,24 @@ public final class EmbeddedCluster implements AutoCloseable {
         throw new IllegalArgumentException("brokers must be 1, 3 or 5, but is " + brokers);
       }
       this.brokers = brokers;
+      return this;
+    }
+
+    /**
+     * Sets whether leaders stay in place until their broker stops. Default: true.
+     *
+     * <p>With stable leaders, the cluster does not balance leaders, and a silent broker counts as
+     * alive for two minutes. A busy machine then causes no elections, so the result of {@link
+     * EmbeddedCluster#leaderOf} stays true. A stopped or killed broker is still replaced at once,
+     * because it refuses connections.
+     *
+     * <p>Pass false to get a server's behavior, in which a leader that is {@linkplain
+     * EmbeddedCluster#isolate isolated} is replaced after about a second. This option only chooses
+     * the defaults of {@code failure.detection.millis} and {@code leader.balancing.enabled}, so
+     * {@link #setting} can override either.
+     */
+    public Builder stableLeaders(boolean stable) {
+      stableLeaders = stable;
       return this;
     }
 
@@ -166,6 +191,7 @@ public final class EmbeddedCluster implements AutoCloseable {
   }
 
   private final int initialBrokers;
+  private final boolean stableLeaders;
   private final Map<String, IntFunction<?>> overrides;
   private final IntFunction<Disk> disks;
   private final Path directory;
@@ -182,6 +208,7 @@ public final class EmbeddedCluster implements AutoCloseable {
 
   private EmbeddedCluster(Builder builder) throws IOException {
     initialBrokers = builder.brokers;
+    stableLeaders = builder.stableLeaders;
     overrides = Map.copyOf(builder.settings);
     disks = builder.disks;
     temporary = builder.directory == null;
@@ -295,6 +322,11 @@ public final class EmbeddedCluster implements AutoCloseable {
         "raft.election.timeout.millis", String.valueOf(DEFAULT_ELECTION_TIMEOUT_MILLIS));
     settings.setProperty("disk.low.bytes", String.valueOf(diskLowBytes(disk)));
     settings.setProperty("faults.allowed", "true");
+    if (stableLeaders) {
+      settings.setProperty(
+          "failure.detection.millis", String.valueOf(STABLE_FAILURE_DETECTION_MILLIS));
+      settings.setProperty("leader.balancing.enabled", "false");
+    }
     overrides.forEach(
         (key, values) -> {
           Object value = values.apply(id);
@@ -414,7 +446,10 @@ public final class EmbeddedCluster implements AutoCloseable {
     powerLosses++;
   }
 
-  /** Partitions a broker from its peers until {@link #heal}. Clients can still reach it. */
+  /**
+   * Partitions a broker from its peers until {@link #heal}. Clients can still reach it. To see its
+   * leaders replaced, build the cluster with {@link Builder#stableLeaders stableLeaders(false)}.
+   */
   public void isolate(int id) {
     members.stream().filter(peer -> peer != id).forEach(broker(id).faults()::isolateFrom);
   }

@@ -36,4 +36,7 @@ public @interface EmbeddedMillrace {
 
   /** Whether to serve Kafka clients, at {@link EmbeddedCluster#kafkaBootstrapServers}. */
   boolean kafka() default false;
+
+  /** See {@link EmbeddedCluster.Builder#stableLeaders}. */
+  boolean stableLeaders() default true;
 }

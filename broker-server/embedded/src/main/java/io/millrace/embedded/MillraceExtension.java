@@ -54,7 +54,10 @@ final class MillraceExtension implements BeforeAllCallback, AfterAllCallback, Pa
 
   private static EmbeddedCluster start(EmbeddedMillrace annotation) {
     try {
-      var builder = EmbeddedCluster.builder().brokers(annotation.brokers());
+      var builder =
+          EmbeddedCluster.builder()
+              .brokers(annotation.brokers())
+              .stableLeaders(annotation.stableLeaders());
       return (annotation.kafka() ? builder.kafka() : builder).start();
     } catch (IOException e) {
       throw new UncheckedIOException(e);

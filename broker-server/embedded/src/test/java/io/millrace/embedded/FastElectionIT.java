@@ -42,6 +42,7 @@ class FastElectionIT {
     cluster =
         EmbeddedCluster.builder()
             .brokers(3)
+            .stableLeaders(false)
             .directory(directory)
             .disks(id -> disk.disk())
             .setting("raft.election.timeout.millis", ELECTION_TIMEOUT_MILLIS)

@@ -64,6 +64,7 @@ class NetworkFaultsIT {
     cluster =
         EmbeddedCluster.builder()
             .brokers(3)
+            .stableLeaders(false)
             .setting("raft.election.timeout.millis", ELECTION_MILLIS)
             .start();
     client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));

@@ -328,8 +328,25 @@ public final class BrokerConfig {
           "raft.election.timeout.millis",
           integer(100, 60_000),
           config -> 2000,
-          "Raft election timeout, 100 to 60000. Heartbeats are sent four times as often."
-              + " The failure detector replaces a dead leader sooner. Default: 2000.");
+          "Time after which a replica without a leader starts an election, 100 to 60000."
+              + " Heartbeats are sent four times as often. Default: 2000.");
+
+  public static final ConfigKey<Integer> FAILURE_DETECTION_MILLIS =
+      define(
+          "failure.detection.millis",
+          integer(600, 600_000),
+          config -> 800,
+          "A broker that is silent for this long loses its leaderships, 600 to 600000. False"
+              + " alarms raise the limit temporarily, up to four times. A refused connection"
+              + " counts at once. Default: 800.");
+
+  public static final ConfigKey<Boolean> LEADER_BALANCING_ENABLED =
+      define(
+          "leader.balancing.enabled",
+          ConfigKey::parseBoolean,
+          config -> true,
+          "Transfers partition leaderships until they are spread evenly over the brokers."
+              + " Default: true.");
 
   public static final ConfigKey<Long> CHECKPOINT_BYTES =
       define(

@@ -9,13 +9,27 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Detects failed brokers by exchanging pings, once per broker instead of once per Raft group. A
- * suspicion only triggers early elections, so a false one costs at most a leader change.
+ * Detects failed brokers by exchanging pings, once per broker instead of once per Raft group.
+ * Leaders keep their role while their broker is up, and are replaced when it is reported down. A
+ * false report costs leader changes, but never data.
  *
- * <p>A broker that was connected is down when it refuses connections or is silent for {@link
- * #SILENCE_MILLIS}. After a pause of the local process, the timeouts restart. The detector also
- * reopens connections that stopped delivering, because TCP's retransmission backoff would delay
- * recovery from a long outage by minutes.
+ * <p>A broker that was connected is down when it refuses connections or exceeds its silence limit.
+ * After a pause of the local process, the timeouts restart.
+ *
+ * <p>A broker with a starved CPU falls silent again and again, and each round of elections adds to
+ * its load. So its limit doubles after a false alarm, and halves after each calm minute, like the
+ * adaptive timeouts of Chandra and Toueg's eventually perfect detector:
+ *
+ * <pre>
+ * event                     report      limit afterwards
+ * silent for 1.4 s          down, up    1600 ms
+ * silent for 1.4 s again    none        1600 ms
+ * one calm minute           none         800 ms
+ * silent for 20 s           down, up     800 ms (a real outage, which no limit would have covered)
+ * </pre>
+ *
+ * <p>The detector also reopens connections that stopped delivering, because TCP's retransmission
+ * backoff would delay recovery from a long outage by minutes.
  *
  * <p>Pings have no responses. Instead, each ping acknowledges the latest ping received from the
  * peer.
@@ -47,12 +61,16 @@ public final class FailureDetector implements AutoCloseable {
   /** Pings account for most of an idle broker's CPU usage. */
   static final long PING_INTERVAL_MILLIS = 200;
 
-  static final long SILENCE_MILLIS = 800;
+  /** False alarms raise a peer's silence limit to at most four times the configured one. */
+  private static final int MAX_DOUBLINGS = 2;
+
+  /** A raised limit halves after this long without a silence that needed it. */
+  static final long CALM_MILLIS = 60_000;
 
   /**
    * After this broker sends a ping, a peer that receives it considers the broker alive for at least
-   * this long. The value is below {@link #SILENCE_MILLIS} to allow for clock drift, and above the
-   * two intervals that an acknowledgement can take.
+   * this long. The value is below the silence limit to allow for clock drift, and above the two
+   * intervals that an acknowledgement can take.
    */
   static final long CONTACT_MILLIS = 650;
 
@@ -75,6 +93,10 @@ public final class FailureDetector implements AutoCloseable {
     long downNanos;
     long upNanos;
     volatile long heardNanos;
+    boolean silent; // Whether the peer is down only because of its silence.
+    long silentSinceNanos;
+    int doublings; // Of the silence limit.
+    long calmSinceNanos;
     long seenEpoch; // From the peer's latest ping, or 0.
     long seenNanos;
     boolean acknowledged;
@@ -87,14 +109,21 @@ public final class FailureDetector implements AutoCloseable {
 
   private final Pinger pinger;
   private final LongSupplier nanoClock;
+  private final int silenceMillis;
   private volatile Listener listener; // Null unless the detector is running.
   private final Map<Integer, Peer> peers = new ConcurrentHashMap<>();
   private long lastTickNanos;
 
-  FailureDetector(Pinger pinger, LongSupplier nanoClock) {
+  FailureDetector(Pinger pinger, LongSupplier nanoClock, int silenceMillis) {
+    this.silenceMillis = silenceMillis;
     this.pinger = pinger;
     this.nanoClock = nanoClock;
     this.lastTickNanos = nanoClock.getAsLong();
+  }
+
+  /** Returns the configured silence limit. */
+  public int silenceMillis() {
+    return silenceMillis;
   }
 
   void setListener(Listener listener) {
@@ -137,6 +166,7 @@ public final class FailureDetector implements AutoCloseable {
     Peer peer = peers.get(brokerId);
     if (peer != null) {
       synchronized (peer) {
+        peer.silent = false;
         transition(brokerId, peer, State.DOWN, "connection refused");
       }
     }
@@ -250,11 +280,36 @@ public final class FailureDetector implements AutoCloseable {
         peer.heardNanos = now;
       }
       long silence = TimeUnit.NANOSECONDS.toMillis(now - peer.heardNanos);
-      if (silence >= SILENCE_MILLIS) {
+      if (silence >= limitMillis(peer.doublings)) {
+        peer.silent = true;
+        peer.silentSinceNanos = peer.heardNanos;
         transition(brokerId, peer, State.DOWN, "silent for " + silence + " ms");
       } else {
         transition(brokerId, peer, State.UP, "");
+        lowerLimitIfCalm(peer, now, silence);
       }
+    }
+  }
+
+  private long limitMillis(int doublings) {
+    return (long) silenceMillis << doublings;
+  }
+
+  private void raiseLimitAfterFalseAlarm(Peer peer) {
+    long silence = TimeUnit.NANOSECONDS.toMillis(peer.heardNanos - peer.silentSinceNanos);
+    if (peer.silent && silence < limitMillis(MAX_DOUBLINGS)) {
+      peer.doublings = Math.min(MAX_DOUBLINGS, peer.doublings + 1);
+      peer.calmSinceNanos = peer.heardNanos;
+    }
+    peer.silent = false;
+  }
+
+  private void lowerLimitIfCalm(Peer peer, long now, long silence) {
+    if (peer.doublings == 0 || silence >= limitMillis(peer.doublings - 1)) {
+      peer.calmSinceNanos = now;
+    } else if (now - peer.calmSinceNanos >= TimeUnit.MILLISECONDS.toNanos(CALM_MILLIS)) {
+      peer.doublings--;
+      peer.calmSinceNanos = now;
     }
   }
 
@@ -270,6 +325,7 @@ public final class FailureDetector implements AutoCloseable {
       target.down(brokerId, reason);
     } else {
       peer.upNanos = nanoClock.getAsLong();
+      raiseLimitAfterFalseAlarm(peer);
       LOG.info("Broker {} is up", brokerId);
       target.up(brokerId);
     }

@@ -86,7 +86,7 @@ public final class PeerNetwork implements AutoCloseable {
   private final Map<Integer, Peer> peers = new ConcurrentHashMap<>();
   private final List<IntConsumer> connectListeners = new CopyOnWriteArrayList<>();
   private final NetworkFaults faults;
-  private final FailureDetector detector = new FailureDetector(new Pinger(), System::nanoTime);
+  private final FailureDetector detector;
   private volatile boolean closed;
 
   private record Peer(PeerConnection control, PeerConnection data) {
@@ -103,8 +103,10 @@ public final class PeerNetwork implements AutoCloseable {
       EventLoopGroup eventLoops,
       HashedWheelTimer timer,
       NetworkFaults faults,
-      int maxFrameBytes) {
+      int maxFrameBytes,
+      int silenceMillis) {
     this.identity = identity;
+    this.detector = new FailureDetector(new Pinger(), System::nanoTime, silenceMillis);
     this.context =
         new PeerConnection.Context(
             identity, addresses, check, credentials, timer, faults, maxFrameBytes, detector);

@@ -211,9 +211,7 @@ public final class FastElections implements AutoCloseable {
 
   private static boolean isSettled(Replica replica, Election election) {
     int leader = replica.leader();
-    return (leader != NO_BROKER && leader != election.deadBroker())
-        // A short election timeout also shortens the lease, so a leader must not keep it.
-        || replica.isLeader();
+    return (leader != NO_BROKER && leader != election.deadBroker()) || replica.isLeader();
   }
 
   private void settle(int brokerId) {

@@ -66,6 +66,7 @@ public final class Replica implements RaftGroup {
   private final HardStateMetaStorage metaStorage;
   private final NodeImpl node;
   private final ReplicaMembers members;
+  private final LeaderPatience patience;
   private final StateMachineFactory factory;
   private final long lastIndexAtStart;
   private ReplicaStateMachine stateMachine;
@@ -90,7 +91,14 @@ public final class Replica implements RaftGroup {
     this.metaStorage = new HardStateMetaStorage(context.hardState(), spec.groupId());
     this.node = new NodeImpl(spec.groupId(), spec.self());
     this.members =
-        new ReplicaMembers(spec, node, metaStorage::getTerm, configurations, context.network());
+        new ReplicaMembers(
+            spec,
+            node,
+            metaStorage::getTerm,
+            configurations,
+            context.network(),
+            context.settings().electionTimeoutMillis());
+    this.patience = new LeaderPatience(context.network().detector(), brokerId());
   }
 
   /**
@@ -162,7 +170,13 @@ public final class Replica implements RaftGroup {
         .requests()
         .add(
             spec.groupId(),
-            new NodeMessages(spec.self(), node, guard, new GuardView(), context.diskSpace()));
+            new NodeMessages(
+                spec.self(),
+                node,
+                guard,
+                new GuardView(),
+                context.diskSpace(),
+                this::preVoteRequested));
     LOG.info(
         "{}: replica {} started at entry {}, {}",
         spec.displayName(),
@@ -185,6 +199,7 @@ public final class Replica implements RaftGroup {
             members::setReplicators,
             this::appendResponseExecutor);
     NodeOptionsFactory.apply(options, context.settings());
+    options.extendTimeoutsTo(this::patienceMillis);
     options.setServiceFactory(new ReplicaStorages(storage, snapshots, metaStorage));
     options.setFsm(bridge);
     // A joining replica reads its configuration from the log it copied from the leader.
@@ -195,6 +210,22 @@ public final class Replica implements RaftGroup {
     options.setRaftMetaUri("votes");
     options.setSnapshotUri("checkpoint");
     return options;
+  }
+
+  /** Returns 0 during a leadership transfer, which blocks writes until its timeout. */
+  private int patienceMillis() {
+    return switch (nodeState()) {
+      case STATE_LEADER -> patience.ofLeader(members.brokers());
+      case STATE_FOLLOWER -> patience.ofFollower(leader(), term());
+      default -> 0;
+    };
+  }
+
+  /** A leader that campaigns for the next term has stepped down or restarted. */
+  private void preVoteRequested(int candidate, long nextTerm) {
+    if (candidate == leader) {
+      patience.leaderResigned(nextTerm - 1);
+    }
   }
 
   private Executor appendResponseExecutor(int follower, AppendEntriesRequest request) {

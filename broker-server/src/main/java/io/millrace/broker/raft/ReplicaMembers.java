@@ -48,6 +48,7 @@ public final class ReplicaMembers {
   private final LongSupplier term;
   private final ConfigurationHistory configurations;
   private final PeerNetwork network;
+  private final int electionTimeoutMillis;
   private volatile ReplicatorGroup replicators;
 
   /** The {@code term} supplier avoids the node's own getter, which takes the node lock. */
@@ -56,7 +57,9 @@ public final class ReplicaMembers {
       NodeImpl node,
       LongSupplier term,
       ConfigurationHistory configurations,
-      PeerNetwork network) {
+      PeerNetwork network,
+      int electionTimeoutMillis) {
+    this.electionTimeoutMillis = electionTimeoutMillis;
     this.spec = spec;
     this.node = node;
     this.term = term;
@@ -129,7 +132,7 @@ public final class ReplicaMembers {
 
   private boolean respondedWithinLease(PeerId peer) {
     return Utils.monotonicMs() - replicators.getLastRpcSendTimestamp(peer)
-        <= node.getOptions().getLeaderLeaseTimeoutMs();
+        <= electionTimeoutMillis * 8L / 10;
   }
 
   /** See {@link RaftGroup#votersLowOnSpace}. */

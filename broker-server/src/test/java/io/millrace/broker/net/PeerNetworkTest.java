@@ -61,7 +61,8 @@ class PeerNetworkTest {
               loops,
               timer,
               new NetworkFaults(),
-              config.maxFrameBytes())) {
+              config.maxFrameBytes(),
+              800)) {
         network.addPeer(1);
         assertThat(opened.await(50, TimeUnit.SECONDS)).isTrue();
       }

@@ -14,9 +14,11 @@ import org.junit.jupiter.api.Test;
 
 class FailureDetectorTest {
 
+  private static final int SILENCE_MILLIS = 800;
+
   /** Number of silent ticks after which a broker is down. */
   private static final int SILENT_TICKS =
-      (int) (FailureDetector.SILENCE_MILLIS / FailureDetector.PING_INTERVAL_MILLIS);
+      (int) (SILENCE_MILLIS / FailureDetector.PING_INTERVAL_MILLIS);
 
   private final List<String> events = new ArrayList<>();
   private final Set<Integer> responding = new HashSet<>();
@@ -39,7 +41,8 @@ class FailureDetectorTest {
               reconnected.add(brokerId);
             }
           },
-          () -> nowNanos);
+          () -> nowNanos,
+          SILENCE_MILLIS);
 
   @BeforeEach
   void listen() {
@@ -83,6 +86,58 @@ class FailureDetectorTest {
       detector.connected(broker);
       assertThat(events).endsWith("up " + broker);
     }
+  }
+
+  /** Silences broker 2 for a number of ticks, and returns whether it was reported down. */
+  private boolean isReportedAfterSilenceOf(int ticks) {
+    responding.remove(2);
+    ticks(ticks);
+    boolean down = detector.isDown(2);
+    responding.add(2);
+    ticks(1);
+    assertThat(detector.isDown(2)).isFalse();
+    return down;
+  }
+
+  @Test
+  void falseAlarmsDoubleTheSilenceLimitAtMostTwice() {
+    connected(2);
+    assertThat(isReportedAfterSilenceOf(SILENT_TICKS)).isTrue();
+    assertThat(isReportedAfterSilenceOf(2 * SILENT_TICKS - 1)).isFalse();
+    assertThat(isReportedAfterSilenceOf(2 * SILENT_TICKS)).isTrue();
+    assertThat(isReportedAfterSilenceOf(4 * SILENT_TICKS - 1)).isFalse();
+    assertThat(isReportedAfterSilenceOf(4 * SILENT_TICKS)).isTrue();
+    assertThat(isReportedAfterSilenceOf(4 * SILENT_TICKS)).isTrue();
+  }
+
+  @Test
+  void raisedLimitHoldsWhileItIsNeededAndFallsAfterACalmMinute() {
+    int calmTicks = (int) (FailureDetector.CALM_MILLIS / FailureDetector.PING_INTERVAL_MILLIS);
+    connected(2);
+    assertThat(isReportedAfterSilenceOf(SILENT_TICKS)).isTrue();
+    for (int i = 0; i < 4; i++) {
+      ticks(calmTicks / 2);
+      assertThat(isReportedAfterSilenceOf(SILENT_TICKS)).isFalse();
+    }
+    ticks(calmTicks);
+    assertThat(isReportedAfterSilenceOf(SILENT_TICKS)).isTrue();
+  }
+
+  @Test
+  void outagesAndCrashesAreNotFalseAlarms() {
+    connected(2);
+    assertThat(isReportedAfterSilenceOf(10 * SILENT_TICKS)).isTrue();
+    detector.refused(2);
+    connected(2);
+    assertThat(isReportedAfterSilenceOf(SILENT_TICKS)).isTrue();
+  }
+
+  @Test
+  void refusedConnectionIgnoresARaisedLimit() {
+    connected(2);
+    assertThat(isReportedAfterSilenceOf(SILENT_TICKS)).isTrue();
+    detector.refused(2);
+    assertThat(detector.isDown(2)).isTrue();
   }
 
   @Test

@@ -6,7 +6,6 @@ import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.Replicator;
 import com.alipay.sofa.jraft.entity.PeerId;
-import com.alipay.sofa.jraft.option.NodeOptions;
 import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.option.ReplicatorOptions;
 import com.alipay.sofa.jraft.storage.LogManager;
@@ -46,13 +45,6 @@ class ReplicaMembersTest {
       return blocking ? super.isLeader(true) : true;
     }
 
-    @Override
-    public NodeOptions getOptions() {
-      NodeOptions options = new NodeOptions();
-      options.setElectionTimeoutMs(30_000);
-      return options;
-    }
-
     void lock() {
       writeLock.lock();
     }
@@ -77,7 +69,7 @@ class ReplicaMembersTest {
             new LogConfig(FsyncPolicy.ALWAYS, 0, 1 << 20),
             SELF,
             List.of(members));
-    return new ReplicaMembers(spec, node, () -> TERM, new ConfigurationHistory(), null);
+    return new ReplicaMembers(spec, node, () -> TERM, new ConfigurationHistory(), null, 30_000);
   }
 
   /** Event loops make this call, and the lock is held during hard state fsyncs. */

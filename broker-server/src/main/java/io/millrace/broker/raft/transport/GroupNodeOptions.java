@@ -7,11 +7,14 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import io.millrace.broker.peer.PeerNetwork;
 import java.util.concurrent.Executor;
 import java.util.function.Consumer;
+import java.util.function.IntSupplier;
 import java.util.function.Supplier;
 
 /**
  * Passes broker-specific objects to a Raft group's RPC client. JRaft creates that client with a
  * process-wide factory, but one process can host several brokers.
+ *
+ * <p>It also lets the broker extend JRaft's timeouts, which JRaft reads again for every check.
  */
 public final class GroupNodeOptions extends NodeOptions {
 
@@ -26,6 +29,8 @@ public final class GroupNodeOptions extends NodeOptions {
   final Supplier<Configuration> members;
   final Consumer<ReplicatorGroup> replicators;
   final AppendResponses appendResponses;
+  private IntSupplier patienceMillis = () -> 0;
+  private int minLeaseMillis;
 
   /**
    * Creates the options.
@@ -46,5 +51,26 @@ public final class GroupNodeOptions extends NodeOptions {
     this.members = members;
     this.replicators = replicators;
     this.appendResponses = appendResponses;
+  }
+
+  /**
+   * Raises the election timeout and the leader lease to a value that may change at any time. Call
+   * this after setting the election timeout, and before the node starts. It also fixes the shortest
+   * lease, so that a fast election does not shorten the winner's.
+   */
+  public void extendTimeoutsTo(IntSupplier millis) {
+    minLeaseMillis = super.getLeaderLeaseTimeoutMs();
+    patienceMillis = millis;
+  }
+
+  @Override
+  public int getElectionTimeoutMs() {
+    return Math.max(super.getElectionTimeoutMs(), patienceMillis.getAsInt());
+  }
+
+  @Override
+  public int getLeaderLeaseTimeoutMs() {
+    return Math.max(
+        Math.max(minLeaseMillis, super.getLeaderLeaseTimeoutMs()), patienceMillis.getAsInt());
   }
 }

@@ -27,18 +27,26 @@ import java.util.function.Consumer;
  */
 public final class NodeMessages implements RaftMessageHandler {
 
+  /** Observes a pre-vote request before the node handles it. */
+  public interface PreVoteListener {
+    void requested(int candidateBrokerId, long nextTerm);
+  }
+
   private final PeerId self;
   private final RaftServerService node;
   private final AppendEntriesGuard guard;
   private final InstallSnapshotGuard snapshots;
   private final DiskSpace diskSpace;
+  private final PreVoteListener preVotes;
 
   public NodeMessages(
       PeerId self,
       RaftServerService node,
       AppendEntriesGuard guard,
       InstallSnapshotGuard.Log log,
-      DiskSpace diskSpace) {
+      DiskSpace diskSpace,
+      PreVoteListener preVotes) {
+    this.preVotes = preVotes;
     this.self = self;
     this.node = node;
     this.guard = guard;
@@ -54,10 +62,12 @@ public final class NodeMessages implements RaftMessageHandler {
       }
     } else if (request instanceof RequestVoteRequest vote) {
       if (accepts(sender, vote.getServerId(), vote.getPeerId(), responder)) {
-        responder.accept(
-            vote.getPreVote()
-                ? node.handlePreVoteRequest(vote)
-                : node.handleRequestVoteRequest(vote));
+        if (vote.getPreVote()) {
+          preVotes.requested(sender, vote.getTerm());
+          responder.accept(node.handlePreVoteRequest(vote));
+        } else {
+          responder.accept(node.handleRequestVoteRequest(vote));
+        }
       }
     } else if (request instanceof TimeoutNowRequest timeoutNow) {
       if (accepts(sender, timeoutNow.getServerId(), timeoutNow.getPeerId(), responder)) {

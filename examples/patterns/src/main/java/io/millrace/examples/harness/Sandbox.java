@@ -68,9 +68,14 @@ public final class Sandbox implements AutoCloseable {
     if (cluster == null) {
       say("Starting three embedded brokers");
       try {
-        // A longer timeout than the default keeps the leaders stable on a busy machine.
+        // A lesson isolates a leader and expects a new one. The longer timeout suits a busy
+        // machine.
         cluster =
-            EmbeddedCluster.builder().kafka().setting("raft.election.timeout.millis", 3000).start();
+            EmbeddedCluster.builder()
+                .kafka()
+                .stableLeaders(false)
+                .setting("raft.election.timeout.millis", 3000)
+                .start();
       } catch (IOException e) {
         throw new UncheckedIOException(e);
       }

@@ -1,0 +1,62 @@
+package io.millrace.broker.raft;
+
+import io.millrace.broker.peer.FailureDetector;
+import java.util.List;
+
+/**
+ * Decides how long a Raft group keeps its leader without a heartbeat. The idea is that of Ra and
+ * CockroachDB: the liveness of brokers decides, not the timers of each group.
+ *
+ * <p>With plain Raft timers, one late frame of heartbeats deposes hundreds of healthy leaders:
+ *
+ * <pre>
+ * 0.0 s   followers respond to the heartbeats of 300 groups
+ * 0.4 s   the machine stalls
+ * 1.8 s   it resumes; 300 leaders have had no response for 1.6 s, and step down
+ * </pre>
+ *
+ * <p>So while the {@link FailureDetector} reports the brokers as up, a follower waits for its
+ * leader, and a leader for a majority, for {@link #PATIENCE_MILLIS}. That timeout remains only for
+ * a replica that is stuck on a live broker. Safety depends on none of these times.
+ *
+ * <p>Patience never exceeds the time for which a broker has been up. A silence that is longer began
+ * before the broker went down, and its replica may have lost its role since.
+ *
+ * <p>Threading: thread-safe and non-blocking. JRaft calls it while holding the node lock.
+ */
+final class LeaderPatience {
+
+  static final int PATIENCE_MILLIS = 10_000;
+
+  private final FailureDetector detector;
+  private final int self;
+  private volatile long resignedTerm;
+
+  LeaderPatience(FailureDetector detector, int self) {
+    this.detector = detector;
+    this.self = self;
+  }
+
+  /** Returns how long a leader waits for responses from a majority, or 0 if most are down. */
+  int ofLeader(List<Integer> voters) {
+    int[] ascending = voters.stream().mapToInt(this::withBroker).sorted().toArray();
+    return ascending.length == 0 ? 0 : ascending[(ascending.length - 1) / 2];
+  }
+
+  /** Returns how long a follower waits for its leader, or 0 if it has none or that one is gone. */
+  int ofFollower(int leader, long term) {
+    return leader == 0 || term == resignedTerm ? 0 : withBroker(leader);
+  }
+
+  /** Records that the leader of a term has stepped down, although its broker may be up. */
+  void leaderResigned(long term) {
+    resignedTerm = term;
+  }
+
+  private int withBroker(int brokerId) {
+    int limit = Math.max(PATIENCE_MILLIS, detector.silenceMillis());
+    return brokerId == self
+        ? limit
+        : (int) Math.max(0, Math.min(limit, detector.upMillis(brokerId)));
+  }
+}
