@@ -129,7 +129,7 @@ final class ApiLayer {
     routes.add(
         ApiKind.BARRIER_PROGRESS,
         (request, responder) ->
-            responder.respond(
+            responder.respondWhenDone(
                 partitions.barriers.read(request.header(BarrierProgressRequest.parser()))));
     new QueueApis(partitions.queues, metadataApis, cluster.registrar::isCaughtUp, context.events)
         .register(routes);
@@ -156,7 +156,8 @@ final class ApiLayer {
             raft.network::hasPeer,
             partitions.transfers::transferAllInBackground));
     ReplicaSource source = new ReplicaSource(context.disk, raft.replicas::source);
-    new ReplicaApis(source, raft.replicas::has, context.diskPool).register(routes);
+    new ReplicaApis(source, raft.replicas::has, raft.replicas::confirmLeadership, context.diskPool)
+        .register(routes);
     var admin =
         new ReplicaAdmin(
             context.self,

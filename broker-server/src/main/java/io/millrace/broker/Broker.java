@@ -282,7 +282,7 @@ public final class Broker implements AutoCloseable {
     return raft.network.isConnected(brokerId);
   }
 
-  /** Returns whether a majority confirms this broker as the metadata leader. */
+  /** Returns whether this broker is the metadata leader and a majority appears to be up. */
   public boolean leadsMetadata() {
     return raft.metadataGroup.isFresh();
   }

@@ -23,6 +23,12 @@ import org.apache.kafka.common.security.scram.internals.ScramSaslClient;
 final class KafkaSocket implements AutoCloseable {
   private final Socket socket;
 
+  /** Connects without TLS. */
+  KafkaSocket(EmbeddedCluster cluster, int broker) throws IOException {
+    socket = new Socket("127.0.0.1", cluster.broker(broker).kafkaAddress().port());
+    socket.setSoTimeout(60_000);
+  }
+
   KafkaSocket(SecureCluster secure) throws Exception {
     int port = secure.cluster().broker(1).kafkaAddress().port();
     socket = secure.sslContext().getSocketFactory().createSocket("127.0.0.1", port);

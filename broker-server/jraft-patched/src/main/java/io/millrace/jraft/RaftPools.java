@@ -68,7 +68,7 @@ public final class RaftPools {
   /** The pool and the maximum size for one of JRaft's ring buffers. */
   public record Ring(Executor pool, int maxSlots) {}
 
-  /** ReadIndex is unused: reads rely on the leader lease instead. */
+  /** JRaft's ReadIndex is unused: the broker sends its own rounds of heartbeats instead. */
   private static final int READ_INDEX_SLOTS = 16;
 
   /** Identifies a ring by the name that JRaft would give its thread. */

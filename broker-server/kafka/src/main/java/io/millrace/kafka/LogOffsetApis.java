@@ -1,8 +1,11 @@
 package io.millrace.kafka;
 
+import static java.util.concurrent.CompletableFuture.completedFuture;
+
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionWrites;
 import io.millrace.broker.auth.Permission;
+import io.millrace.broker.common.Futures;
 import io.millrace.broker.partition.Partition;
 import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiTable;
@@ -48,22 +51,24 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
   private CompletableFuture<ListOffsetsResponseData> listOffsets(
       KafkaRequest<ListOffsetsRequestData> request) {
     return CompletableFuture.supplyAsync(
-        () -> lookUp(request.caller(), request.data()), broker.readPool());
+            () -> lookUp(request.caller(), request.data()), broker.readPool())
+        .thenCompose(response -> response);
   }
 
-  private ListOffsetsResponseData lookUp(Caller caller, ListOffsetsRequestData request) {
-    var response = new ListOffsetsResponseData();
-    for (ListOffsetsTopic topic : request.topics()) {
-      var results =
-          topic.partitions().stream().map(item -> lookUp(caller, topic.name(), item)).toList();
-      response
-          .topics()
-          .add(new ListOffsetsTopicResponse().setName(topic.name()).setPartitions(results));
-    }
-    return response;
+  private CompletableFuture<ListOffsetsResponseData> lookUp(
+      Caller caller, ListOffsetsRequestData request) {
+    return Futures.inOrder(request.topics().stream().map(topic -> lookUp(caller, topic)).toList())
+        .thenApply(new ListOffsetsResponseData()::setTopics);
   }
 
-  private ListOffsetsPartitionResponse lookUp(
+  private CompletableFuture<ListOffsetsTopicResponse> lookUp(
+      Caller caller, ListOffsetsTopic topic) {
+    return Futures.inOrder(
+            topic.partitions().stream().map(item -> lookUp(caller, topic.name(), item)).toList())
+        .thenApply(new ListOffsetsTopicResponse().setName(topic.name())::setPartitions);
+  }
+
+  private CompletableFuture<ListOffsetsPartitionResponse> lookUp(
       Caller caller, String topic, ListOffsetsPartition item) {
     var result = new ListOffsetsPartitionResponse().setPartitionIndex(item.partitionIndex());
     var leader =
@@ -74,59 +79,78 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
             item.partitionIndex(),
             item.currentLeaderEpoch());
     if (leader.partition() == null) {
-      return result.setErrorCode(leader.error().code());
+      return completedFuture(result.setErrorCode(leader.error().code()));
     }
-    Partition.OffsetResult found;
+    CompletableFuture<Partition.OffsetResult> lookup;
     if (item.timestamp() == ListOffsetsRequest.EARLIEST_TIMESTAMP) {
-      found = leader.partition().earliestOffset();
+      lookup = completedFuture(leader.partition().earliestOffset());
     } else if (item.timestamp() == ListOffsetsRequest.LATEST_TIMESTAMP) {
-      found = leader.partition().latestOffset();
+      lookup = leader.partition().latestOffset();
     } else if (item.timestamp() >= 0) {
-      found = leader.partition().offsetForTimestamp(item.timestamp());
+      lookup = leader.partition().offsetForTimestamp(item.timestamp());
     } else {
-      return result.setErrorCode(Errors.UNSUPPORTED_VERSION.code());
+      return completedFuture(result.setErrorCode(Errors.UNSUPPORTED_VERSION.code()));
     }
-    if (found.error() != null) {
-      return result.setErrorCode(KafkaErrors.ofRead(found.error().code()).code());
-    }
-    boolean noSuchRecord = item.timestamp() >= 0 && found.timestampMillis() < 0;
-    return result
-        .setOffset(noSuchRecord ? -1 : found.offset())
-        .setTimestamp(found.timestampMillis());
+    return lookup.thenApply(
+        found -> {
+          if (found.error() != null) {
+            return result.setErrorCode(KafkaErrors.ofRead(found.error().code()).code());
+          }
+          boolean noSuchRecord = item.timestamp() >= 0 && found.timestampMillis() < 0;
+          return result
+              .setOffset(noSuchRecord ? -1 : found.offset())
+              .setTimestamp(found.timestampMillis());
+        });
   }
 
   /** Consumers ask for the end of their last epoch after a failover, to detect truncation. */
   private CompletableFuture<OffsetForLeaderEpochResponseData> endOffsets(
       KafkaRequest<OffsetForLeaderEpochRequestData> request) {
-    var response = new OffsetForLeaderEpochResponseData();
-    for (OffsetForLeaderTopic topic : request.data().topics()) {
-      var results =
-          topic.partitions().stream()
-              .map(item -> endOffset(request.caller(), topic.topic(), item))
-              .toList();
-      response
-          .topics()
-          .add(new OffsetForLeaderTopicResult().setTopic(topic.topic()).setPartitions(results));
-    }
-    return CompletableFuture.completedFuture(response);
+    return Futures.inOrder(
+            request.data().topics().stream()
+                .map(topic -> endOffsetsOf(request.caller(), topic))
+                .toList())
+        .thenApply(
+            topics -> {
+              var response = new OffsetForLeaderEpochResponseData();
+              topics.forEach(response.topics()::add);
+              return response;
+            });
   }
 
-  private EpochEndOffset endOffset(Caller caller, String topic, OffsetForLeaderPartition item) {
+  private CompletableFuture<OffsetForLeaderTopicResult> endOffsetsOf(
+      Caller caller, OffsetForLeaderTopic topic) {
+    return Futures.inOrder(
+            topic.partitions().stream()
+                .map(item -> endOffset(caller, topic.topic(), item))
+                .toList())
+        .thenApply(new OffsetForLeaderTopicResult().setTopic(topic.topic())::setPartitions);
+  }
+
+  private CompletableFuture<EpochEndOffset> endOffset(
+      Caller caller, String topic, OffsetForLeaderPartition item) {
     var result = new EpochEndOffset().setPartition(item.partition());
     var leader =
         partitions.leader(
             caller, Permission.TOPIC_DESCRIBE, topic, item.partition(), item.currentLeaderEpoch());
     if (leader.partition() == null) {
-      return result.setErrorCode(leader.error().code());
+      return completedFuture(result.setErrorCode(leader.error().code()));
     }
     // Read the term first, so that losing leadership is an error and not an unknown epoch.
     long term = leader.partition().leaderTerm();
-    Partition.OffsetResult end = leader.partition().endOffsetOfTerm(item.leaderEpoch());
-    if (end.error() != null) {
-      return result.setErrorCode(KafkaErrors.ofRead(end.error().code()).code());
-    }
-    boolean known = item.leaderEpoch() >= 0 && item.leaderEpoch() <= term;
-    return known ? result.setLeaderEpoch(item.leaderEpoch()).setEndOffset(end.offset()) : result;
+    return leader
+        .partition()
+        .endOffsetOfTerm(item.leaderEpoch())
+        .thenApply(
+            end -> {
+              if (end.error() != null) {
+                return result.setErrorCode(KafkaErrors.ofRead(end.error().code()).code());
+              }
+              boolean known = item.leaderEpoch() >= 0 && item.leaderEpoch() <= term;
+              return known
+                  ? result.setLeaderEpoch(item.leaderEpoch()).setEndOffset(end.offset())
+                  : result;
+            });
   }
 
   private CompletableFuture<DeleteRecordsResponseData> deleteRecords(

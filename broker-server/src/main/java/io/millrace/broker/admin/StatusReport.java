@@ -82,6 +82,7 @@ public record StatusReport(
           .setFirstIndex(log.firstIndex())
           .setLastIndex(log.lastIndex())
           .setAppliedIndex(running.appliedIndex())
+          .setCommitIndex(running.jraftAppliedIndex())
           .setLogStartOffset(log.logStartOffset())
           .setLogEndOffset(log.logEndOffset())
           .setBytes(log.sizeBytes())

@@ -4,6 +4,7 @@ import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.EventLog;
+import io.millrace.broker.common.Futures;
 import io.millrace.broker.group.GroupRuntime;
 import io.millrace.broker.group.Heartbeat;
 import io.millrace.broker.partition.Partition;
@@ -229,11 +230,13 @@ public record GroupApis(
     OffsetFetchRequest header = request.header(OffsetFetchRequest.parser());
     if (!header.getGroup().isEmpty()) {
       check(header.getGroup(), header.getPartitionsCount());
-      responder.execute(readers, () -> responder.respond(offsetsOfGroup(header)));
+      responder.respondWhenDone(fetchOffsets(header));
     } else if (header.getPartitionsCount() == 1) {
       checkFeatureLevel();
-      responder.execute(
-          readers, () -> responder.respond(offsetsOfPartition(header, request.scope())));
+      Scope scope = request.scope();
+      responder.respondWhenDone(
+          confirmLeader(header.getPartitions(0))
+              .thenApplyAsync(leader -> offsetsOfPartition(header, scope, leader), readers));
     } else {
       throw RequestLimits.malformed(
           "A request without a group needs exactly one partition, not %d",
@@ -243,31 +246,43 @@ public record GroupApis(
 
   /** Reads one group's offsets in partitions that this broker leads. */
   public CompletableFuture<OffsetFetchResponse> fetchOffsets(OffsetFetchRequest header) {
-    return CompletableFuture.supplyAsync(() -> offsetsOfGroup(header), readers);
+    String group = header.getGroup();
+    return CompletableFuture.supplyAsync(() -> select(group, header.getPartitionsList()), readers)
+        .thenCompose(items -> Futures.inOrder(items.stream().map(this::confirmLeader).toList()))
+        .thenApplyAsync(leaders -> offsetsOfGroup(group, leaders), readers);
   }
 
-  private OffsetFetchResponse offsetsOfGroup(OffsetFetchRequest header) {
+  /** A requested partition, with an error unless a majority has confirmed its local leader. */
+  private record Leader(OffsetFetchPartition item, Partition partition, ErrorInfo error) {}
+
+  private CompletableFuture<Leader> confirmLeader(OffsetFetchPartition item) {
+    var partition = PartitionMessages.find(partitions, item.getTopicId(), item.getPartition());
+    return partition == null
+        ? CompletableFuture.completedFuture(new Leader(item, null, notFound(item)))
+        : partition
+            .confirmLeader()
+            .thenApply(error -> new Leader(item, partition, PartitionMessages.toInfo(error)));
+  }
+
+  private OffsetFetchResponse offsetsOfGroup(String group, List<Leader> leaders) {
     OffsetFetchResponse.Builder response = OffsetFetchResponse.newBuilder();
-    for (OffsetFetchPartition item : select(header.getGroup(), header.getPartitionsList())) {
-      var partition = PartitionMessages.find(partitions, item.getTopicId(), item.getPartition());
+    for (Leader leader : leaders) {
       response.addResults(
-          partition == null
-              ? offsetError(item, notFound(item))
-              : readOffsets(header.getGroup(), partition));
+          leader.error() != null
+              ? offsetError(leader.item(), leader.error())
+              : readOffsets(group, leader.partition()));
     }
     return response.build();
   }
 
-  private OffsetFetchResponse offsetsOfPartition(OffsetFetchRequest header, Scope scope) {
+  private OffsetFetchResponse offsetsOfPartition(
+      OffsetFetchRequest header, Scope scope, Leader leader) {
     OffsetFetchResponse.Builder response = OffsetFetchResponse.newBuilder();
-    OffsetFetchPartition item = header.getPartitions(0);
-    var partition = PartitionMessages.find(partitions, item.getTopicId(), item.getPartition());
     // Even an empty result needs a confirmed leader, because a stale one could miss groups.
-    ErrorInfo error =
-        partition == null ? notFound(item) : PartitionMessages.toInfo(partition.confirmLeader());
-    if (error != null) {
-      return response.addResults(offsetError(item, error)).build();
+    if (leader.error() != null) {
+      return response.addResults(offsetError(leader.item(), leader.error())).build();
     }
+    Partition partition = leader.partition();
     for (String group : partition.groups().namesAfter(header.getAfterGroup())) {
       if (!scope.canSeeGroup(group)) {
         continue;

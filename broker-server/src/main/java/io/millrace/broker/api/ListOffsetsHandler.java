@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import io.millrace.broker.common.Futures;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.protocol.message.ListOffsetsPartition;
@@ -7,11 +8,13 @@ import io.millrace.protocol.message.ListOffsetsRequest;
 import io.millrace.protocol.message.ListOffsetsResponse;
 import io.millrace.protocol.message.ListOffsetsResult;
 import io.millrace.protocol.message.OffsetKind;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 
 /**
  * Serves LIST_OFFSETS. A lookup by timestamp reads files, so it runs on a reader thread. Other
- * lookups run on the event loop.
+ * lookups start on the event loop. Those that need a confirmed leader wait for their heartbeat
+ * rounds in parallel, without holding a thread.
  */
 public final class ListOffsetsHandler implements RequestHandler {
 
@@ -33,47 +36,48 @@ public final class ListOffsetsHandler implements RequestHandler {
         header.getPartitionsList().stream()
             .anyMatch(partition -> partition.getKind() == OffsetKind.OFFSET_TIMESTAMP);
     if (!readsFiles) {
-      responder.respond(lookUp(header));
+      responder.respondWhenDone(lookUp(header));
       return;
     }
-    responder.execute(readers, () -> responder.respond(lookUp(header)));
+    responder.execute(readers, () -> responder.respondWhenDone(lookUp(header)));
   }
 
-  private ListOffsetsResponse lookUp(ListOffsetsRequest header) {
-    ListOffsetsResponse.Builder response = ListOffsetsResponse.newBuilder();
-    for (ListOffsetsPartition query : header.getPartitionsList()) {
-      response.addResults(lookUp(query));
-    }
-    return response.build();
+  private CompletableFuture<ListOffsetsResponse> lookUp(ListOffsetsRequest header) {
+    return Futures.inOrder(header.getPartitionsList().stream().map(this::lookUp).toList())
+        .thenApply(results -> ListOffsetsResponse.newBuilder().addAllResults(results).build());
   }
 
-  private ListOffsetsResult lookUp(ListOffsetsPartition query) {
+  private CompletableFuture<ListOffsetsResult> lookUp(ListOffsetsPartition query) {
     Partition partition =
         PartitionMessages.find(partitions, query.getTopicId(), query.getPartition());
     ListOffsetsResult.Builder result =
         ListOffsetsResult.newBuilder().setOffset(-1).setTimestamp(-1);
     result.setTopicId(query.getTopicId()).setPartition(query.getPartition());
     if (partition == null) {
-      return result
-          .setError(
-              PartitionMessages.notFound(partitions, query.getTopicId(), query.getPartition()))
-          .build();
+      return CompletableFuture.completedFuture(
+          result
+              .setError(
+                  PartitionMessages.notFound(partitions, query.getTopicId(), query.getPartition()))
+              .build());
     }
-    Partition.OffsetResult found =
+    CompletableFuture<Partition.OffsetResult> lookup =
         switch (query.getKind()) {
-          case OFFSET_EARLIEST -> partition.earliestOffset();
+          case OFFSET_EARLIEST -> CompletableFuture.completedFuture(partition.earliestOffset());
           case OFFSET_LATEST -> partition.latestOffset();
           case OFFSET_TIMESTAMP -> partition.offsetForTimestamp(query.getTimestamp());
           case UNRECOGNIZED ->
               throw RequestLimits.malformed("unknown offset kind " + query.getKindValue());
         };
-    if (found.error() != null) {
-      result.setError(PartitionMessages.toInfo(found.error()));
-    }
-    return result
-        .setOffset(found.offset())
-        .setTimestamp(found.timestampMillis())
-        .setTerm(partition.leaderTerm())
-        .build();
+    return lookup.thenApply(
+        found -> {
+          if (found.error() != null) {
+            result.setError(PartitionMessages.toInfo(found.error()));
+          }
+          return result
+              .setOffset(found.offset())
+              .setTimestamp(found.timestampMillis())
+              .setTerm(partition.leaderTerm())
+              .build();
+        });
   }
 }

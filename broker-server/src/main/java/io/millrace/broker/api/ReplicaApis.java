@@ -11,17 +11,25 @@ import io.millrace.protocol.message.ReplicaFetchResponse;
 import io.millrace.protocol.message.ReplicaStateRequest;
 import io.millrace.protocol.message.ReplicaStateResponse;
 import io.netty.buffer.Unpooled;
+import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.function.Function;
 import java.util.function.Predicate;
 
 /**
  * Serves the contents of local replicas to brokers that resync and to tools that compare replicas.
  *
  * @param hasReplica whether a Raft group has a replica here, open or not
+ * @param confirm returns the term in which a majority confirms the local leader of a group, or 0
  * @param executor runs the file reads
  */
-public record ReplicaApis(ReplicaSource source, Predicate<String> hasReplica, Executor executor) {
+public record ReplicaApis(
+    ReplicaSource source,
+    Predicate<String> hasReplica,
+    Function<String, CompletableFuture<Long>> confirm,
+    Executor executor) {
 
   public void register(Routes routes) {
     routes.add(ApiKind.REPLICA_STATE, this::state);
@@ -32,14 +40,21 @@ public record ReplicaApis(ReplicaSource source, Predicate<String> hasReplica, Ex
 
   private void state(RequestContext request, Responder responder) {
     String group = request.header(ReplicaStateRequest.parser()).getGroup();
-    responder.execute(
-        executor,
-        () -> {
-          ReplicaStateResponse state = source.state(group);
-          boolean absent = state == null && !hasReplica.test(group);
-          responder.respond(
-              absent ? ReplicaStateResponse.getDefaultInstance() : requireOpen(state));
-        });
+    confirm
+        .apply(group)
+        .thenAccept(
+            term -> responder.execute(executor, () -> responder.respond(state(group, term))));
+  }
+
+  /** A resync trusts a leader to have all committed entries, so only a confirmed one counts. */
+  private ReplicaStateResponse state(String group, long confirmedTerm) throws IOException {
+    ReplicaStateResponse state = source.state(group);
+    if (state == null && !hasReplica.test(group)) {
+      return ReplicaStateResponse.getDefaultInstance();
+    }
+    return requireOpen(state).toBuilder()
+        .setLeads(state.getLeads() && state.getTerm() == confirmedTerm)
+        .build();
   }
 
   private void fetch(RequestContext request, Responder responder) {

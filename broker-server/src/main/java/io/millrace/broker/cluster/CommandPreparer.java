@@ -110,8 +110,7 @@ final class CommandPreparer {
     UUID id = Uuids.of(create.getId());
     MetadataState state = group.state();
     TopicEntry existing = state.topic(create.getName());
-    // Without a leader lease the state may be stale, so the decision is left to the log.
-    if (existing != null && !existing.id().equals(id) && group.isFresh()) {
+    if (existing != null && !existing.id().equals(id)) {
       throw CommandRejectedException.topicExists(existing);
     }
     List<Integer> brokers = eligibleBrokers(state);
@@ -173,10 +172,7 @@ final class CommandPreparer {
     String name = alter.getName();
     TopicEntry topic = group.state().topic(name);
     if (topic == null) {
-      throw group.isFresh()
-          ? CommandRejectedException.unknownTopic(name)
-          : new CommandRejectedException(
-              ErrorCode.NOT_READY, "this broker may not know topic %s yet", name);
+      throw CommandRejectedException.unknownTopic(name);
     }
     if (!alter.getId().isEmpty() && !alter.getId().equals(Uuids.toBytes(topic.id()))) {
       throw new CommandRejectedException(
@@ -217,10 +213,10 @@ final class CommandPreparer {
 
   private void prepareDelete(DeleteTopic.Builder delete) {
     TopicEntry topic = group.state().topic(delete.getName());
-    if (topic == null && group.isFresh()) {
+    if (topic == null) {
       throw CommandRejectedException.unknownTopic(delete.getName());
     }
-    if (topic != null && delete.getId().isEmpty()) {
+    if (delete.getId().isEmpty()) {
       delete.setId(Uuids.toBytes(topic.id()));
     }
   }

@@ -76,11 +76,15 @@ final class CommandSubmitter {
     if (!group.isReady()) {
       return CompletableFuture.completedFuture(notLeader());
     }
+    long term = group.readyTerm();
     MetadataCommand prepared;
     try {
       prepared = preparer.prepare(command);
     } catch (CommandRejectedException e) {
-      return CompletableFuture.completedFuture(error(e.code(), e.getMessage()));
+      // A rejection bypasses the log, so a deposed leader could base it on stale state.
+      return group
+          .confirmLeader(term)
+          .thenApply(confirmed -> confirmed ? error(e.code(), e.getMessage()) : notLeader());
     }
     CompletableFuture<MetadataResult> result =
         group

@@ -35,7 +35,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>All coordinator work happens on one thread, which does not wake while idle. The public methods
  * are thread-safe and do not block. Each request gets exactly one response: NOT_LEADER on another
- * broker, and NOT_READY while no majority confirms the leader.
+ * broker, and NOT_READY while a majority appears to be down.
  */
 public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable {
 

@@ -2,6 +2,7 @@ package io.millrace.broker.growth;
 
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.Futures;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.peer.PeerClient;
@@ -9,6 +10,7 @@ import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BarrierProgressRequest;
 import io.millrace.protocol.message.BarrierProgressResponse;
 import io.millrace.protocol.message.PeerChannel;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -25,22 +27,30 @@ public record BarrierProgress(
 
   private static final Logger LOG = LoggerFactory.getLogger(BarrierProgress.class);
 
-  private static final long TIMEOUT_MILLIS = 2000;
+  private static final long TIMEOUT_MILLIS = 3000;
 
   /** Reports on the partitions that this broker leads. */
-  public BarrierProgressResponse read(BarrierProgressRequest request) {
-    var response = BarrierProgressResponse.newBuilder();
-    for (Partition partition : partitions.all()) {
-      if (partition.leaderTerm() != 0
-          && partition.id().topicIdBytes().equals(request.getTopicId())) {
-        int reached = partition.barriers().reachedAt(firstUnprocessed(partition, request));
-        // A deposed leader could report the progress from before an offset reset.
-        if (partition.confirmLeader() == null) {
-          response.putReached(partition.id().partition(), reached);
-        }
-      }
-    }
-    return response.build();
+  public CompletableFuture<BarrierProgressResponse> read(BarrierProgressRequest request) {
+    List<Partition> led =
+        partitions.all().stream()
+            .filter(partition -> partition.leaderTerm() != 0)
+            .filter(partition -> partition.id().topicIdBytes().equals(request.getTopicId()))
+            .toList();
+    // A deposed leader could report the progress from before an offset reset.
+    return Futures.inOrder(led.stream().map(Partition::confirmLeader).toList())
+        .thenApply(
+            errors -> {
+              var response = BarrierProgressResponse.newBuilder();
+              for (int i = 0; i < led.size(); i++) {
+                Partition partition = led.get(i);
+                if (errors.get(i) == null) {
+                  int reached =
+                      partition.barriers().reachedAt(firstUnprocessed(partition, request));
+                  response.putReached(partition.id().partition(), reached);
+                }
+              }
+              return response.build();
+            });
   }
 
   private long firstUnprocessed(Partition partition, BarrierProgressRequest request) {
@@ -56,7 +66,8 @@ public record BarrierProgress(
   /** Asks all leaders of a topic. The result omits the partitions whose leader did not respond. */
   CompletableFuture<Map<Integer, Integer>> collect(
       TopicEntry topic, BarrierProgressRequest request) {
-    Map<Integer, Integer> reached = new ConcurrentHashMap<>(read(request).getReachedMap());
+    Map<Integer, Integer> reached = new ConcurrentHashMap<>();
+    var local = read(request).thenAccept(response -> reached.putAll(response.getReachedMap()));
     CompletableFuture<?>[] calls =
         IntStream.range(0, topic.partitions().size())
             .map(partition -> leaders.leader(topic.id(), partition).broker())
@@ -64,7 +75,7 @@ public record BarrierProgress(
             .distinct()
             .mapToObj(broker -> ask(broker, request).thenAccept(reached::putAll))
             .toArray(CompletableFuture<?>[]::new);
-    return CompletableFuture.allOf(calls).thenApply(done -> reached);
+    return CompletableFuture.allOf(calls).thenCombine(local, (remote, own) -> reached);
   }
 
   private CompletableFuture<Map<Integer, Integer>> ask(int broker, BarrierProgressRequest request) {

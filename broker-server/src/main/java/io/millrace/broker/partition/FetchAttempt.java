@@ -9,6 +9,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 
 /**
  * One attempt to complete a fetch. It succeeds if it finds {@code minBytes}, if a limit prevents
@@ -31,20 +32,21 @@ final class FetchAttempt {
   private boolean failed;
   private boolean limitReached;
 
-  FetchAttempt(FetchCoordinator coordinator, FetchParams params) {
+  /** The {@code confirmed} partitions have had their leader confirmed since the fetch arrived. */
+  FetchAttempt(FetchCoordinator coordinator, FetchParams params, Set<Partition> confirmed) {
     this.coordinator = coordinator;
     this.params = params;
     this.credit = new FetchCredit(params);
     this.checks = new ReadCheck[params.targets().size()];
     this.slices = new FetchSlice[checks.length];
     for (int i = 0; i < checks.length; i++) {
-      checks[i] = check(params.targets().get(i));
+      checks[i] = check(params.targets().get(i), confirmed);
       ready |= checks[i] instanceof ReadCheck.Ready;
       failed |= checks[i] instanceof ReadCheck.Failed;
     }
   }
 
-  private ReadCheck check(FetchParams.Target target) {
+  private ReadCheck check(FetchParams.Target target, Set<Partition> confirmed) {
     Partition partition = target.partition();
     if (partition == null) {
       return new ReadCheck.Failed(
@@ -57,7 +59,9 @@ final class FetchAttempt {
       }
       partition.groups().fetched(params.group(), target.claimEpoch(), target.position());
     }
-    ReadCheck check = partition.checkRead(target.position(), target.lastFetchedTerm());
+    ReadCheck check =
+        partition.checkRead(
+            target.position(), target.lastFetchedTerm(), confirmed.contains(partition));
     if (check instanceof ReadCheck.Ready readable) {
       long end = partition.groups().fetchLimit(params.group(), readable.endOffset());
       return target.position() < end ? new ReadCheck.Ready(end) : new ReadCheck.Wait();

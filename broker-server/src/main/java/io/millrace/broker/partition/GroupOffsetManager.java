@@ -244,7 +244,10 @@ public final class GroupOffsetManager {
     return hold == null ? "" : hold.describe();
   }
 
-  /** Returns the group's progress, with an error unless a majority confirms that it is current. */
+  /**
+   * Returns the group's progress. It is certain to be current only after {@link
+   * Partition#confirmLeader}.
+   */
   public Progress read(String group) {
     PartitionError notLeader = partition.checkLeader();
     GroupOffsets offsets = offsets(group);
@@ -253,7 +256,7 @@ public final class GroupOffsetManager {
     long end = partition.highWatermark();
     long lag = processed == null ? 0 : processed.countUnprocessed(start, end);
     long age = lag == 0 ? 0 : ageMillis(processed.firstUnprocessed(start));
-    PartitionError error = notLeader != null ? notLeader : partition.confirmLeader();
+    PartitionError error = notLeader != null ? notLeader : partition.checkQuorumContact();
     return new Progress(error, offsets, start, end, fetchedUpTo(group, offsets), lag, age);
   }
 

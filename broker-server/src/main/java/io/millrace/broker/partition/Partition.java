@@ -152,7 +152,18 @@ public final class Partition implements ReplicaStateMachine {
     if (error == null && beforeOffset < 0) {
       error = id.error(ErrorCode.MALFORMED_REQUEST, "offset %s is negative", beforeOffset);
     } else if (error == null && beforeOffset > end) {
-      error = aboveHighWatermark(beforeOffset, end);
+      latestOffset()
+          .thenAccept(
+              latest -> {
+                if (latest.error() != null) {
+                  Callbacks.run(done, latest.error());
+                } else if (beforeOffset > latest.offset()) {
+                  Callbacks.run(done, aboveHighWatermark(beforeOffset, latest.offset()));
+                } else {
+                  deleteRecords(beforeOffset, done); // The high watermark has just advanced.
+                }
+              });
+      return;
     }
     if (error != null || beforeOffset <= logStartOffset) {
       Callbacks.run(done, error);
@@ -244,24 +255,39 @@ public final class Partition implements ReplicaStateMachine {
     return OffsetResult.of(checkLeader(), logStartOffset());
   }
 
-  /** Returns the high watermark. It is above every record acknowledged before this call. */
-  public OffsetResult latestOffset() {
-    PartitionError error = checkLeader();
-    long end = highWatermark;
-    return OffsetResult.of(error != null ? error : confirmLeader(), end);
+  /**
+   * Returns the high watermark, once {@link #confirmLeader} has succeeded. It is above every record
+   * acknowledged before this call.
+   */
+  public CompletableFuture<OffsetResult> latestOffset() {
+    return confirmLeader().thenApply(error -> OffsetResult.of(error, highWatermark));
   }
 
   /** Returns the offset after the last committed record of a term or any earlier one. */
-  public OffsetResult endOffsetOfTerm(long term) {
-    OffsetResult latest = latestOffset();
-    return OffsetResult.of(latest.error(), Math.min(latest.offset(), log.endOffsetOfTerm(term)));
+  public CompletableFuture<OffsetResult> endOffsetOfTerm(long term) {
+    return latestOffset()
+        .thenApply(
+            latest ->
+                OffsetResult.of(
+                    latest.error(), Math.min(latest.offset(), log.endOffsetOfTerm(term))));
   }
 
   /**
    * Returns the first record with a timestamp at or after the given one, or the latest offset if
-   * there is none. Reads files, so it must not run on an event loop.
+   * there is none. Reads files before it returns, so it must not run on an event loop.
    */
-  public OffsetResult offsetForTimestamp(long timestampMillis) {
+  public CompletableFuture<OffsetResult> offsetForTimestamp(long timestampMillis) {
+    long term = leaderTerm;
+    long end = highWatermark;
+    OffsetResult result = search(timestampMillis);
+    // Records that arrive during the confirmation were not searched, so they must not be skipped.
+    return result != null
+        ? CompletableFuture.completedFuture(result)
+        : confirmLeader(term).thenApply(error -> OffsetResult.of(error, end));
+  }
+
+  /** Returns null if no record has a timestamp at or after the given one. */
+  private OffsetResult search(long timestampMillis) {
     PartitionError error = checkLeader();
     if (error != null) {
       return OffsetResult.of(error, -1);
@@ -269,9 +295,7 @@ public final class Partition implements ReplicaStateMachine {
     try {
       OffsetAndTimestamp found =
           log.offsetForTimestamp(timestampMillis, logStartOffset(), readableEnd());
-      return found == null
-          ? latestOffset()
-          : new OffsetResult(null, found.offset(), found.timestampMillis());
+      return found == null ? null : new OffsetResult(null, found.offset(), found.timestampMillis());
     } catch (IOException e) {
       return OffsetResult.of(id.error(ErrorCode.STORAGE_ERROR, "cannot search the log: %s", e), -1);
     } catch (CorruptLogException e) {
@@ -281,10 +305,14 @@ public final class Partition implements ReplicaStateMachine {
 
   /**
    * Checks a fetch position. The term of the client's last batch reveals truncation, as the leader
-   * epoch does in KIP-320. That needs no lease, because a leader has every entry committed in
+   * epoch does in KIP-320. That needs no quorum, because a leader has every entry committed in
    * earlier terms (Raft section 5.4).
+   *
+   * @param confirmed whether {@link #confirmLeader} has succeeded since the fetch arrived. If not,
+   *     a position above the high watermark may be valid on a newer leader. The error is then
+   *     retriable, because {@code OFFSET_OUT_OF_RANGE} would make a consumer reset its position.
    */
-  ReadCheck checkRead(long position, long lastFetchedTerm) {
+  ReadCheck checkRead(long position, long lastFetchedTerm, boolean confirmed) {
     PartitionError error = checkLeader();
     if (error != null) {
       return new ReadCheck.Failed(error);
@@ -312,19 +340,15 @@ public final class Partition implements ReplicaStateMachine {
       }
     }
     if (position > end) {
-      return new ReadCheck.Failed(aboveHighWatermark(position, end));
+      return new ReadCheck.Failed(confirmed ? aboveHighWatermark(position, end) : unconfirmed());
     }
     long readableEnd = Math.min(end, log.logEndOffset());
     return position < readableEnd ? new ReadCheck.Ready(readableEnd) : new ReadCheck.Wait();
   }
 
-  /** A deposed leader's high watermark may be stale, so its error is retriable. */
   private PartitionError aboveHighWatermark(long offset, long end) {
-    PartitionError unconfirmed = confirmLeader();
     String message = "offset %s is above the high watermark %s";
-    return unconfirmed != null
-        ? unconfirmed
-        : id.error(ErrorCode.OFFSET_OUT_OF_RANGE, message, offset, end);
+    return id.error(ErrorCode.OFFSET_OUT_OF_RANGE, message, offset, end);
   }
 
   /** Describes a failed read, and starts a repair if corruption caused it. */
@@ -345,13 +369,41 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   /**
-   * Returns null if a majority still follows this leader, which proves that values read before the
-   * call were current. This is the lease-based read of Raft section 8.
+   * Like {@link #checkLeader}, but also fails while a majority appears to be down. It suits
+   * statistics and requests that take effect through the log, but does not rule out stale reads.
    */
-  public PartitionError confirmLeader() {
-    boolean confirmed = raft.hasQuorumContact();
+  public PartitionError checkQuorumContact() {
+    return raft.hasQuorumContact() ? checkLeader() : unconfirmed();
+  }
+
+  /**
+   * Asks a majority whether it still follows this leader ({@link RaftGroup#confirmLeadership}).
+   * State that is read after a success includes every write acknowledged before this call. Without
+   * the round, a leader that does not know that it was deposed would report old state as current:
+   *
+   * <pre>
+   * broker 1   leads with high watermark 10, and is isolated
+   * broker 2   is elected, and acknowledges offset 10
+   * broker 1   reports 10 as the latest offset, so a reader that stops there misses the record
+   * </pre>
+   *
+   * @return null on success, or else the error for clients. Dependent actions must not block.
+   */
+  public CompletableFuture<PartitionError> confirmLeader() {
+    return confirmLeader(leaderTerm);
+  }
+
+  private CompletableFuture<PartitionError> confirmLeader(long term) {
     PartitionError error = checkLeader();
-    if (error != null || confirmed) {
+    return error != null
+        ? CompletableFuture.completedFuture(error)
+        : raft.confirmLeadership()
+            .thenApply(confirmed -> confirmed != 0 && confirmed == term ? null : unconfirmed());
+  }
+
+  private PartitionError unconfirmed() {
+    PartitionError error = checkLeader();
+    if (error != null) {
       return error;
     }
     return id.error(

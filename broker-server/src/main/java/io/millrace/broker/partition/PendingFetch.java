@@ -1,9 +1,13 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.Futures;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.common.ErrorCode;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -38,6 +42,7 @@ final class PendingFetch implements FetchWaiter {
   /** The value of {@link #appliedBytes} at which {@code minBytes} will be available. */
   private volatile long wakeAtBytes;
 
+  private volatile Set<Partition> confirmed = Set.of();
   private volatile boolean parked;
   private volatile boolean expired;
   private volatile Scheduler.Scheduled timeout;
@@ -54,9 +59,31 @@ final class PendingFetch implements FetchWaiter {
     this.hasCredit = new FetchCredit(params).isAvailable();
   }
 
+  /** Only a confirmed leader may reject a position as too high, so such a fetch confirms first. */
   void start() {
+    List<Partition> behindClient =
+        params.targets().stream()
+            .filter(
+                target ->
+                    target.partition() != null
+                        && target.position() > target.partition().highWatermark())
+            .map(FetchParams.Target::partition)
+            .toList();
+    if (behindClient.isEmpty()) {
+      firstAttempt();
+      return;
+    }
+    confirmed = ConcurrentHashMap.newKeySet();
+    Futures.inOrder(behindClient.stream().map(this::confirm).toList()).thenRun(this::firstAttempt);
+  }
+
+  private CompletableFuture<Boolean> confirm(Partition partition) {
+    return partition.confirmLeader().thenApply(error -> error == null && confirmed.add(partition));
+  }
+
+  private void firstAttempt() {
     expired = params.maxWaitMillis() == 0;
-    if (expired || new FetchAttempt(coordinator, params).mayComplete()) {
+    if (expired || new FetchAttempt(coordinator, params, confirmed).mayComplete()) {
       wake();
     } else {
       park();
@@ -112,7 +139,7 @@ final class PendingFetch implements FetchWaiter {
     boolean waitIsOver = expired;
     // Read before the attempt, so that bytes arriving during it count as new.
     long bytesBefore = appliedBytes();
-    FetchAttempt attempt = new FetchAttempt(coordinator, params);
+    FetchAttempt attempt = new FetchAttempt(coordinator, params, confirmed);
     FetchedData data = attempt.read(waitIsOver);
     if (data != null) {
       if (waitIsOver && parked) {
@@ -143,7 +170,7 @@ final class PendingFetch implements FetchWaiter {
     if (finished.get()) {
       // Another thread finished the fetch and may have missed some of these registrations.
       unregister();
-    } else if (new FetchAttempt(coordinator, params).mayComplete()) {
+    } else if (new FetchAttempt(coordinator, params, confirmed).mayComplete()) {
       wake();
     }
   }

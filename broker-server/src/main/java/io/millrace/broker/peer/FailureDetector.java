@@ -67,13 +67,6 @@ public final class FailureDetector implements AutoCloseable {
   /** A raised limit halves after this long without a silence that needed it. */
   static final long CALM_MILLIS = 60_000;
 
-  /**
-   * After this broker sends a ping, a peer that receives it considers the broker alive for at least
-   * this long. The value is below the silence limit to allow for clock drift, and above the two
-   * intervals that an acknowledgement can take.
-   */
-  static final long CONTACT_MILLIS = 650;
-
   /** Connections are reopened when no ping has been acknowledged for this long. */
   static final long STALE_MILLIS = 5000;
 
@@ -99,8 +92,6 @@ public final class FailureDetector implements AutoCloseable {
     long calmSinceNanos;
     long seenEpoch; // From the peer's latest ping, or 0.
     long seenNanos;
-    boolean acknowledged;
-    long ackedPingNanos; // Send time of the last acknowledged ping.
     long lastWorkingNanos; // When the connections last worked or were opened.
   }
 
@@ -145,9 +136,10 @@ public final class FailureDetector implements AutoCloseable {
         peer.seenEpoch = peerEpoch;
         peer.seenNanos = sentNanos;
       }
-    }
-    if (seenEpoch == epoch) {
-      acknowledged(brokerId, seenNanos);
+      // A ping sent before the last reconnect says nothing about the new connections.
+      if (seenEpoch == epoch && seenNanos - peer.lastWorkingNanos > 0) {
+        peer.lastWorkingNanos = seenNanos;
+      }
     }
   }
 
@@ -193,34 +185,6 @@ public final class FailureDetector implements AutoCloseable {
     }
     synchronized (peer) {
       return peer.state == State.DOWN;
-    }
-  }
-
-  private void acknowledged(int brokerId, long sentNanos) {
-    Peer peer = peers.computeIfAbsent(brokerId, id -> new Peer());
-    synchronized (peer) {
-      if (!peer.acknowledged || sentNanos - peer.ackedPingNanos > 0) {
-        peer.acknowledged = true;
-        peer.ackedPingNanos = sentNanos;
-        // A ping sent before the last reconnect says nothing about the new connections.
-        if (sentNanos - peer.lastWorkingNanos > 0) {
-          peer.lastWorkingNanos = sentNanos;
-        }
-      }
-    }
-  }
-
-  /** Returns whether the peer acknowledged a ping sent within the last {@link #CONTACT_MILLIS}. */
-  boolean hasContact(int brokerId) {
-    Peer peer = peers.get(brokerId);
-    if (peer == null) {
-      return false;
-    }
-    synchronized (peer) {
-      long age = nanoClock.getAsLong() - peer.ackedPingNanos;
-      return peer.state == State.UP
-          && peer.acknowledged
-          && age < TimeUnit.MILLISECONDS.toNanos(CONTACT_MILLIS);
     }
   }
 

@@ -203,12 +203,9 @@ public final class PeerNetwork implements AutoCloseable {
         ping.getSeenNanos());
   }
 
-  /**
-   * Returns whether the peer is connected and has recently acknowledged a ping, which proves that
-   * it still considers this broker alive.
-   */
-  public boolean hasContact(int brokerId) {
-    return isConnected(brokerId) && detector.hasContact(brokerId);
+  /** Returns whether the peer is connected and the failure detector does not suspect it. */
+  public boolean isUp(int brokerId) {
+    return isConnected(brokerId) && !detector.isDown(brokerId);
   }
 
   /** Records that a message arrived from the peer. */

@@ -211,7 +211,7 @@ final class PartitionQueues implements PartitionExtension {
 
   /** Returns a dispatcher that can serve requests, or throws {@link RequestRejectedException}. */
   Dispatcher dispatcher(QueueInfo queue) {
-    PartitionError error = partition.confirmLeader();
+    PartitionError error = partition.checkQuorumContact();
     if (error != null) {
       throw new RequestRejectedException(error.code(), error.message());
     }

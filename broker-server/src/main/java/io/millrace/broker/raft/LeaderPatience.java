@@ -2,6 +2,8 @@ package io.millrace.broker.raft;
 
 import io.millrace.broker.peer.FailureDetector;
 import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 
 /**
  * Decides how long a Raft group keeps its leader without a heartbeat. The idea is that of Ra and
@@ -19,8 +21,10 @@ import java.util.List;
  * leader, and a leader for a majority, for {@link #PATIENCE_MILLIS}. That timeout remains only for
  * a replica that is stuck on a live broker. Safety depends on none of these times.
  *
- * <p>Patience never exceeds the time for which a broker has been up. A silence that is longer began
- * before the broker went down, and its replica may have lost its role since.
+ * <p>Patience covers only silence. It ends when a leader says that it has stepped down, or a broker
+ * that its replica has stopped. It also never exceeds the time for which a broker has been up. A
+ * silence that is longer began before the broker went down, and its replica may have lost its role
+ * since.
  *
  * <p>Threading: thread-safe and non-blocking. JRaft calls it while holding the node lock.
  */
@@ -30,6 +34,7 @@ final class LeaderPatience {
 
   private final FailureDetector detector;
   private final int self;
+  private final Set<Integer> stoppedFollowers = ConcurrentHashMap.newKeySet();
   private volatile long resignedTerm;
 
   LeaderPatience(FailureDetector detector, int self) {
@@ -39,13 +44,26 @@ final class LeaderPatience {
 
   /** Returns how long a leader waits for responses from a majority, or 0 if most are down. */
   int ofLeader(List<Integer> voters) {
-    int[] ascending = voters.stream().mapToInt(this::withBroker).sorted().toArray();
+    int[] ascending =
+        voters.stream()
+            .mapToInt(id -> stoppedFollowers.contains(id) ? 0 : withBroker(id))
+            .sorted()
+            .toArray();
     return ascending.length == 0 ? 0 : ascending[(ascending.length - 1) / 2];
   }
 
   /** Returns how long a follower waits for its leader, or 0 if it has none or that one is gone. */
   int ofFollower(int leader, long term) {
     return leader == 0 || term == resignedTerm ? 0 : withBroker(leader);
+  }
+
+  /** Records whether a follower's broker responded to a heartbeat that its replica is running. */
+  void followerResponded(int brokerId, boolean running) {
+    if (running) {
+      stoppedFollowers.remove(brokerId);
+    } else {
+      stoppedFollowers.add(brokerId);
+    }
   }
 
   /** Records that the leader of a term has stepped down, although its broker may be up. */

@@ -33,7 +33,8 @@ final class NodeOptionsFactory {
     // Priority decay would delay failover. Leaders are balanced by leadership transfer instead.
     options.setElectionPriority(-1);
     options.setDecayPriorityGap(10);
-    // A lease shorter than the election timeout absorbs clock drift.
+    // A leader without a majority steps down before its followers campaign. No read relies on this
+    // lease, and LeaderPatience extends it while the brokers are up.
     options.setLeaderLeaseTimeRatio(80);
     // Periodic JRaft snapshots would truncate its view of the log. Checkpointer replaces them.
     options.setSnapshotIntervalSecs(0);

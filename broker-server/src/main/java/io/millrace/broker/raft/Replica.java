@@ -29,6 +29,7 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
@@ -67,6 +68,7 @@ public final class Replica implements RaftGroup {
   private final NodeImpl node;
   private final ReplicaMembers members;
   private final LeaderPatience patience;
+  private final QuorumRounds rounds;
   private final StateMachineFactory factory;
   private final long lastIndexAtStart;
   private ReplicaStateMachine stateMachine;
@@ -74,6 +76,7 @@ public final class Replica implements RaftGroup {
   private PrefixTruncator truncator;
   private volatile int leader;
   private volatile long leaderTerm;
+  private volatile long lastLedTerm = -1;
   private volatile long copiedUntilNanos = System.nanoTime();
 
   private Replica(
@@ -99,6 +102,9 @@ public final class Replica implements RaftGroup {
             context.network(),
             context.settings().electionTimeoutMillis());
     this.patience = new LeaderPatience(context.network().detector(), brokerId());
+    this.rounds =
+        new QuorumRounds(
+            done -> members.confirm(leaderTerm, done), RaftPools.callbacks(), context.scheduler());
   }
 
   /**
@@ -200,6 +206,7 @@ public final class Replica implements RaftGroup {
             this::appendResponseExecutor);
     NodeOptionsFactory.apply(options, context.settings());
     options.extendTimeoutsTo(this::patienceMillis);
+    options.onHeartbeatResponse(patience::followerResponded);
     options.setServiceFactory(new ReplicaStorages(storage, snapshots, metaStorage));
     options.setFsm(bridge);
     // A joining replica reads its configuration from the log it copied from the leader.
@@ -413,7 +420,8 @@ public final class Replica implements RaftGroup {
     return true;
   }
 
-  private long jraftAppliedIndex() {
+  /** Returns the index of the last applied entry, including configuration entries. */
+  public long jraftAppliedIndex() {
     try {
       return node.getLastAppliedLogIndex();
     } catch (IllegalStateException e) {
@@ -424,6 +432,9 @@ public final class Replica implements RaftGroup {
   /** Stops the node, which writes a final checkpoint if it is healthy, and closes the log. */
   public void stop() {
     context.requests().remove(spec.groupId());
+    if (isLeader() || lastLedTerm == term()) {
+      members.announceResignation();
+    }
     node.shutdown();
     joinNode();
     truncator.stop();
@@ -467,6 +478,7 @@ public final class Replica implements RaftGroup {
     } catch (IOException e) {
       storageFailed(e);
     }
+    lastLedTerm = term;
     leaderTerm = failed.get() ? 0 : term;
     return leaderTerm != 0;
   }
@@ -476,7 +488,7 @@ public final class Replica implements RaftGroup {
   }
 
   /** Returns the term in which this replica is the leader and has quorum contact, or 0. */
-  public long confirmedLeaderTerm() {
+  public long activeLeaderTerm() {
     long term = leaderTerm;
     return term != 0 && members.hasQuorumContact(term) ? term : 0;
   }
@@ -512,6 +524,11 @@ public final class Replica implements RaftGroup {
   @Override
   public boolean hasQuorumContact() {
     return members.hasQuorumContact(leaderTerm);
+  }
+
+  @Override
+  public CompletableFuture<Long> confirmLeadership() {
+    return leaderTerm == 0 ? CompletableFuture.completedFuture(0L) : rounds.join();
   }
 
   @Override

@@ -18,7 +18,9 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
 import java.util.function.Consumer;
+import java.util.function.LongConsumer;
 import java.util.function.LongSupplier;
+import java.util.function.Predicate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -28,7 +30,8 @@ import org.slf4j.LoggerFactory;
  * <p>The latest configuration entry in the log applies, whether or not it is committed (Raft
  * section 6). The initial voters apply until the log has such an entry.
  *
- * <p>Threading: thread-safe. Only methods that change membership or leadership take the node lock.
+ * <p>Threading: thread-safe. Only {@link #confirm} and the methods that change membership or
+ * leadership take the node lock.
  */
 public final class ReplicaMembers {
 
@@ -120,19 +123,72 @@ public final class ReplicaMembers {
       return false;
     }
     Collection<PeerId> voters = voters();
-    return voters.stream().filter(this::isInContact).count() > voters.size() / 2;
+    return voters.stream().filter(inContact()).count() > voters.size() / 2;
   }
 
-  private boolean isInContact(PeerId peer) {
-    // A fast election does not wait for JRaft's lease to expire, so also require contact within the
-    // failure detector's shorter timeout.
-    return peer.equals(spec.self())
-        || respondedWithinLease(peer) && network.hasContact(PeerIds.brokerOf(peer));
+  private Predicate<PeerId> inContact() {
+    int leaseMillis = node.getOptions().getLeaderLeaseTimeoutMs();
+    return peer ->
+        peer.equals(spec.self())
+            || respondedWithin(leaseMillis, peer) && network.isUp(PeerIds.brokerOf(peer));
   }
 
-  private boolean respondedWithinLease(PeerId peer) {
-    return Utils.monotonicMs() - replicators.getLastRpcSendTimestamp(peer)
-        <= electionTimeoutMillis * 8L / 10;
+  private boolean respondedWithin(long millis, PeerId peer) {
+    return Utils.monotonicMs() - replicators.getLastRpcSendTimestamp(peer) <= millis;
+  }
+
+  /**
+   * Sends a round of heartbeats for {@link RaftGroup#confirmLeadership}. Takes the node's read lock
+   * and the replicators' locks.
+   *
+   * @param startedTerm the term in which the state machine became leader, or 0
+   * @param done receives that term if a majority is still in it, or else 0
+   */
+  void confirm(long startedTerm, LongConsumer done) {
+    // JRaft adopts a new configuration before the log has stored it, so ask both.
+    Configuration adopted = node.getCurrentConf();
+    if (adopted == null || !node.isLeader(false) || term.getAsLong() != startedTerm) {
+      done.accept(0);
+      return;
+    }
+    var tally =
+        new HeartbeatTally(List.of(adopted.getPeers(), voters(), configurations.newestOldPeers()));
+    tally.confirmed.thenAccept(confirmed -> done.accept(confirmed ? startedTerm : 0));
+    for (PeerId peer : tally.voters()) {
+      if (peer.equals(spec.self())) {
+        tally.add(peer, true);
+      } else if (network.detector().isDown(PeerIds.brokerOf(peer))) {
+        tally.add(peer, false);
+      } else {
+        // A follower whose log does not match yet responds with a failure, but in the same term.
+        sendHeartbeat(peer, responseTerm -> tally.add(peer, responseTerm == startedTerm));
+      }
+    }
+  }
+
+  /** Passes the term of the response to {@code done}, or 0 if there is none. */
+  private void sendHeartbeat(PeerId peer, LongConsumer done) {
+    replicators.sendHeartbeat(
+        peer,
+        new RpcResponseClosureAdapter<>() {
+          @Override
+          public void run(Status status) {
+            done.accept(status.isOk() ? getResponse().getTerm() : 0);
+          }
+        });
+  }
+
+  /**
+   * Tells the followers that this replica no longer leads, so that they stop being patient with it.
+   * The message is a pre-vote request, which changes no state. Best effort.
+   */
+  void announceResignation() {
+    for (PeerId peer : voters()) {
+      if (!peer.equals(spec.self())) {
+        node.getRpcService()
+            .preVote(peer.getEndpoint(), voteRequest(peer, term.getAsLong() + 1, true), null);
+      }
+    }
   }
 
   /** See {@link RaftGroup#votersLowOnSpace}. */
@@ -145,9 +201,7 @@ public final class ReplicaMembers {
     int self = PeerIds.brokerOf(spec.self());
     // Unreachable voters cannot store records either.
     long writable =
-        voters.stream()
-            .filter(id -> !low.contains(id) && (id == self || network.hasContact(id)))
-            .count();
+        voters.stream().filter(id -> !low.contains(id) && (id == self || network.isUp(id))).count();
     return writable > voters.size() / 2
         ? List.of()
         : voters.stream().filter(low::contains).toList();
@@ -165,7 +219,7 @@ public final class ReplicaMembers {
   boolean isCaughtUp(int brokerId, long appliedIndex) {
     PeerId peer = voterOn(brokerId);
     return peer != null
-        && respondedWithinLease(peer)
+        && respondedWithin(electionTimeoutMillis, peer)
         && appliedIndex - nextIndex(peer) < MAX_LAG_ENTRIES;
   }
 
@@ -177,7 +231,8 @@ public final class ReplicaMembers {
     Collection<PeerId> voters = voters();
     long others =
         voters.stream()
-            .filter(peer -> PeerIds.brokerOf(peer) != brokerId && isInContact(peer))
+            .filter(peer -> PeerIds.brokerOf(peer) != brokerId)
+            .filter(inContact())
             .filter(peer -> peer.equals(spec.self()) || nextIndex(peer) > index)
             .count();
     return others <= voters.size() / 2 || configurations.isJoint();
@@ -186,14 +241,7 @@ public final class ReplicaMembers {
   /** Sends extra heartbeats, which carry the commit index. Takes the replicators' locks. */
   void sendHeartbeats() {
     for (PeerId peer : voters()) {
-      replicators.sendHeartbeat(
-          peer,
-          new RpcResponseClosureAdapter<>() {
-            @Override
-            public void run(Status status) {
-              // The periodic heartbeats handle failures.
-            }
-          });
+      sendHeartbeat(peer, responseTerm -> {}); // The periodic heartbeats handle failures.
     }
   }
 
@@ -274,14 +322,19 @@ public final class ReplicaMembers {
    */
   private void skipTerms() {
     node.handleRequestVoteRequest(
-        RequestVoteRequest.newBuilder()
-            .setGroupId(spec.groupId())
-            .setServerId(spec.self().toString())
-            .setPeerId(spec.self().toString())
-            .setTerm(term.getAsLong() + SKIPPED_TERMS)
-            .setLastLogTerm(0)
-            .setLastLogIndex(0)
-            .setPreVote(false)
-            .build());
+        voteRequest(spec.self(), term.getAsLong() + SKIPPED_TERMS, false));
+  }
+
+  /** Returns a request that claims an empty log. */
+  private RequestVoteRequest voteRequest(PeerId to, long requestTerm, boolean preVote) {
+    return RequestVoteRequest.newBuilder()
+        .setGroupId(spec.groupId())
+        .setServerId(spec.self().toString())
+        .setPeerId(to.toString())
+        .setTerm(requestTerm)
+        .setLastLogTerm(0)
+        .setLastLogIndex(0)
+        .setPreVote(preVote)
+        .build();
   }
 }

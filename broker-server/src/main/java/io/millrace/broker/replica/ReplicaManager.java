@@ -103,7 +103,6 @@ public final class ReplicaManager implements AutoCloseable {
             diskSpace,
             RateThrottler.ofSystem(settings.resyncBytesPerSecond()),
             context.rebooted(),
-            TimeUnit.MILLISECONDS.toNanos(2L * settings.electionTimeoutMillis()),
             locator);
     transitions = context.executors().newScheduler("replicas", TRANSITION_THREADS);
     syncs = newBackgroundScheduler("log-sync", SYNC_THREADS);
@@ -464,6 +463,12 @@ public final class ReplicaManager implements AutoCloseable {
   public Replica running(String group) {
     ReplicaSlot slot = slots.get(group);
     return slot == null ? null : slot.replica;
+  }
+
+  /** Calls {@link Replica#confirmLeadership}, or returns 0 if the replica is not running. */
+  public CompletableFuture<Long> confirmLeadership(String group) {
+    Replica replica = running(group);
+    return replica == null ? CompletableFuture.completedFuture(0L) : replica.confirmLeadership();
   }
 
   /** Returns the repair in progress for a Raft group, or null. */

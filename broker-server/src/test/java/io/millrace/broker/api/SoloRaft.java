@@ -11,6 +11,7 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
@@ -91,6 +92,11 @@ public final class SoloRaft implements RaftGroup, AutoCloseable {
   @Override
   public int leader() {
     return leading ? 1 : 2;
+  }
+
+  @Override
+  public CompletableFuture<Long> confirmLeadership() {
+    return CompletableFuture.completedFuture(hasQuorumContact() ? term() : 0);
   }
 
   @Override

@@ -264,7 +264,7 @@ class ClusterMetadataTest {
   }
 
   @Test
-  void rejectsADuplicateNameWithOrWithoutALease() {
+  void rejectsADuplicateNameOnlyAsConfirmedLeader() {
     FakeCluster cluster = FakeCluster.started(3);
     created(cluster, "orders", 1);
     int before = cluster.committed();
@@ -278,14 +278,15 @@ class ClusterMetadataTest {
         "1 partitions");
     assertThat(cluster.committed()).isEqualTo(before);
     cluster.quorumContact = false;
+    // A leader that no majority confirms may have missed the deletion of the topic.
     assertError(
         cluster
             .join(cluster.node(3).metadata.createTopic(create("orders", 5, 1)))
             .getContext()
             .getError(),
-        ErrorCode.TOPIC_EXISTS,
-        "orders");
-    assertThat(cluster.committed()).isEqualTo(before + 1);
+        ErrorCode.NO_METADATA_LEADER,
+        "leader");
+    assertThat(cluster.committed()).isEqualTo(before);
   }
 
   @Test

@@ -129,6 +129,11 @@ public final class FakeCluster {
     }
 
     @Override
+    public CompletableFuture<Long> confirmLeadership() {
+      return CompletableFuture.completedFuture(hasQuorumContact() ? term() : 0);
+    }
+
+    @Override
     public boolean hasQuorumContact() {
       return isLeader() && quorumContact;
     }

@@ -14,6 +14,7 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 
 /**
  * A Raft group whose commits and leadership the test controls. The calling thread acts as the apply
@@ -41,6 +42,9 @@ final class FakeRaft implements RaftGroup {
   Mode mode = Mode.ACCEPT;
   boolean rejectionIsCertain = true;
   boolean quorumContact = true;
+
+  /** The result of all quorum rounds, or null to let {@link #quorumContact} decide at once. */
+  CompletableFuture<Long> round;
 
   /** Voters whose disks are nearly full. */
   List<Integer> lowOnSpace = List.of();
@@ -242,6 +246,13 @@ final class FakeRaft implements RaftGroup {
   @Override
   public int leader() {
     return leaderId;
+  }
+
+  @Override
+  public CompletableFuture<Long> confirmLeadership() {
+    return round != null
+        ? round
+        : CompletableFuture.completedFuture(hasQuorumContact() ? term() : 0);
   }
 
   @Override

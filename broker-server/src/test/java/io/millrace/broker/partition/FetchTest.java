@@ -21,6 +21,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -215,7 +216,7 @@ class FetchTest {
     partition(0).store(10);
     partition(0).raft.stepDown(2, 0);
     partition(0).raft.lead(5);
-    partition(0).raft.quorumContact = false; // Detecting truncation needs no lease.
+    partition(0).raft.quorumContact = false; // Detecting truncation needs no quorum.
     Fetch fetch = completedAtOnce(fixture.fetch(partition(0).from(15).setLastFetchedTerm(1)));
     assertThat(fetch.code(0)).isEqualTo(ErrorCode.LOG_TRUNCATED);
     assertThat(fetch.result(0).getTruncated())
@@ -225,10 +226,10 @@ class FetchTest {
   @Test
   void offsetAboveHighWatermarkIsOutOfRangeOnlyWithQuorum() {
     partition(0).store(10);
-    partition(0).raft.quorumContact = false;
+    partition(0).raft.round = CompletableFuture.completedFuture(0L);
     assertThat(completedAtOnce(fixture.fetch(partition(0).from(11))).code(0))
         .isEqualTo(ErrorCode.NOT_READY);
-    partition(0).raft.quorumContact = true;
+    partition(0).raft.round = null;
     Fetch fetch = completedAtOnce(fixture.fetch(partition(0).from(11)));
     assertThat(fetch.code(0)).isEqualTo(ErrorCode.OFFSET_OUT_OF_RANGE);
     assertThat(fetch.result(0).getRecordsLost()).isZero();

@@ -72,13 +72,13 @@ class LogStartOffsetTest {
     Partition.OffsetResult result =
         kind == OffsetKind.OFFSET_EARLIEST
             ? fixture.partition.earliestOffset()
-            : fixture.partition.latestOffset();
+            : fixture.partition.latestOffset().join();
     assertThat(PartitionFixture.code(result)).isEqualTo(ErrorCode.NONE);
     return result.offset();
   }
 
   private ReadCheck.Failed readAt(long position) {
-    return (ReadCheck.Failed) fixture.partition.checkRead(position, 0);
+    return (ReadCheck.Failed) fixture.partition.checkRead(position, 0, true);
   }
 
   @Test
@@ -96,7 +96,7 @@ class LogStartOffsetTest {
     assertThat(offset(OffsetKind.OFFSET_LATEST)).isEqualTo(10);
     assertThat(readAt(2).nextValidOffset()).isEqualTo(7);
     assertThat(readAt(6).nextValidOffset()).isEqualTo(7);
-    assertThat(fixture.partition.checkRead(7, 0)).isInstanceOf(ReadCheck.Ready.class);
+    assertThat(fixture.partition.checkRead(7, 0, true)).isInstanceOf(ReadCheck.Ready.class);
     assertThat(fixture.metrics.recordsRemoved.count()).isEqualTo(7);
   }
 
@@ -121,9 +121,9 @@ class LogStartOffsetTest {
     fixture.raft.commitAll();
     assertThat(offset(OffsetKind.OFFSET_EARLIEST)).isEqualTo(10);
     assertThat(offset(OffsetKind.OFFSET_LATEST)).isEqualTo(10);
-    assertThat(fixture.partition.checkRead(10, 0)).isInstanceOf(ReadCheck.Wait.class);
+    assertThat(fixture.partition.checkRead(10, 0, true)).isInstanceOf(ReadCheck.Wait.class);
     assertThat(fixture.store(1)).isEqualTo(10);
-    assertThat(fixture.partition.checkRead(10, 0)).isInstanceOf(ReadCheck.Ready.class);
+    assertThat(fixture.partition.checkRead(10, 0, true)).isInstanceOf(ReadCheck.Ready.class);
   }
 
   @Test

@@ -275,7 +275,7 @@ class PartitionTest {
     fixture.raft.lead(3);
     fixture.raft.writeBeforeApply = false;
     fixture.store(4);
-    assertThat(fixture.partition.latestOffset().offset()).isEqualTo(4);
+    assertThat(fixture.partition.latestOffset().join().offset()).isEqualTo(4);
     assertThat(fixture.partition.leaderTerm()).isEqualTo(3);
     assertThat(fixture.partition.earliestOffset().offset()).isZero();
     fixture.raft.writeLog();
@@ -286,18 +286,42 @@ class PartitionTest {
     fixture.raft.lead(1);
     fixture.store(4);
     fixture.raft.quorumContact = false;
-    assertThat(code(fixture.partition.latestOffset())).isEqualTo(ErrorCode.NOT_READY);
-    assertThat(code(fixture.partition.offsetForTimestamp(Long.MAX_VALUE)))
+    assertThat(code(fixture.partition.latestOffset().join())).isEqualTo(ErrorCode.NOT_READY);
+    assertThat(code(fixture.partition.offsetForTimestamp(Long.MAX_VALUE).join()))
         .isEqualTo(ErrorCode.NOT_READY);
     assertThat(fixture.partition.earliestOffset().offset()).isZero();
     fixture.raft.quorumContact = true;
     fixture.raft.stepDown(2, 0);
-    assertThat(code(fixture.partition.latestOffset())).isEqualTo(ErrorCode.NOT_LEADER);
+    assertThat(code(fixture.partition.latestOffset().join())).isEqualTo(ErrorCode.NOT_LEADER);
     assertThat(code(fixture.partition.earliestOffset())).isEqualTo(ErrorCode.NOT_LEADER);
     fixture.raft.elect(5);
-    assertThat(code(fixture.partition.latestOffset())).isEqualTo(ErrorCode.NOT_READY);
+    assertThat(code(fixture.partition.latestOffset().join())).isEqualTo(ErrorCode.NOT_READY);
     fixture.raft.lead(5);
-    assertThat(fixture.partition.latestOffset().offset()).isEqualTo(4);
+    assertThat(fixture.partition.latestOffset().join().offset()).isEqualTo(4);
+  }
+
+  @Test
+  void latestOffsetWaitsForARoundAlthoughAMajorityAppearsToBeUp() {
+    fixture.raft.lead(1);
+    fixture.store(4);
+    fixture.raft.round = new CompletableFuture<>();
+    var latest = fixture.partition.latestOffset();
+    var endOfTerm = fixture.partition.endOffsetOfTerm(1);
+    assertThat(latest).isNotDone();
+    fixture.raft.round.complete(0L);
+    assertThat(code(latest.join())).isEqualTo(ErrorCode.NOT_READY);
+    assertThat(code(endOfTerm.join())).isEqualTo(ErrorCode.NOT_READY);
+  }
+
+  @Test
+  void lookupByTimeDoesNotSkipRecordsThatArriveDuringTheRound() {
+    fixture.raft.lead(1);
+    fixture.store(4);
+    fixture.raft.round = new CompletableFuture<>();
+    var found = fixture.partition.offsetForTimestamp(Long.MAX_VALUE);
+    fixture.store(2);
+    fixture.raft.round.complete(1L);
+    assertThat(found.join().offset()).isEqualTo(4);
   }
 
   /** Otherwise a fetch would wait on the old leader for as long as its disk hangs. */
@@ -306,7 +330,7 @@ class PartitionTest {
     fixture.raft.lead(1);
     fixture.store(4);
     fixture.raft.deposed(2);
-    assertThat(fixture.partition.checkRead(4, 1)).isInstanceOf(ReadCheck.Failed.class);
+    assertThat(fixture.partition.checkRead(4, 1, true)).isInstanceOf(ReadCheck.Failed.class);
     assertThat(code(fixture.partition.earliestOffset())).isEqualTo(ErrorCode.NOT_LEADER);
   }
 
@@ -314,11 +338,12 @@ class PartitionTest {
   void anOffsetIsFoundByTime() {
     fixture.raft.lead(1);
     fixture.store(4);
-    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP).offset()).isZero();
-    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP).timestampMillis())
+    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP).join().offset()).isZero();
+    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP).join().timestampMillis())
         .isEqualTo(Batches.TIMESTAMP);
-    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP + 1).offset()).isEqualTo(4);
-    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP + 1).timestampMillis())
+    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP + 1).join().offset())
+        .isEqualTo(4);
+    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP + 1).join().timestampMillis())
         .isEqualTo(-1);
   }
 

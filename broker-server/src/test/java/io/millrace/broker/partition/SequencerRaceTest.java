@@ -78,6 +78,11 @@ class SequencerRaceTest {
     }
 
     @Override
+    public CompletableFuture<Long> confirmLeadership() {
+      return CompletableFuture.completedFuture(hasQuorumContact() ? term() : 0);
+    }
+
+    @Override
     public boolean hasQuorumContact() {
       return true;
     }

@@ -297,42 +297,15 @@ class FailureDetectorTest {
     assertThat(events).isEmpty();
   }
 
-  @Test
-  void contactIsMeasuredFromPingSendTime() {
-    connected(2);
-    assertThat(detector.hasContact(2)).isFalse(); // Messages arrive, but no ping is acknowledged.
-    ticks(1);
-    long sentNanos = nowNanos;
-    passMillis(200);
-    detector.pinged(2, 9, 1000, ownLife, sentNanos);
-    // Pings of two connections come in any order.
-    detector.pinged(2, 9, 900, ownLife, sentNanos - 1_000_000);
-    passMillis(FailureDetector.CONTACT_MILLIS - 201);
-    assertThat(detector.hasContact(2)).isTrue();
-    passMillis(1);
-    assertThat(detector.hasContact(2)).isFalse();
-    assertThat(detector.hasContact(3)).isFalse();
-  }
-
-  @Test
-  void aBrokerThatIsDownIsNotInContact() {
-    connected(2);
-    ticks(1);
-    detector.pinged(2, 9, 1000, ownLife, nowNanos);
-    assertThat(detector.hasContact(2)).isTrue();
-    detector.refused(2);
-    assertThat(detector.hasContact(2)).isFalse();
-  }
-
   /** The peer may be acknowledging pings from before this broker restarted. */
   @Test
   void ignoresAcksForAnEarlierProcess() {
     connected(2);
-    ticks(1);
-    detector.pinged(2, 9, 1000, ownLife + 1, nowNanos);
-    assertThat(detector.hasContact(2)).isFalse();
-    detector.pinged(2, 9, 1100, 0, 0);
-    assertThat(detector.hasContact(2)).isFalse();
+    for (long i = 0; i < FailureDetector.STALE_MILLIS / FailureDetector.PING_INTERVAL_MILLIS; i++) {
+      ticks(1);
+      detector.pinged(2, 9, i, ownLife + 1, nowNanos);
+    }
+    assertThat(reconnected).containsExactly(2);
   }
 
   @Test

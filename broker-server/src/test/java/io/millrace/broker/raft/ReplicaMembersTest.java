@@ -6,6 +6,7 @@ import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.Replicator;
 import com.alipay.sofa.jraft.entity.PeerId;
+import com.alipay.sofa.jraft.option.NodeOptions;
 import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.option.ReplicatorOptions;
 import com.alipay.sofa.jraft.storage.LogManager;
@@ -43,6 +44,11 @@ class ReplicaMembersTest {
     @Override
     public boolean isLeader(boolean blocking) {
       return blocking ? super.isLeader(true) : true;
+    }
+
+    @Override
+    public NodeOptions getOptions() {
+      return new NodeOptions();
     }
 
     void lock() {

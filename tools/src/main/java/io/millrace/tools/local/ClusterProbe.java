@@ -22,11 +22,14 @@ public final class ClusterProbe {
   static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
   private static final long POLL_MILLIS = 50;
 
+  /** Time for a leadership transfer to finish. */
+  private static final Duration SETTLE_TIME = Duration.ofSeconds(1);
+
   private final MillraceClient client;
   private final List<ClusterHealth.Broker> brokers;
   private ClusterHealth latest;
 
-  /** The first view in which all brokers responded. Followers must catch up with its leaders. */
+  /** The view from which progress is measured. It changes only when a group gains a leader. */
   private ClusterHealth baseline;
 
   ClusterProbe(MillraceClient client, List<ClusterHealth.Broker> brokers) {
@@ -77,6 +80,26 @@ public final class ClusterProbe {
         .problems();
   }
 
+  /**
+   * Returns a view whose problems are real. While a group only lacks progress, this keeps polling
+   * for up to {@link ClusterHealth#PROGRESS_TIME}. The time starts with the first response, because
+   * connecting can use all of it on a slow machine.
+   */
+  ClusterHealth diagnose() throws InterruptedException {
+    poll();
+    var sinceFirst = Stopwatch.start();
+    boolean overdue = false;
+    while (latest.awaitsProgress() && !overdue
+        || latest.allResponded()
+            && !latest.problems().isEmpty()
+            && !sinceFirst.hasElapsed(SETTLE_TIME)) {
+      Thread.sleep(POLL_MILLIS);
+      overdue = sinceFirst.hasElapsed(ClusterHealth.PROGRESS_TIME);
+      poll();
+    }
+    return latest;
+  }
+
   /** Polls until the condition holds or the timeout expires, and returns the last view. */
   ClusterHealth await(Duration timeout, Predicate<ClusterHealth> condition)
       throws InterruptedException {
@@ -86,7 +109,7 @@ public final class ClusterProbe {
 
   private ClusterHealth poll() throws InterruptedException {
     latest = Calls.await(ClusterHealth.probe(client.admin(), brokers, baseline), REQUEST_TIMEOUT);
-    if (baseline == null && latest.allResponded()) {
+    if (baseline == null || latest.needsNewBaseline()) {
       baseline = latest;
     }
     return latest;

@@ -18,7 +18,6 @@ import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Output.Rows;
 import java.io.IOException;
-import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -37,12 +36,10 @@ import picocli.CommandLine.Option;
     description = {
       "Show the health of brokers and partitions, and any injected network faults.",
       "LAG lists how many records each replica is behind its leader, in the order of REPLICAS.",
-      "Exits with 0 only if all brokers are healthy and every replica is present, voting and in sync."
+      "Exits with 0 only if all brokers are healthy, every replica is present, voting and in sync,",
+      "and no partition has stopped committing."
     })
 final class StatusCommand implements Callable<Integer> {
-  /** Time for followers to catch up under load, and for a leadership transfer to finish. */
-  private static final Duration SETTLE_TIME = Duration.ofSeconds(1);
-
   private static final int MAX_ROWS = 40;
 
   private final CommandContext context;
@@ -105,8 +102,7 @@ final class StatusCommand implements Callable<Integer> {
 
   private static ClusterHealth probe(MillraceClient client, List<ClusterHealth.Broker> brokers)
       throws InterruptedException {
-    return new ClusterProbe(client, brokers)
-        .await(SETTLE_TIME, view -> !view.allResponded() || view.problems().isEmpty());
+    return new ClusterProbe(client, brokers).diagnose();
   }
 
   static void print(ClusterHealth view, Output output, boolean all) {

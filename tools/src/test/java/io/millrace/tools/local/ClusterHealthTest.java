@@ -56,7 +56,7 @@ class ClusterHealthTest {
               .setTerm(4)
               .setLeader(2)
               .setLastIndex(9)
-              .setAppliedIndex(9)
+              .setCommitIndex(9)
               .setLogEndOffset(90)
               .setHighWatermark(85);
       statuses.put(
@@ -162,12 +162,47 @@ class ClusterHealthTest {
   }
 
   @Test
+  void reportsAGroupWhoseEntriesDoNotCommit() {
+    statuses.get(2).getReplicasBuilder(0).setLastIndex(11);
+    baseline = view();
+    statuses.get(2).getReplicasBuilder(0).setLastIndex(12);
+
+    assertThat(view().awaitsProgress()).isTrue();
+    assertThat(view().problems())
+        .containsExactly(
+            "(metadata): not committing: the leader has 12 entries, of which 9 are committed");
+  }
+
+  @Test
+  void busyGroupIsHealthyAlthoughItsLagGrows() {
+    replica(2).setLastIndex(100).setCommitIndex(98);
+    replica(1).setLastIndex(96);
+    baseline = view();
+    replica(2).setLastIndex(140).setCommitIndex(137);
+    replica(1).setLastIndex(131);
+    replica(3).setLastIndex(137);
+
+    assertThat(view().awaitsProgress()).isFalse();
+    assertThat(view().problems()).isEmpty();
+  }
+
+  @Test
+  void baselineIsReplacedWhenAGroupGainsALeader() {
+    replica(2).setRole(ReplicaRole.ROLE_FOLLOWER);
+    baseline = view();
+    assertThat(view().needsNewBaseline()).isFalse();
+
+    replica(2).setRole(ReplicaRole.ROLE_LEADER);
+    assertThat(view().needsNewBaseline()).isTrue();
+  }
+
+  @Test
   void followerUnderLoadIsInSyncOnceItReachesTheBaseline() {
     replica(1).setLastIndex(7).setLogEndOffset(70);
     assertThat(table(false)).contains("orders 0 2 4 1,2,3 90 85 20,0,0 broker 1 is catching up");
 
     baseline = view();
-    replica(2).setLastIndex(20).setAppliedIndex(20);
+    replica(2).setLastIndex(20).setCommitIndex(20);
     replica(1).setLastIndex(8);
     assertThat(view().problems()).containsExactly("orders-0: broker 1 is catching up");
 

@@ -80,6 +80,12 @@ final class ClusterApi {
   private final Admin admin;
   private final int localBroker;
   private ClusterHealth health;
+
+  /** A probe that is old enough for judging progress, or null just after a page was opened. */
+  private ClusterHealth baseline;
+
+  private ClusterHealth nextBaseline;
+  private Deadline nextBaselineDue;
   private Cluster cached;
   private Deadline cacheExpiry = Deadline.after(0);
   private Deadline baselineExpiry = Deadline.after(0);
@@ -102,11 +108,20 @@ final class ClusterApi {
   private synchronized Cluster describe(List<ClusterHealth.Broker> brokers)
       throws InterruptedException {
     if (baselineExpiry.remainingMillis() == 0) {
-      health = Calls.await(ClusterHealth.probe(admin, brokers, null));
+      baseline = null;
+      nextBaseline = null;
     }
     if (cacheExpiry.remainingMillis() == 0) {
       long now = System.currentTimeMillis();
-      health = Calls.await(ClusterHealth.probe(admin, brokers, health));
+      if (nextBaseline != null && nextBaselineDue.remainingMillis() == 0) {
+        baseline = nextBaseline;
+        nextBaseline = null;
+      }
+      health = Calls.await(ClusterHealth.probe(admin, brokers, baseline));
+      if (nextBaseline == null) {
+        nextBaseline = health;
+        nextBaselineDue = Deadline.after(ClusterHealth.PROGRESS_TIME.toMillis());
+      }
       cached = cluster(now);
       cacheExpiry = Deadline.after(CACHE_MILLIS);
       baselineExpiry = Deadline.after(BASELINE_MILLIS);
@@ -170,7 +185,8 @@ final class ClusterApi {
   }
 
   private Partition partition(RaftGroupView group) {
-    List<String> problems = health.problems(group);
+    boolean canJudgeProgress = baseline != null && health.hasBaselineFor(group);
+    List<String> problems = canJudgeProgress ? health.problems(group) : health.faults(group);
     Iterator<Long> lags = group.lags().iterator();
     List<Replica> replicas = new ArrayList<>();
     for (int broker : group.brokers()) {

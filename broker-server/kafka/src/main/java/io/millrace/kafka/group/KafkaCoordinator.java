@@ -128,9 +128,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     return metadata.isReady() ? services.identity().id() : metadata.leader();
   }
 
-  /**
-   * Runs an action on the coordinator thread, provided that a majority confirms this coordinator.
-   */
+  /** Runs an action on the coordinator thread, provided that a majority appears to be up. */
   <T> CompletableFuture<T> submit(Supplier<CompletableFuture<T>> action) {
     return CompletableFuture.supplyAsync(
             () -> {

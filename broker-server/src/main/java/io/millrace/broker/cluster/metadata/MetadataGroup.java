@@ -105,10 +105,21 @@ public final class MetadataGroup implements ReplicaStateMachine {
     return startedTerm;
   }
 
-  /** Returns whether this broker is ready and holds a leader lease, so its state is up to date. */
+  /** Returns whether this broker is ready and a majority appears to be up. This is only a hint. */
   public boolean isFresh() {
     RaftGroup group = raft;
     return isReady() && group != null && group.hasQuorumContact();
+  }
+
+  /**
+   * Returns whether state that was read in {@code term}, before this call, was current. See {@link
+   * RaftGroup#confirmLeadership}.
+   */
+  public CompletableFuture<Boolean> confirmLeader(long term) {
+    RaftGroup group = raft;
+    return group == null || term == 0
+        ? CompletableFuture.completedFuture(false)
+        : group.confirmLeadership().thenApply(confirmed -> confirmed == term);
   }
 
   /** Returns the leader that this replica follows, or 0 if it knows none or is the leader. */

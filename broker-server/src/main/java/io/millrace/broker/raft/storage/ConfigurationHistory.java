@@ -72,6 +72,12 @@ public final class ConfigurationHistory {
     return newest != null && newest.getConfiguration().getOldPeersCount() > 0;
   }
 
+  /** Returns the outgoing voters of a joint consensus, or an empty list. */
+  public Collection<PeerId> newestOldPeers() {
+    ConfigurationAt newest = newest();
+    return newest == null ? List.of() : peers(newest.getConfiguration().getOldPeersList());
+  }
+
   public Collection<PeerId> newestLearners() {
     ConfigurationAt newest = newest();
     return newest == null ? List.of() : peers(newest.getConfiguration().getLearnersList());

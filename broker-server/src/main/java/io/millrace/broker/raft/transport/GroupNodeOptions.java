@@ -23,12 +23,18 @@ public final class GroupNodeOptions extends NodeOptions {
     Executor executorFor(int followerBrokerId, AppendEntriesRequest request);
   }
 
+  /** Learns from the response to a heartbeat whether a broker is running the follower. */
+  public interface HeartbeatResponses {
+    void received(int followerBrokerId, boolean running);
+  }
+
   final String groupId;
   final PeerNetwork network;
   final RaftTransport transport;
   final Supplier<Configuration> members;
   final Consumer<ReplicatorGroup> replicators;
   final AppendResponses appendResponses;
+  HeartbeatResponses heartbeatResponses = (brokerId, running) -> {};
   private IntSupplier patienceMillis = () -> 0;
   private int minLeaseMillis;
 
@@ -61,6 +67,11 @@ public final class GroupNodeOptions extends NodeOptions {
   public void extendTimeoutsTo(IntSupplier millis) {
     minLeaseMillis = super.getLeaderLeaseTimeoutMs();
     patienceMillis = millis;
+  }
+
+  /** Sets the observer of heartbeat responses. Call this before the node starts. */
+  public void onHeartbeatResponse(HeartbeatResponses observer) {
+    heartbeatResponses = observer;
   }
 
   @Override

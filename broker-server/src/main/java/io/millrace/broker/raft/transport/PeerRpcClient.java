@@ -11,6 +11,7 @@ import com.alipay.sofa.jraft.rpc.InvokeCallback;
 import com.alipay.sofa.jraft.rpc.InvokeContext;
 import com.alipay.sofa.jraft.rpc.RpcClient;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
 import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
 import com.alipay.sofa.jraft.rpc.RpcRequests.PingRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
@@ -42,6 +43,9 @@ final class PeerRpcClient implements RpcClient {
 
   /** JRaft uses the election timeout, which in a fast election is too short for an fsync. */
   private static final long MIN_VOTE_TIMEOUT_MILLIS = 1000;
+
+  /** JRaft uses half the election timeout, and discards a response that arrives later. */
+  private static final long MIN_HEARTBEAT_TIMEOUT_MILLIS = 1000;
 
   private PeerNetwork network;
   GroupNodeOptions group;
@@ -155,7 +159,10 @@ final class PeerRpcClient implements RpcClient {
       group
           .transport
           .heartbeatsTo(brokerId)
-          .send((AppendEntriesRequest) request, callback, timeoutMs);
+          .send(
+              (AppendEntriesRequest) request,
+              observed(brokerId, callback),
+              Math.max(timeoutMs, MIN_HEARTBEAT_TIMEOUT_MILLIS));
       return;
     }
     RaftHeader header =
@@ -171,6 +178,17 @@ final class PeerRpcClient implements RpcClient {
             ? Math.max(timeoutMs, MIN_VOTE_TIMEOUT_MILLIS)
             : timeoutMs,
         new CallbackAdapter(callback));
+  }
+
+  private InvokeCallback observed(int brokerId, InvokeCallback callback) {
+    return new OnSharedPool(
+        (response, error) -> {
+          if (response != null) {
+            group.heartbeatResponses.received(brokerId, response instanceof AppendEntriesResponse);
+          }
+          callback.complete(response, error);
+        },
+        callback.executor());
   }
 
   private static void fail(InvokeCallback callback, Throwable error) {

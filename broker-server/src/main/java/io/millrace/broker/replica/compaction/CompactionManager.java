@@ -117,7 +117,7 @@ public final class CompactionManager implements AutoCloseable {
         progress.busy = true;
         thread.execute(() -> runPass(replica, partition, settings, progress));
       }
-    } else if (enabled && replica.confirmedLeaderTerm() != 0) {
+    } else if (enabled && replica.activeLeaderTerm() != 0) {
       rollIfIdle(replica.log(), partition);
       advanceCleanPoint(replica, partition, settings, point);
     }

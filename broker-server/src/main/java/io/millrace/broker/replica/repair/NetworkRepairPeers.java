@@ -35,7 +35,7 @@ public final class NetworkRepairPeers implements RepairPeers {
 
   private static final Logger LOG = LoggerFactory.getLogger(NetworkRepairPeers.class);
 
-  private static final long STATE_TIMEOUT_MILLIS = 2000;
+  private static final long STATE_TIMEOUT_MILLIS = 3000;
   private static final long DATA_TIMEOUT_MILLIS = 10_000;
 
   private final PeerClient client;

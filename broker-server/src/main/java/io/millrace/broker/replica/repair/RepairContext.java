@@ -12,7 +12,6 @@ import java.util.function.Function;
  *
  * @param throttler limits the combined I/O of all repairs
  * @param rebooted whether the machine has rebooted since the broker last ran
- * @param leaseNanos an upper bound of the leader lease
  * @param locator returns the brokers assigned to a Raft group, or nothing if they are unknown
  */
 public record RepairContext(
@@ -21,5 +20,4 @@ public record RepairContext(
     DiskSpace diskSpace,
     RateThrottler throttler,
     boolean rebooted,
-    long leaseNanos,
     Function<String, Collection<Integer>> locator) {}

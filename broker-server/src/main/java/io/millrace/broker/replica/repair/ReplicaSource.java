@@ -78,7 +78,7 @@ public final class ReplicaSource {
 
     /** Describes a replica that participates in Raft. */
     public static Source ofRunning(Replica replica) {
-      long leaderTerm = replica.confirmedLeaderTerm();
+      long leaderTerm = replica.activeLeaderTerm();
       ConfigurationAt configuration = replica.latestConfiguration();
       return new Source(
           replica.spec().self().toString(),

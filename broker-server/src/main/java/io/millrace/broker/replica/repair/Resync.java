@@ -42,7 +42,6 @@ final class Resync {
 
   private final RepairTarget target;
   private final String name;
-  private final long stoppedNanos = System.nanoTime();
 
   Resync(RepairTarget target) {
     this.target = target;
@@ -122,8 +121,6 @@ final class Resync {
     return new ResyncPlanner.LocalLog(
         PeerIds.brokerOf(target.spec.self()),
         isIntact(target.state()),
-        target.state().term(),
-        System.nanoTime() - stoppedNanos > target.context.leaseNanos(),
         log.firstIndex(),
         log.lastIndex(),
         ReplicaSource.lastTerm(target.context.disk(), log),

@@ -19,8 +19,8 @@ import java.util.stream.Collectors;
  * <ol>
  *   <li><b>A leader</b> that has applied an entry of its term. It has all committed entries (Leader
  *       Completeness, Raft section 5.4) and all entries it ever sent to this replica. A deposed
- *       leader lacks its successor's entries. A leader with an older term than this replica's is
- *       therefore accepted only if a majority has confirmed it since this replica stopped.
+ *       leader lacks its successor's entries. A replica therefore reports that it leads only after
+ *       a majority has confirmed it, in a round that began after this replica stopped.
  *   <li><b>The most up-to-date log</b> (section 5.4.1), if too few replicas vote to elect a leader
  *       and all of them have responded. A log that lost its tail is a prefix of its former self, so
  *       that log holds every surviving committed entry. If a log has lost more than its tail, the
@@ -31,16 +31,10 @@ final class ResyncPlanner {
 
   private ResyncPlanner() {}
 
-  /**
-   * The log of the replica under repair. See {@link PeerLog} for the common fields.
-   *
-   * @param leaseExpired whether the replica has been stopped for longer than a leader lease
-   */
+  /** The log of the replica under repair. See {@link PeerLog} for the common fields. */
   record LocalLog(
       int broker,
       boolean intact,
-      long term,
-      boolean leaseExpired,
       long firstIndex,
       long lastIndex,
       long lastTerm,
@@ -72,7 +66,7 @@ final class ResyncPlanner {
     Optional<PeerLog> leader =
         voting.stream().filter(PeerLog::leader).max(Comparator.comparingLong(PeerLog::term));
     if (leader.isPresent()) {
-      return chooseLeader(local, leader.get(), voting);
+      return chooseLeader(leader.get(), voting);
     }
     int voters = otherVoters.size() + 1;
     if (voting.size() > voters / 2) {
@@ -108,16 +102,13 @@ final class ResyncPlanner {
         .orElse(new Choice(null, true, ""));
   }
 
-  private static Choice chooseLeader(LocalLog local, PeerLog leader, List<PeerLog> voting) {
+  private static Choice chooseLeader(PeerLog leader, List<PeerLog> voting) {
     String claim = "broker " + leader.broker() + " leads in term " + leader.term();
     for (PeerLog peer : voting) {
       if (peer.term() > leader.term()) {
         return Choice.waitFor(
             "%s, but broker %d has seen term %d", claim, peer.broker(), peer.term());
       }
-    }
-    if (leader.term() < local.term() && !local.leaseExpired()) {
-      return Choice.waitFor("%s, but this replica has seen term %d", claim, local.term());
     }
     return new Choice(leader, false, "");
   }

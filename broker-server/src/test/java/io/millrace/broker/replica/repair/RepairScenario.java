@@ -360,7 +360,6 @@ final class RepairScenario implements KillPoints.Scenario {
             new DiskSpace(disk, DIRECTORY, DiskSpace.Limits.withLow(4)),
             RateThrottler.ofSystem(1L << 40),
             !disk.bootId().equals(bootAtSetUp),
-            0,
             group -> List.of());
     return new RepairJob(context, SPEC, new RecoveryPointListener(), peers);
   }

@@ -20,7 +20,7 @@ class ResyncPlannerTest {
 
   private static ResyncPlanner.LocalLog local(boolean intact, long lastIndex, long lastTerm) {
     EpochTable terms = EpochTable.of(new long[] {lastTerm}, new long[] {1});
-    return new ResyncPlanner.LocalLog(1, intact, lastTerm, false, 1, lastIndex, lastTerm, terms);
+    return new ResyncPlanner.LocalLog(1, intact, 1, lastIndex, lastTerm, terms);
   }
 
   private static PeerLog peer(
@@ -86,42 +86,16 @@ class ResyncPlannerTest {
     assertThat(choice.source().broker()).isEqualTo(3);
   }
 
-  /** A paused leader may be unaware of a successor whose entries this replica acknowledged. */
-  @Example
-  void rejectsDeposedLeader() {
-    ResyncPlanner.LocalLog local =
-        new ResyncPlanner.LocalLog(
-            1, false, 7, false, 1, 0, 0, EpochTable.of(new long[0], new long[0]));
-    ResyncPlanner.Choice choice = choose(local, OTHERS, List.of(peer(2, true, true, 6, 90, 6)));
-    assertThat(choice.source()).isNull();
-    assertThat(choice.complete()).isFalse();
-    assertThat(choice.reason()).contains("leads in term 6").contains("has seen term 7");
-  }
-
-  /** A suspended machine stops the leader's clock, so its lease appears valid. */
   @Example
   void rejectsLeaderIfVoterHasSeenLaterTerm() {
-    for (boolean leaseExpired : new boolean[] {false, true}) {
-      ResyncPlanner.LocalLog local =
-          new ResyncPlanner.LocalLog(
-              1, false, 7, leaseExpired, 1, 0, 0, EpochTable.of(new long[0], new long[0]));
-      ResyncPlanner.Choice choice =
-          choose(
-              local, OTHERS, List.of(peer(2, true, true, 5, 90, 5), peer(3, true, true, 0, 80, 6)));
-      assertThat(choice.source()).isNull();
-      assertThat(choice.complete()).isFalse();
-      assertThat(choice.reason()).contains("leads in term 5").contains("has seen term 6");
-    }
-  }
-
-  /** This replica campaigned in a term that no other replica saw. */
-  @Example
-  void acceptsOlderTermLeaderAfterLeaseExpiry() {
-    ResyncPlanner.LocalLog local =
-        new ResyncPlanner.LocalLog(
-            1, false, 7, true, 1, 0, 0, EpochTable.of(new long[0], new long[0]));
-    ResyncPlanner.Choice choice = choose(local, OTHERS, List.of(peer(2, true, true, 6, 90, 6)));
-    assertThat(choice.source().broker()).isEqualTo(2);
+    ResyncPlanner.Choice choice =
+        choose(
+            local(false, 9, 2),
+            OTHERS,
+            List.of(peer(2, true, true, 5, 90, 5), peer(3, true, true, 0, 80, 6)));
+    assertThat(choice.source()).isNull();
+    assertThat(choice.complete()).isFalse();
+    assertThat(choice.reason()).contains("leads in term 5").contains("has seen term 6");
   }
 
   @Example
@@ -216,14 +190,7 @@ class ResyncPlannerTest {
     long sourceFirst = Math.min(sourceDropped, its.size()) + 1;
     ResyncPlanner.LocalLog local =
         new ResyncPlanner.LocalLog(
-            1,
-            true,
-            1,
-            false,
-            ownFirst,
-            mine.size(),
-            lastOf(mine, ownFirst),
-            table(mine, ownFirst));
+            1, true, ownFirst, mine.size(), lastOf(mine, ownFirst), table(mine, ownFirst));
     PeerLog source =
         new PeerLog(
             2,

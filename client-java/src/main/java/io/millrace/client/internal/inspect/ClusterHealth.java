@@ -16,6 +16,7 @@ import io.millrace.protocol.message.PeerFaults;
 import io.millrace.protocol.message.PossibleLoss;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.TopicInfo;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -26,11 +27,15 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.stream.Stream;
 
 /** The state of a cluster, assembled from one round of responses. Immutable. */
 public final class ClusterHealth {
   /** The metadata group is listed as a partition with this name, which no topic can have. */
   public static final String METADATA = "(metadata)";
+
+  /** A healthy group makes progress within this time, even on a slow machine. */
+  public static final Duration PROGRESS_TIME = Duration.ofSeconds(5);
 
   /** A broker to query. Brokers on other machines are assumed to be running. */
   public record Broker(int id, String address, ProcessState state) {}
@@ -50,7 +55,7 @@ public final class ClusterHealth {
    * Creates a view. All maps are keyed by broker id.
    *
    * @param errors why a broker's status or metadata is missing
-   * @param baseline an earlier view for {@link RaftGroupView#problems}, or null
+   * @param baseline an earlier view for {@link RaftGroupView#missingProgress}, or null
    */
   public ClusterHealth(
       List<Broker> brokers,
@@ -187,7 +192,10 @@ public final class ClusterHealth {
     return statuses.size() == brokers.size();
   }
 
-  /** Returns all problems. If there are none, every replica is present, voting and in sync. */
+  /**
+   * Returns all problems. If there are none, every replica is present, voting and in sync, and
+   * every group commits.
+   */
   public List<String> problems() {
     var problems = new ArrayList<String>();
     for (Broker broker : brokers) {
@@ -199,9 +207,38 @@ public final class ClusterHealth {
     return problems;
   }
 
+  /** Returns a group's {@link #faults(RaftGroupView)} and its missing progress. */
   public List<String> problems(RaftGroupView group) {
+    return Stream.concat(faults(group).stream(), missingProgress(group).stream()).toList();
+  }
+
+  /** Returns those problems of a group that need no baseline. */
+  public List<String> faults(RaftGroupView group) {
+    return group.faults(statuses.keySet());
+  }
+
+  /**
+   * Returns whether some group has not made progress since the baseline. That is normal under load
+   * until the baseline is {@link #PROGRESS_TIME} old.
+   */
+  public boolean awaitsProgress() {
+    return groups().stream().anyMatch(group -> !missingProgress(group).isEmpty());
+  }
+
+  private List<String> missingProgress(RaftGroupView group) {
     var earlier = baselineGroups.getOrDefault(group.topic(), Map.of());
-    return group.problems(statuses.keySet(), earlier.getOrDefault(group.partition(), group));
+    return group.missingProgress(earlier.getOrDefault(group.partition(), group));
+  }
+
+  /** Returns whether a group has a leader here but none in the baseline, which sets it no goal. */
+  public boolean needsNewBaseline() {
+    return groups().stream().anyMatch(group -> group.leaderId() != null && !hasBaselineFor(group));
+  }
+
+  /** Returns whether the group had a leader in the baseline. */
+  public boolean hasBaselineFor(RaftGroupView group) {
+    var earlier = baselineGroups.getOrDefault(group.topic(), Map.of()).get(group.partition());
+    return earlier != null && earlier.leaderId() != null;
   }
 
   /** Returns the most serious problem of a broker, if it has any. */

@@ -22,6 +22,8 @@ public final class RaftGroupView {
   /** The incarnation that the metadata holds for an initial voter until it registers. */
   private static final String UNREGISTERED = new UUID(0, 0).toString();
 
+  private static final String CATCHING_UP = "is catching up";
+
   private final String topic;
   private final int partition;
   private final List<ReplicaInfo> assignment = new ArrayList<>();
@@ -104,13 +106,11 @@ public final class RaftGroupView {
   }
 
   /**
-   * Returns the group's problems.
+   * Returns the problems that one round of responses can show.
    *
    * @param responding the brokers that reported their status
-   * @param baseline this group at the same or an earlier time. A follower is in sync if it has all
-   *     entries that were committed by then; under load it always trails the leader's current log.
    */
-  List<String> problems(Set<Integer> responding, RaftGroupView baseline) {
+  List<String> faults(Set<Integer> responding) {
     var problems = new ArrayList<String>();
     ReplicaStatus leader = leader().orElse(null);
     if (leader == null) {
@@ -119,12 +119,10 @@ public final class RaftGroupView {
       String step = leader.getChange().isEmpty() ? "" : " (" + leader.getChange() + ")";
       problems.add("membership change in progress" + step);
     }
-    long committed =
-        baseline.leader().or(this::leader).map(ReplicaStatus::getAppliedIndex).orElse(0L);
     for (int broker : brokers()) {
       String problem =
           replicas.containsKey(broker)
-              ? replicaProblem(replicas.get(broker), leader, committed)
+              ? replicaProblem(replicas.get(broker), leader)
               : whyMissing(broker, responding);
       if (problem != null) {
         problems.add("broker " + broker + " " + problem);
@@ -133,7 +131,48 @@ public final class RaftGroupView {
     return problems;
   }
 
-  /** Returns whether one of the {@link #problems} concerns the replica on the given broker. */
+  /**
+   * Returns the progress that the group has not made since an earlier view.
+   *
+   * <p>One view cannot tell a busy group from a stuck one, because under load the followers always
+   * trail the leader, and the leader always has uncommitted entries. So the earlier view sets fixed
+   * goals, which a healthy group soon reaches however much it appends meanwhile:
+   *
+   * <pre>
+   *           last  committed  follower   result
+   * earlier    100     98         96
+   * busy       140    137        131      none, although the lag has grown
+   * lagging    140    137         97      the follower is catching up, since it still lacks 98
+   * stuck      140     98         98      the group is not committing
+   * </pre>
+   *
+   * @param baseline this group at the same or an earlier time
+   */
+  List<String> missingProgress(RaftGroupView baseline) {
+    var missing = new ArrayList<String>();
+    ReplicaStatus leader = leader().orElse(null);
+    if (leader == null) {
+      return missing;
+    }
+    ReplicaStatus earlier = baseline.leader().orElse(leader);
+    long committed = earlier.getCommitIndex();
+    if (earlier.getLastIndex() > committed && leader.getCommitIndex() <= committed) {
+      missing.add(
+          String.format(
+              "not committing: the leader has %d entries, of which %d are committed",
+              leader.getLastIndex(), leader.getCommitIndex()));
+    }
+    replicas.forEach(
+        (broker, replica) -> {
+          boolean follows = !broker.equals(leaderId) && replicaProblem(replica, leader) == null;
+          if (follows && replica.getLastIndex() < committed) {
+            missing.add("broker " + broker + " " + CATCHING_UP);
+          }
+        });
+    return missing;
+  }
+
+  /** Returns whether a problem concerns the replica on the given broker. */
   public static boolean isAbout(int broker, String problem) {
     return problem.startsWith("broker " + broker + " ");
   }
@@ -167,7 +206,7 @@ public final class RaftGroupView {
   }
 
   /** Returns null if the replica is healthy. */
-  private String replicaProblem(ReplicaStatus replica, ReplicaStatus leader, long committedIndex) {
+  private String replicaProblem(ReplicaStatus replica, ReplicaStatus leader) {
     String reason = replica.getReason().isEmpty() ? "" : " (" + replica.getReason() + ")";
     if (replica.getHealth() != ReplicaHealth.HEALTH_OK) {
       String resync = replica.hasResync() ? ", resync: " + describe(replica.getResync()) : "";
@@ -184,7 +223,7 @@ public final class RaftGroupView {
     }
     boolean knowsVoters =
         Set.copyOf(replica.getMembersList()).equals(Set.copyOf(leader.getMembersList()));
-    return replica.getLastIndex() >= committedIndex && knowsVoters ? null : "is catching up";
+    return knowsVoters ? null : CATCHING_UP;
   }
 
   private static String describe(ResyncStatus resync) {
