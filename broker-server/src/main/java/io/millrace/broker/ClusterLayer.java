@@ -11,6 +11,7 @@ import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.group.GroupRuntime;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
@@ -28,9 +29,11 @@ final class ClusterLayer {
   final GroupRuntime groups;
 
   private final RaftLayer raft;
+  private final boolean balancing;
 
   ClusterLayer(BrokerContext context, RaftLayer raft, LeaderMover localMover) {
     this.raft = raft;
+    balancing = context.config.get(BrokerConfig.LEADER_BALANCING_ENABLED);
     int id = context.self.id();
     Scheduler scheduler = context.scheduler;
     MetadataGroup group = raft.metadataGroup;
@@ -63,7 +66,9 @@ final class ClusterLayer {
 
   void start() {
     announcer.start();
-    balancer.start();
+    if (balancing) {
+      balancer.start();
+    }
     groups.start();
   }
 

@@ -97,9 +97,9 @@ final class MonitorLayer {
 
   private void registerMemory(ClusterLayer cluster, PartitionLayer partitions) {
     Meters.budget(meters, "append", partitions.environment.appendBudget());
-    Meters.budget(meters, "groups", cluster.groups.memory().total());
-    Meters.budget(meters, "offsets", partitions.environment.offsetMemory().total());
-    Meters.budget(meters, "producers", partitions.environment.producerMemory().total());
+    cluster.groups.memory().total().register(meters, "groups");
+    partitions.environment.offsetMemory().total().register(meters, "offsets");
+    partitions.environment.producerMemory().total().register(meters, "producers");
 
     Meters.budget(meters, "fetch", partitions.fetches.responseBudget());
     gauge("millrace.fetches.waiting", "Long polls in progress", partitions.fetches::waiting);

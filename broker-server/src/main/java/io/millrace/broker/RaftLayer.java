@@ -78,7 +78,8 @@ final class RaftLayer {
             peerLoops,
             context.timer,
             new NetworkFaults(),
-            config.maxPeerFrameBytes());
+            config.maxPeerFrameBytes(),
+            config.get(BrokerConfig.FAILURE_DETECTION_MILLIS));
     transport = new RaftTransport(network, context.timer);
     replicas =
         new ReplicaManager(

@@ -11,7 +11,7 @@ import java.util.Map;
  * could delete this user. Two rules prevent it:
  *
  * <ul>
- *   <li>An account gets more only if it would then hold no more than is free now. Its share shrinks
+ *   <li>An account may hold only a part, by default half, of what the others have left. It shrinks
  *       as the budget fills, so there is room for a newcomer without a quota for each user. This is
  *       the dynamic threshold of Choudhury and Hahne (IEEE/ACM Transactions on Networking, 1998).
  *   <li>Administrators are exempt from that rule, and may exceed the limit by a reserve. They get
@@ -32,47 +32,76 @@ public final class SharedBudget {
 
   private final ByteBudget total;
   private final long reserve;
+private final double share;
 
   /** Has no entry for an account that holds nothing. */
   private final Map<Account, Long> held = new HashMap<>();
+
+  /** Creates an empty budget in which an account may hold half of what the others have left. */
+  public SharedBudget(long limit, long reserve) {
+    this(limit, reserve, 0.5);
+  }
 
   /**
    * Creates an empty budget.
    *
    * @param limit the amount that all accounts share; must be positive
    * @param reserve the further amount that only administrators can use
+   * @param share the part of what the others have left that one account may hold, from 0 to 1
    */
-  public SharedBudget(long limit, long reserve) {
+  public SharedBudget(long limit, long reserve, double share) {
     this.total = new ByteBudget(limit);
     this.reserve = reserve;
+    this.share = share;
   }
 
   /** Acquires all of a positive amount or nothing, and returns whether it did. */
   public synchronized boolean tryAcquire(Account account, long amount) {
-    long allowed = total.available() + (account.administrator() ? reserve : -heldBy(account));
-    if (amount > allowed) {
-      return false;
+    boolean fits = amount <= room(account);
+    if (fits) {
+      charge(account, amount);
     }
-    total.charge(amount);
-    held.merge(account, amount, Long::sum);
-    return true;
+    return fits;
   }
 
   /** Returns an amount that the same account has acquired. */
-  public synchronized void release(Account account, long amount) {
-    total.release(amount);
-    held.compute(account, (key, before) -> before == amount ? null : before - amount);
+  public void release(Account account, long amount) {
+    charge(account, -amount);
   }
 
-  private long heldBy(Account account) {
+  /** Counts an amount that is already in use, even if that exceeds the limit. */
+  public synchronized void charge(Account account, long amount) {
+    total.charge(amount);
+    long after = heldBy(account) + amount;
+    held.compute(account, (key, before) -> after == 0 ? null : after);
+  }
+
+  /** Returns the amount that an account may still acquire, which is negative above its share. */
+  public synchronized long room(Account account) {
+    if (account.administrator()) {
+      return total.available() + reserve;
+    }
+    long leftByOthers = Math.max(0, total.available() + heldBy(account));
+    return (long) Math.ceil(leftByOthers * share) - heldBy(account);
+  }
+
+  /** Returns the most that an ordinary account can hold, which is when the others hold nothing. */
+  public long maxShare() {
+    return (long) Math.ceil(total.limit() * share);
+  }
+
+  public synchronized long heldBy(Account account) {
     return held.getOrDefault(account, 0L);
+  }
+
+  public long available() {
+    return total.available();
   }
 
   /** Describes the current use, for the message that tells an account why it got nothing. */
   public synchronized String describeUse(Account account) {
-    String rule = account.administrator() ? "" : ", and nobody may hold more than remain free";
-    return "%d of %d are in use, %d of them by %s%s"
-        .formatted(total.used(), total.limit(), heldBy(account), account.name(), rule);
+    return "%d of %d are in use, %d of them by %s, who may take %d more"
+        .formatted(total.used(), total.limit(), heldBy(account), account.name(), Math.max(0, room(account)));
   }
 
   public long used() {

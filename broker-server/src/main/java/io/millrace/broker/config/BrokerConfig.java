@@ -255,7 +255,7 @@ public final class BrokerConfig {
           integer(1, 1_000_000),
           config -> (int) Math.max(100, Math.min(1000, config.maxHeapBytes / (512 * KIB))),
           "Maximum number of native and Kafka client connections, 1 to 1000000. A user may hold"
-              + " no more than remain free, so at most half. Administrators may exceed it by 32."
+              + " half of what the others have left. Administrators may exceed it by 32."
               + " Default: two per MiB of heap, between 100 and 1000.");
 
   public static final ConfigKey<Long> NETWORK_REQUEST_BYTES =
@@ -264,7 +264,7 @@ public final class BrokerConfig {
           size(MIB),
           config -> Math.max(config.maxHeapBytes / 8, 16 * MIB),
           "Heap for client requests that wait for their response, without record batches. A user"
-              + " may hold no more than remains free, and is throttled above that. Minimum: 1 MiB."
+              + " may hold half of what the others have left, and is throttled above that. Minimum: 1 MiB."
               + " Default: 1/8 of the heap, at least 16 MiB.");
 
   public static final ConfigKey<Long> NETWORK_IN_BYTES =
@@ -363,8 +363,25 @@ public final class BrokerConfig {
           "raft.election.timeout.millis",
           integer(100, 60_000),
           config -> 2000,
-          "Raft election timeout, 100 to 60000. Heartbeats are sent four times as often."
-              + " The failure detector replaces a dead leader sooner. Default: 2000.");
+          "Time after which a replica without a leader starts an election, 100 to 60000."
+              + " Heartbeats are sent four times as often. Default: 2000.");
+
+  public static final ConfigKey<Integer> FAILURE_DETECTION_MILLIS =
+      define(
+          "failure.detection.millis",
+          integer(600, 600_000),
+          config -> 800,
+          "A broker that is silent for this long loses its leaderships, 600 to 600000. False"
+              + " alarms raise the limit temporarily, up to four times. A refused connection"
+              + " counts at once. Default: 800.");
+
+  public static final ConfigKey<Boolean> LEADER_BALANCING_ENABLED =
+      define(
+          "leader.balancing.enabled",
+          ConfigKey::parseBoolean,
+          config -> true,
+          "Transfers partition leaderships until they are spread evenly over the brokers."
+              + " Default: true.");
 
   public static final ConfigKey<Long> CHECKPOINT_BYTES =
       define(

@@ -53,7 +53,7 @@ final class ConsumerGroup {
 
   private final String name;
   private final LongSupplier revisions;
-  private final Quota.Account memory;
+  private final Quota.Charge memory;
 
   /** The committed state, or null if the group is not in the metadata log. */
   private ConsumerGroupEntry entry;
@@ -70,7 +70,7 @@ final class ConsumerGroup {
 
   /** Creates a group. The supplied revisions must be unique across all coordinators. */
   ConsumerGroup(String name, LongSupplier revisions, Quota quota) {
-    this.memory = quota.account(Quota.ANONYMOUS);
+    this.memory = quota.open(Quota.ANONYMOUS);
     this.name = name;
     this.revisions = revisions;
     this.joining = new PendingJoins(name);

@@ -1,17 +1,15 @@
 package io.millrace.broker.limit;
 
-import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Account;
+import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.config.BrokerConfig;
-import java.util.HashMap;
-import java.util.Map;
 
 /**
  * Counts the memory of one kind of state against its {@link Limit}, and shares it among owners. An
  * owner is a user or a topic.
  *
  * <p>With only a total, the first greedy owner would leave nothing for the others. So an owner may
- * use three quarters of what the others have left. This is the dynamic threshold of Choudhury and
- * Hahne (1998), and it needs no setting per owner. With a limit of 16 MiB:
+ * use three quarters of what the others have left (see {@link SharedBudget}). With 16 MiB:
  *
  * <pre>
  * billing floods    others use 0     stops at 12 MiB
@@ -26,9 +24,11 @@ public final class Quota {
   /** The owner when clients do not log in. They cannot be told apart, so it may use everything. */
   public static final String ANONYMOUS = "";
 
+  /** More than for connections, because one application often owns nearly all state. */
+  private static final double SHARE = 0.75;
+
   private final Limit limit;
-  private final ByteBudget total;
-  private final Map<String, Long> usedByOwner = new HashMap<>();
+  private final SharedBudget budget;
 
   public Quota(Limit limit, BrokerConfig config) {
     this(limit, limit.max(config));
@@ -36,66 +36,38 @@ public final class Quota {
 
   public Quota(Limit limit, long maxBytes) {
     this.limit = limit;
-    this.total = new ByteBudget(maxBytes);
-  }
-
-  /**
-   * Charges bytes that a request would add. Zero or fewer bytes always succeed.
-   *
-   * @throws LimitExceededException if they do not fit; nothing is charged
-   */
-  public synchronized void acquire(String owner, long bytes) {
-    if (bytes > 0) {
-      check(owner, bytes);
-    }
-    charge(owner, bytes);
-  }
-
-  /** Throws {@link LimitExceededException} unless the owner may add the bytes. */
-  public synchronized void check(String owner, long bytes) {
-    if (owner.equals(ANONYMOUS)) {
-      limit.check(total.used() + bytes, total.limit(), "");
-    } else if (bytes > room(owner)) {
-      limit.check(used(owner) + bytes, share(owner), " for " + owner + " alone");
-    }
+    this.budget = new SharedBudget(maxBytes, 0, SHARE);
   }
 
   /** Counts committed state, even above the limit. A negative number releases bytes. */
-  public synchronized void charge(String owner, long bytes) {
-    total.charge(bytes);
-    usedByOwner.compute(owner, (key, old) -> used(key) + bytes == 0 ? null : used(key) + bytes);
+  public void charge(String owner, long bytes) {
+    budget.charge(account(owner), bytes);
   }
 
-  /** Returns the bytes that the owner may still add, which is negative above the limit. */
-  public synchronized long room(String owner) {
-    return share(owner) - used(owner);
+  public long used(String owner) {
+    return budget.heldBy(account(owner));
   }
 
-  public synchronized long used(String owner) {
-    return usedByOwner.getOrDefault(owner, 0L);
+  /** Returns the usage of all owners together. */
+  public SharedBudget total() {
+    return budget;
   }
 
-  private long share(String owner) {
-    long leftByOthers = total.available() + used(owner);
-    return owner.equals(ANONYMOUS) ? leftByOthers : Math.max(0, leftByOthers) / 4 * 3;
+  /** Opens an empty charge. */
+  public Charge open(String owner) {
+    return new Charge(owner);
   }
 
-  /** Returns the usage of all owners together, for metrics. */
-  public ByteBudget total() {
-    return total;
-  }
-
-  /** Opens an empty account. */
-  public Account account(String owner) {
-    return new Account(owner);
+  private static Account account(String owner) {
+    return new Account(owner, owner.equals(ANONYMOUS));
   }
 
   /** The charge for one object whose size changes. Not thread-safe. */
-  public final class Account {
+  public final class Charge {
     private String owner;
     private long bytes;
 
-    private Account(String owner) {
+    private Charge(String owner) {
       this.owner = owner;
     }
 
@@ -107,19 +79,23 @@ public final class Quota {
       return bytes;
     }
 
-    /** Moves the account to a user, unless it already has an owner. */
+    /** Moves the charge to a user, unless it already has an owner. */
     public void adopt(String user) {
       if (owner.equals(ANONYMOUS)) {
-        charge(owner, -bytes);
         charge(user, bytes);
+        charge(owner, -bytes);
         owner = user;
       }
     }
 
     /** Changes the size, or throws {@link LimitExceededException} if the growth does not fit. */
     public void resize(long newBytes) {
-      acquire(owner, newBytes - bytes);
-      bytes = newBytes;
+      synchronized (budget) {
+        if (newBytes > bytes) {
+          check(newBytes - bytes);
+        }
+        set(newBytes);
+      }
     }
 
     /** Sets the size of committed state, even above the limit. A size of 0 releases everything. */
@@ -130,15 +106,21 @@ public final class Quota {
 
     /** Throws {@link LimitExceededException} unless the owner may add the bytes. */
     public void check(long addedBytes) {
-      Quota.this.check(owner, addedBytes);
+      synchronized (budget) {
+        if (owner.equals(ANONYMOUS)) {
+          limit.check(budget.used() + addedBytes, budget.limit(), "");
+        } else if (addedBytes > room()) {
+          limit.check(used(owner) + addedBytes, used(owner) + room(), " for " + owner + " alone");
+        }
+      }
     }
 
-    /** Returns the bytes that the owner may still add. */
+    /** Returns the bytes that the owner may still add, which is negative above the limit. */
     public long room() {
-      return Quota.this.room(owner);
+      return budget.room(account(owner));
     }
 
-    /** Returns whether the owner's accounts together use more than half of the owner's share. */
+    /** Returns whether the owner's charges together use more than half of the owner's share. */
     public boolean isOverHalf() {
       return used(owner) > room();
     }

@@ -154,12 +154,11 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
   private void reserveHeap(Frame frame, NettyResponder responder) {
     Account account = connection.account();
     long bytes = REQUEST_OVERHEAD_BYTES + frame.headerHeapBytes();
-    if (bytes > requestBudget.limit()) {
+    if (bytes > requestBudget.maxShare()) {
       throw new RequestRejectedException(
           ErrorCode.MALFORMED_REQUEST,
-          "The request needs %d bytes of heap, and network.request.bytes is %d. Split the request",
-          bytes,
-          requestBudget.limit());
+          "The request needs %d bytes of heap, and half of network.request.bytes is %d. Split it",
+bytes, requestBudget.maxShare());
     }
     if (!requestBudget.tryAcquire(account, bytes)) {
       throw new RequestRejectedException(

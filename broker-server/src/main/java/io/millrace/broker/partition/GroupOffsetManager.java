@@ -140,7 +140,7 @@ public final class GroupOffsetManager {
   /** Reserves the memory that a claim or a commit may add, until the table has charged it. */
   private void submitWithinLimits(GroupCommand.Builder command, Consumer<GroupReply> done) {
     GroupOffsets current = offsets(command.getGroup()).adoptedBy(command.getUser());
-    Quota.Account reserved = environment.offsetMemory().account(current.owner());
+    Quota.Charge reserved = environment.offsetMemory().open(current.owner());
     // Dropping the ranges only causes redelivery. A rewind keeps them, because it replaces ranges
     // that were already committed.
     boolean optionalRanges = command.hasCommit() && !command.getCommit().getRewind();
@@ -257,7 +257,10 @@ public final class GroupOffsetManager {
     return hold == null ? "" : hold.describe();
   }
 
-  /** Returns the group's progress, with an error unless a majority confirms that it is current. */
+  /**
+   * Returns the group's progress. It is certain to be current only after {@link
+   * Partition#confirmLeader}.
+   */
   public Progress read(String group) {
     PartitionError notLeader = partition.checkLeader();
     GroupOffsets offsets = offsets(group);
@@ -266,7 +269,7 @@ public final class GroupOffsetManager {
     long end = partition.highWatermark();
     long lag = processed == null ? 0 : processed.countUnprocessed(start, end);
     long age = lag == 0 ? 0 : ageMillis(processed.firstUnprocessed(start));
-    PartitionError error = notLeader != null ? notLeader : partition.confirmLeader();
+    PartitionError error = notLeader != null ? notLeader : partition.checkQuorumContact();
     return new Progress(error, offsets, start, end, fetchedUpTo(group, offsets), lag, age);
   }
 

@@ -86,7 +86,7 @@ public final class PeerNetwork implements AutoCloseable {
   private final Map<Integer, Peer> peers = new ConcurrentHashMap<>();
   private final List<IntConsumer> connectListeners = new CopyOnWriteArrayList<>();
   private final NetworkFaults faults;
-  private final FailureDetector detector = new FailureDetector(new Pinger(), System::nanoTime);
+  private final FailureDetector detector;
   private volatile boolean closed;
 
   private record Peer(PeerConnection control, PeerConnection data) {
@@ -103,8 +103,10 @@ public final class PeerNetwork implements AutoCloseable {
       EventLoopGroup eventLoops,
       HashedWheelTimer timer,
       NetworkFaults faults,
-      int maxFrameBytes) {
+      int maxFrameBytes,
+      int silenceMillis) {
     this.identity = identity;
+    this.detector = new FailureDetector(new Pinger(), System::nanoTime, silenceMillis);
     this.context =
         new PeerConnection.Context(
             identity, addresses, check, credentials, timer, faults, maxFrameBytes, detector);
@@ -201,12 +203,9 @@ public final class PeerNetwork implements AutoCloseable {
         ping.getSeenNanos());
   }
 
-  /**
-   * Returns whether the peer is connected and has recently acknowledged a ping, which proves that
-   * it still considers this broker alive.
-   */
-  public boolean hasContact(int brokerId) {
-    return isConnected(brokerId) && detector.hasContact(brokerId);
+  /** Returns whether the peer is connected and the failure detector does not suspect it. */
+  public boolean isUp(int brokerId) {
+    return isConnected(brokerId) && !detector.isDown(brokerId);
   }
 
   /** Records that a message arrived from the peer. */

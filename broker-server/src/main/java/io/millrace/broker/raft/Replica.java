@@ -29,6 +29,7 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
@@ -66,6 +67,8 @@ public final class Replica implements RaftGroup {
   private final HardStateMetaStorage metaStorage;
   private final NodeImpl node;
   private final ReplicaMembers members;
+  private final LeaderPatience patience;
+  private final QuorumRounds rounds;
   private final StateMachineFactory factory;
   private final long lastIndexAtStart;
   private ReplicaStateMachine stateMachine;
@@ -73,6 +76,7 @@ public final class Replica implements RaftGroup {
   private PrefixTruncator truncator;
   private volatile int leader;
   private volatile long leaderTerm;
+  private volatile long lastLedTerm = -1;
   private volatile long copiedUntilNanos = System.nanoTime();
 
   private Replica(
@@ -90,7 +94,17 @@ public final class Replica implements RaftGroup {
     this.metaStorage = new HardStateMetaStorage(context.hardState(), spec.groupId());
     this.node = new NodeImpl(spec.groupId(), spec.self());
     this.members =
-        new ReplicaMembers(spec, node, metaStorage::getTerm, configurations, context.network());
+        new ReplicaMembers(
+            spec,
+            node,
+            metaStorage::getTerm,
+            configurations,
+            context.network(),
+            context.settings().electionTimeoutMillis());
+    this.patience = new LeaderPatience(context.network().detector(), brokerId());
+    this.rounds =
+        new QuorumRounds(
+            done -> members.confirm(leaderTerm, done), RaftPools.callbacks(), context.scheduler());
   }
 
   /**
@@ -162,7 +176,13 @@ public final class Replica implements RaftGroup {
         .requests()
         .add(
             spec.groupId(),
-            new NodeMessages(spec.self(), node, guard, new GuardView(), context.diskSpace()));
+            new NodeMessages(
+                spec.self(),
+                node,
+                guard,
+                new GuardView(),
+                context.diskSpace(),
+                this::preVoteRequested));
     LOG.info(
         "{}: replica {} started at entry {}, {}",
         spec.displayName(),
@@ -185,6 +205,8 @@ public final class Replica implements RaftGroup {
             members::setReplicators,
             this::appendResponseExecutor);
     NodeOptionsFactory.apply(options, context.settings());
+    options.extendTimeoutsTo(this::patienceMillis);
+    options.onHeartbeatResponse(patience::followerResponded);
     options.setServiceFactory(new ReplicaStorages(storage, snapshots, metaStorage));
     options.setFsm(bridge);
     // A joining replica reads its configuration from the log it copied from the leader.
@@ -195,6 +217,22 @@ public final class Replica implements RaftGroup {
     options.setRaftMetaUri("votes");
     options.setSnapshotUri("checkpoint");
     return options;
+  }
+
+  /** Returns 0 during a leadership transfer, which blocks writes until its timeout. */
+  private int patienceMillis() {
+    return switch (nodeState()) {
+      case STATE_LEADER -> patience.ofLeader(members.brokers());
+      case STATE_FOLLOWER -> patience.ofFollower(leader(), term());
+      default -> 0;
+    };
+  }
+
+  /** A leader that campaigns for the next term has stepped down or restarted. */
+  private void preVoteRequested(int candidate, long nextTerm) {
+    if (candidate == leader) {
+      patience.leaderResigned(nextTerm - 1);
+    }
   }
 
   private Executor appendResponseExecutor(int follower, AppendEntriesRequest request) {
@@ -382,7 +420,8 @@ public final class Replica implements RaftGroup {
     return true;
   }
 
-  private long jraftAppliedIndex() {
+  /** Returns the index of the last applied entry, including configuration entries. */
+  public long jraftAppliedIndex() {
     try {
       return node.getLastAppliedLogIndex();
     } catch (IllegalStateException e) {
@@ -393,6 +432,9 @@ public final class Replica implements RaftGroup {
   /** Stops the node, which writes a final checkpoint if it is healthy, and closes the log. */
   public void stop() {
     context.requests().remove(spec.groupId());
+    if (isLeader() || lastLedTerm == term()) {
+      members.announceResignation();
+    }
     node.shutdown();
     joinNode();
     truncator.stop();
@@ -436,6 +478,7 @@ public final class Replica implements RaftGroup {
     } catch (IOException e) {
       storageFailed(e);
     }
+    lastLedTerm = term;
     leaderTerm = failed.get() ? 0 : term;
     return leaderTerm != 0;
   }
@@ -445,7 +488,7 @@ public final class Replica implements RaftGroup {
   }
 
   /** Returns the term in which this replica is the leader and has quorum contact, or 0. */
-  public long confirmedLeaderTerm() {
+  public long activeLeaderTerm() {
     long term = leaderTerm;
     return term != 0 && members.hasQuorumContact(term) ? term : 0;
   }
@@ -481,6 +524,11 @@ public final class Replica implements RaftGroup {
   @Override
   public boolean hasQuorumContact() {
     return members.hasQuorumContact(leaderTerm);
+  }
+
+  @Override
+  public CompletableFuture<Long> confirmLeadership() {
+    return leaderTerm == 0 ? CompletableFuture.completedFuture(0L) : rounds.join();
   }
 
   @Override

@@ -36,14 +36,14 @@ public final class ProducerTable<H> {
 
   private final CommittedProducers committed = new CommittedProducers();
   private final PendingProducers<H> pendingProducers = new PendingProducers<>();
-  private final Quota.Account memory;
+  private final Quota.Charge memory;
   private long expiredBefore;
   private boolean discarded;
 
   /**
-   * Creates a table that throttles new producers while they do not fit into the account's quota.
+   * Creates a table that throttles new producers while they do not fit into the quota.
    */
-  public ProducerTable(Quota.Account memory) {
+  public ProducerTable(Quota.Charge memory) {
     this.memory = memory;
   }
 

@@ -37,7 +37,7 @@ class SharedBudgetTest {
     assertThat(takeAll(user(1))).isEqualTo(200);
     budget.release(user(1), 500);
     assertThat(budget.used()).isZero();
-    assertThat(budget.tryAcquire(user(1), 1001)).isFalse();
-    assertThat(budget.tryAcquire(user(1), 1000)).isTrue();
+    assertThat(budget.tryAcquire(user(1), 501)).isFalse();
+    assertThat(budget.tryAcquire(user(1), 500)).isTrue();
   }
 }

@@ -21,12 +21,12 @@ class QuotaProperties {
   void usageIsTheSumOfTheAccountsAndNeverExceedsTheLimit(
       @ForAll List<@IntRange(max = 6 * 900) Integer> steps) {
     Quota shared = new Quota(Limit.OFFSET_MEMORY, LIMIT);
-    List<Quota.Account> accounts = new ArrayList<>();
+    List<Quota.Charge> accounts = new ArrayList<>();
     for (int i = 0; i < 6; i++) {
-      accounts.add(shared.account(OWNERS.get(i % 3)));
+      accounts.add(shared.open(OWNERS.get(i % 3)));
     }
     for (int step : steps) {
-      Quota.Account account = accounts.get(step % 6);
+      Quota.Charge account = accounts.get(step % 6);
       long before = account.bytes();
       long wanted = step / 6;
       boolean fits = wanted <= before || wanted - before <= account.room();
@@ -36,7 +36,7 @@ class QuotaProperties {
       assertThat(rejection == null).isEqualTo(fits);
       assertThat(account.bytes()).isEqualTo(fits ? wanted : before);
       assertThat(shared.total().used())
-          .isEqualTo(accounts.stream().mapToLong(Quota.Account::bytes).sum())
+          .isEqualTo(accounts.stream().mapToLong(Quota.Charge::bytes).sum())
           .isLessThanOrEqualTo(LIMIT);
     }
   }
@@ -50,7 +50,7 @@ class QuotaProperties {
 
   @Example
   void errorNamesTheValueTheLimitAndTheRemedy() {
-    assertThatThrownBy(() -> quota.acquire("billing", 1201))
+    assertThatThrownBy(() -> quota.open("billing").resize(1201))
         .hasMessage(
             "LIMIT_EXCEEDED: There would be 1201 bytes of committed offsets on a broker, but the"
                 + " limit for billing alone is 1200. Delete unused groups with `group delete`, or"
@@ -59,7 +59,7 @@ class QuotaProperties {
 
   @Example
   void stateAboveTheLimitCanShrink() {
-    Quota.Account account = quota.account("billing");
+    Quota.Charge account = quota.open("billing");
     account.set(3 * LIMIT);
 
     account.resize(2 * LIMIT);
@@ -68,7 +68,7 @@ class QuotaProperties {
   }
 
   private long fill(String owner) {
-    while (catchThrowable(() -> quota.acquire(owner, 1)) == null) {}
+    while (catchThrowable(() -> quota.open(owner).resize(1)) == null) {}
     return quota.used(owner);
   }
 }

@@ -51,7 +51,7 @@ final class SequencerFixture {
     budget = new ByteBudget(budgetBytes);
     state =
         new PartitionState<>(
-            new ProducerTable<>(producerMemory.account(Quota.ANONYMOUS)),
+            new ProducerTable<>(producerMemory.open(Quota.ANONYMOUS)),
             new ConsumerGroupTable(new Quota(Limit.OFFSET_MEMORY, 1 << 30)));
     sequencer =
         new Sequencer(

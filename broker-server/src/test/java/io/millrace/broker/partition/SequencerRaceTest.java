@@ -80,6 +80,11 @@ class SequencerRaceTest {
     }
 
     @Override
+    public CompletableFuture<Long> confirmLeadership() {
+      return CompletableFuture.completedFuture(hasQuorumContact() ? term() : 0);
+    }
+
+    @Override
     public boolean hasQuorumContact() {
       return true;
     }
@@ -105,7 +110,7 @@ class SequencerRaceTest {
   private final List<String> faults = new ArrayList<>();
   private final PartitionState<Proposal.OfRecords> state =
       new PartitionState<>(
-          new ProducerTable<>(new Quota(Limit.PRODUCER_MEMORY, 1 << 20).account("")),
+          new ProducerTable<>(new Quota(Limit.PRODUCER_MEMORY, 1 << 20).open("")),
           new ConsumerGroupTable(new Quota(Limit.OFFSET_MEMORY, 1 << 30)));
   private final Sequencer sequencer =
       new Sequencer(

@@ -48,9 +48,7 @@ class ReplicaMembersTest {
 
     @Override
     public NodeOptions getOptions() {
-      NodeOptions options = new NodeOptions();
-      options.setElectionTimeoutMs(30_000);
-      return options;
+      return new NodeOptions();
     }
 
     void lock() {
@@ -77,7 +75,7 @@ class ReplicaMembersTest {
             new LogConfig(FsyncPolicy.ALWAYS, 0, 1 << 20),
             SELF,
             List.of(members));
-    return new ReplicaMembers(spec, node, () -> TERM, new ConfigurationHistory(), null);
+    return new ReplicaMembers(spec, node, () -> TERM, new ConfigurationHistory(), null, 30_000);
   }
 
   /** Event loops make this call, and the lock is held during hard state fsyncs. */

@@ -59,7 +59,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     final ReplicatedGroup replicated;
     final ClassicGroup membership;
     private final String name;
-    private final Quota.Account memory;
+    private final Quota.Charge memory;
     private long expiryMillis = thread.nowMillis() + EXPIRY_MILLIS;
     private boolean deleting;
 
@@ -162,9 +162,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     return metadata.isReady() ? services.identity().id() : metadata.leader();
   }
 
-  /**
-   * Runs an action on the coordinator thread, provided that a majority confirms this coordinator.
-   */
+  /** Runs an action on the coordinator thread, provided that a majority appears to be up. */
   <T> CompletableFuture<T> submit(Supplier<CompletableFuture<T>> action) {
     return CompletableFuture.supplyAsync(
             () -> {
