@@ -28,6 +28,7 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <notices.directory>${maven.multiModuleProjectDirectory}/docs/third-party</notices.directory>
+    <test.limits.directory>${maven.multiModuleProjectDirectory}/.mvn/test-limits</test.limits.directory>
     <test.forks>3</test.forks>
     <it.forks>3</it.forks>
     <skipTests>false</skipTests>
@@ -281,6 +282,11 @@
       <scope>test</scope>
     </dependency>
     <dependency>
+      <groupId>org.junit.platform</groupId>
+      <artifactId>junit-platform-launcher</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
       <groupId>net.jqwik</groupId>
       <artifactId>jqwik</artifactId>
       <scope>test</scope>
@@ -514,6 +520,30 @@
       </activation>
       <build>
         <plugins>
+          <!-- Gives the tests of every module the same time limits. -->
+          <plugin>
+            <groupId>org.codehaus.mojo</groupId>
+            <artifactId>build-helper-maven-plugin</artifactId>
+            <version>3.6.0</version>
+            <executions>
+              <execution>
+                <goals>
+                  <goal>add-test-source</goal>
+                  <goal>add-test-resource</goal>
+                </goals>
+                <configuration>
+                  <sources>
+                    <source>${test.limits.directory}/java</source>
+                  </sources>
+                  <resources>
+                    <resource>
+                      <directory>${test.limits.directory}/resources</directory>
+                    </resource>
+                  </resources>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
           <plugin>
             <groupId>com.diffplug.spotless</groupId>
             <artifactId>spotless-maven-plugin</artifactId>
@@ -633,6 +663,13 @@
       <id>browser</id>
       <properties>
         <groups>browser</groups>
+        <excludedGroups/>
+      </properties>
+    </profile>
+    <!-- Runs the tests of every tier. .ci/full installs what they need and uses this profile. -->
+    <profile>
+      <id>full</id>
+      <properties>
         <excludedGroups/>
       </properties>
     </profile>
