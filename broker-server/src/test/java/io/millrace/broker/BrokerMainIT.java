@@ -24,15 +24,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests the output and exit status of a broker process. */
-@Timeout(90)
 class BrokerMainIT {
 
   @TempDir Path dir;
@@ -91,7 +88,7 @@ class BrokerMainIT {
   private void ends(Process process, int status, String lastLine)
       throws IOException, InterruptedException {
     process.getInputStream().readAllBytes();
-    assertThat(process.waitFor(30, TimeUnit.SECONDS)).isTrue();
+    process.waitFor();
     assertThat(Files.readAllLines(errors)).last().asString().startsWith(lastLine);
     assertThat(process.exitValue()).isEqualTo(status);
   }
@@ -148,7 +145,7 @@ class BrokerMainIT {
         "millrace broker: Data directory " + real + " is in use by process " + first.pid() + ".");
 
     first.destroy();
-    assertThat(first.waitFor(30, TimeUnit.SECONDS)).isTrue();
+    first.waitFor();
     assertThat(Files.readString(data.resolve("last-run"))).contains("clean=true");
   }
 

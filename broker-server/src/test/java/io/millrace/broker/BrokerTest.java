@@ -20,16 +20,13 @@ import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-@Timeout(60)
 class BrokerTest {
 
   @TempDir Path dir;
@@ -73,7 +70,6 @@ class BrokerTest {
       failing = true;
       assertThat(fatalError.get()).contains("OutOfMemoryError: injected");
       await()
-          .atMost(Duration.ofSeconds(45))
           .untilAsserted(() -> assertThatIOException().isThrownBy(() -> connect(broker).close()));
     }
     assertThat(dir.resolve("last-run")).content().contains("clean=false");
@@ -82,7 +78,7 @@ class BrokerTest {
   @Test
   void routesEveryRequestKindAndReportsStatus() throws IOException {
     try (Broker broker = start()) {
-      await().atMost(Duration.ofSeconds(45)).until(broker::leadsMetadata);
+      await().until(broker::leadsMetadata);
       for (ApiKind kind : ApiKind.values()) {
         try (RawClient client = connect(broker)) {
           client.send(kind, 1, kind.request().parseFrom(new byte[0]));

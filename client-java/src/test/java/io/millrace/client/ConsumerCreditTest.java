@@ -149,9 +149,10 @@ class ConsumerCreditTest extends ConsumerFixture {
     assertThat(seen).containsExactlyInAnyOrderElementsOf(numbers(0, 110));
   }
 
-  /** Waiting for a 500 ms long poll after every ten records would take 50 s. */
+  /** A consumer that waited for a long poll after every ten records would stall 100 times. */
   @Test
   void partitionAtItsLimitResumesWhenCreditIsReleased() {
+    cluster.holdLongPolls();
     produceBatches("one", 0, 0, 1_000, 5);
     Subscription consumer =
         client.subscribe(
@@ -166,12 +167,13 @@ class ConsumerCreditTest extends ConsumerFixture {
   @Test
   void busyPartitionsDoNotWaitForIdleOnes() {
     cluster.createTopic("twelve", 12);
-    produceBatches("twelve", 0, 0, 300, 5);
-    produceBatches("twelve", 3, 300, 300, 5);
+    cluster.holdLongPolls();
+    produceBatches("twelve", 0, 0, 600, 5);
+    produceBatches("twelve", 3, 600, 600, 5);
     client.subscribe(
         config("twelve").prefetch(Prefetch.of(100).withPerPartition(10)).workers(20).build(),
         together(20));
-    await().until(() -> seen.size() == 600);
-    assertThat(seen).containsExactlyInAnyOrderElementsOf(numbers(0, 600));
+    await().until(() -> seen.size() == 1_200);
+    assertThat(seen).containsExactlyInAnyOrderElementsOf(numbers(0, 1_200));
   }
 }

@@ -39,7 +39,7 @@ class ConsumerDeletedTopicsTest extends ConsumerFixture {
     assertThat(consumer.ack(records.get(0))).isFalse();
     assertThat(consumer.stats().unacknowledged()).isZero();
     // Longer than the time limit of the test.
-    consumer.close(Duration.ofSeconds(60));
+    consumer.close(Duration.ofHours(1));
   }
 
   @Test

@@ -18,10 +18,8 @@ import java.util.List;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
-import org.junit.jupiter.api.Timeout;
 
 /** Provides a fake cluster and helpers for consumer group {@code g}. */
-@Timeout(30)
 abstract class ConsumerFixture {
 
   static final TopicPartition T0 = new TopicPartition("t", 0);

@@ -33,8 +33,7 @@ class ConsumerKeysTest extends ConsumerFixture {
     produceKeyed("one", sent.toArray(String[]::new));
     Map<String, AtomicInteger> inside = new ConcurrentHashMap<>();
     AtomicBoolean twoAtOnce = new AtomicBoolean();
-    AtomicInteger parallel = new AtomicInteger();
-    AtomicInteger maxParallel = new AtomicInteger();
+    CountDownLatch nineAtOnce = new CountDownLatch(9);
     client.subscribe(
         config("one").workers(16).build(),
         record -> {
@@ -43,15 +42,14 @@ class ConsumerKeysTest extends ConsumerFixture {
           if (here.incrementAndGet() > 1) {
             twoAtOnce.set(true);
           }
-          maxParallel.accumulateAndGet(parallel.incrementAndGet(), Math::max);
+          nineAtOnce.countDown();
+          nineAtOnce.await();
           java.util.concurrent.locks.LockSupport.parkNanos(500_000);
-          parallel.decrementAndGet();
           see(record);
           here.decrementAndGet();
         });
     await().until(() -> seen.size() == 400);
     assertThat(twoAtOnce).isFalse();
-    assertThat(maxParallel.get()).isGreaterThan(8);
     for (char key = 'a'; key < 'a' + 20; key++) {
       String prefix = key + "-";
       assertThat(seen.stream().filter(v -> v.startsWith(prefix)).toList())
@@ -89,7 +87,7 @@ class ConsumerKeysTest extends ConsumerFixture {
             });
     await().until(() -> consumer.stats().handled() == 2_000);
     assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(100);
-    consumer.commit(Duration.ofSeconds(2));
+    consumer.commit(Duration.ofMinutes(3));
     assertThat(committed("one", 0)).isZero();
     first.abandon();
 
@@ -119,7 +117,7 @@ class ConsumerKeysTest extends ConsumerFixture {
               see(record);
             });
     await().until(() -> consumer.health().contains("commit gaps"));
-    consumer.commit(Duration.ofSeconds(2));
+    consumer.commit(Duration.ofMinutes(3));
     assertThat(seen.size()).isLessThan(2_400);
     unblock.countDown();
     await().until(() -> seen.size() == 2_400);

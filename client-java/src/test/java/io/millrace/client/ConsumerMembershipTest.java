@@ -30,15 +30,20 @@ class ConsumerMembershipTest extends ConsumerFixture {
   void slowHandlerKeepsItsMembership() {
     produce("one", 0, 0, 2);
     ConsumerConfig config = config("one").sessionTimeout(Duration.ofMillis(500)).build();
+    CountDownLatch goOn = new CountDownLatch(1);
     Subscription consumer =
         client.subscribe(
             config,
             record -> {
-              java.util.concurrent.locks.LockSupport.parkNanos(1_600_000_000L);
+              goOn.await();
               see(record);
             });
     await().until(() -> consumer.health().contains("handling offset 0 of one-0 for"));
     String member = cluster.members("g").get(0);
+    // A session lasts for three heartbeats.
+    int before = cluster.seen(ApiKind.GROUP_HEARTBEAT).size();
+    await().until(() -> cluster.seen(ApiKind.GROUP_HEARTBEAT).size() > before + 4);
+    goOn.countDown();
     await().until(() -> seen.size() == 2);
     assertThat(cluster.members("g")).containsExactly(member);
     assertThat(seen).containsExactly("v0", "v1");
@@ -84,7 +89,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
               goOn.await();
             });
     await().until(() -> seen.size() == 1);
-    Thread close = new Thread(closing::close);
+    Thread close = new Thread(() -> closing.close(Duration.ofHours(1)));
     close.start();
     await().until(() -> closing.assignment().size() <= 1);
     Subscription next = other().subscribe(config("t").build(), record -> {});
@@ -114,10 +119,7 @@ class ConsumerMembershipTest extends ConsumerFixture {
     // The remaining partition is reassigned to the member that does not own it.
     cluster.deleteTopic("early");
     await().until(() -> next.health().contains("waiting for other members to release"));
-    Thread close = new Thread(owner::close);
-    close.start();
-    close.join(10_000);
-    assertThat(close.isAlive()).isFalse();
+    owner.close(Duration.ofHours(1));
     assertThat(poll(next)).hasSize(1);
   }
 

@@ -18,6 +18,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
@@ -105,7 +106,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
             config("one").build(),
             record -> {
               see(record);
-              consumer.get().close(Duration.ofSeconds(60));
+              consumer.get().close(Duration.ofHours(1));
             }));
     await().until(() -> !cluster.isHeld("g", "one", 0) && cluster.members("g").isEmpty());
     assertThat(seen).containsExactly("v0");
@@ -113,6 +114,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
   }
 
   @Test
+  @Timeout(110) // Below the fixed delivery timeout of dead letters.
   void closeDoesNotWaitForAnUnavailableDeadLetterTopic() {
     produce("one", 0, 0, 1);
     cluster.createTopic("one.g.dlq", 1);
@@ -125,7 +127,6 @@ class ConsumerMisuseTest extends ConsumerFixture {
               throw new PermanentFailureException("poison");
             });
     await().until(() -> consumer.stats().failed() == 1);
-    // The time limit of the test is a quarter of the producer's delivery timeout.
     consumer.close(Duration.ofMillis(100));
     assertThat(committed("one", 0)).isZero();
   }
@@ -150,8 +151,9 @@ class ConsumerMisuseTest extends ConsumerFixture {
   @Test
   void rejectsConcurrentPolls() throws Exception {
     Consumer<byte[], byte[]> consumer = client.consumer(config("one").build());
-    Thread first = new Thread(() -> consumer.poll(Duration.ofSeconds(20)));
+    Thread first = new Thread(() -> consumer.poll(Duration.ofHours(1)));
     first.start();
+    await().until(() -> first.getState() == Thread.State.TIMED_WAITING);
     await()
         .untilAsserted(
             () ->
@@ -205,7 +207,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
               }
             });
     await().until(() -> cluster.processedAbove("g", "one", 0).equals(List.of(1L)));
-    consumer.close(Duration.ofSeconds(60));
+    consumer.close(Duration.ofHours(1));
     assertThat(cluster.isHeld("g", "one", 0)).isFalse();
     client.subscribe(config("one").build(), this::see);
     await().until(() -> committed("one", 0) == 2);

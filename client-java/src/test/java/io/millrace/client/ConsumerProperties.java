@@ -91,15 +91,10 @@ class ConsumerProperties {
       MillraceClient client = newClient();
       Subscription consumer = client.subscribe(config, record -> handle(record, handled));
       if (last) {
-        await()
-            .atMost(Duration.ofSeconds(30))
-            .pollInterval(Duration.ofMillis(5))
-            .until(() -> committed(topic) == records);
+        await().pollInterval(Duration.ofMillis(5)).until(() -> committed(topic) == records);
       } else {
         int until = random.nextInt(records);
-        await()
-            .atMost(Duration.ofSeconds(30))
-            .until(() -> handled.values().stream().mapToInt(List::size).sum() >= until);
+        await().until(() -> handled.values().stream().mapToInt(List::size).sum() >= until);
         cluster.moveLeader(topic, random.nextInt(PARTITIONS), 1 + random.nextInt(3));
         client.abandon();
       }
@@ -138,7 +133,6 @@ class ConsumerProperties {
       Consumer<byte[], byte[]> consumer = client.consumer(config);
       List<ConsumerRecord<byte[], byte[]>> out = new ArrayList<>();
       await()
-          .atMost(Duration.ofSeconds(30))
           .pollInterval(Duration.ofMillis(1))
           .until(
               () -> {

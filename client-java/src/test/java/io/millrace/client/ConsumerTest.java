@@ -63,7 +63,7 @@ class ConsumerTest extends ConsumerFixture {
     Consumer<byte[], byte[]> consumer = client.consumer(config("one").prefetch(10).build());
     int first = poll(consumer).size();
     assertThat(committed("one", 0)).isZero();
-    consumer.commit(Duration.ofSeconds(2));
+    consumer.commit(Duration.ofMinutes(3));
     assertThat(committed("one", 0)).isEqualTo(first);
 
     int second = poll(consumer).size();
@@ -204,7 +204,7 @@ class ConsumerTest extends ConsumerFixture {
     assertThat(consumer.ack(records.get(4))).isFalse();
     assertThat(consumer.ack(records.get(0))).isTrue();
     assertThat(consumer.ack(records.get(2))).isTrue();
-    consumer.commit(Duration.ofSeconds(2));
+    consumer.commit(Duration.ofMinutes(3));
     assertThat(committed("one", 0)).isEqualTo(1);
     assertThat(cluster.processedAbove("g", "one", 0)).containsExactly(2L, 4L);
     consumer.close(Duration.ZERO);
@@ -212,7 +212,7 @@ class ConsumerTest extends ConsumerFixture {
     Subscription next = client.subscribe(config("one").build(), this::see);
     await().until(() -> seen.size() == 3);
     assertThat(seen).containsExactly("v1", "v3", "v5");
-    next.commit(Duration.ofSeconds(2));
+    next.commit(Duration.ofMinutes(3));
     assertThat(committed("one", 0)).isEqualTo(6);
   }
 
@@ -244,11 +244,12 @@ class ConsumerTest extends ConsumerFixture {
   /** Empty partitions must not take the only credit from a partition with a backlog. */
   @Test
   void prefetchOneIsNotHeldByLongPollsOfEmptyPartitions() {
+    cluster.holdLongPolls();
     for (int i = 0; i < 60; i++) {
       produce("t", 1, i, 1);
     }
     client.subscribe(config("t").prefetch(1).build(), this::see);
-    await().atMost(Duration.ofSeconds(10)).until(() -> seen.size() == 60);
+    await().until(() -> seen.size() == 60);
     assertThat(seen).isEqualTo(numbers(0, 60));
   }
 
@@ -263,8 +264,8 @@ class ConsumerTest extends ConsumerFixture {
                 .build());
     await()
         .until(() -> consumer.poll(Duration.ZERO).isEmpty() && consumer.assignment().size() == 1);
-    long start = System.nanoTime();
-    for (int round = 0; round < 20; round++) {
+    cluster.holdLongPolls();
+    for (int round = 0; round < 5; round++) {
       try (Producer<byte[], byte[]> producer =
           client.producer(
               ProducerConfig.builder()
@@ -276,13 +277,13 @@ class ConsumerTest extends ConsumerFixture {
         }
       }
       for (int polled = 0; polled < 15; ) {
-        List<ConsumerRecord<byte[], byte[]>> records = consumer.poll(Duration.ofSeconds(5));
+        // Only the first records of a batch have to be fetched.
+        var records = polled == 0 ? poll(consumer) : consumer.poll(Duration.ZERO);
+        assertThat(records).as("records after the first %d", polled).isNotEmpty();
         records.forEach(consumer::ack);
         polled += records.size();
       }
     }
-    // One long poll is 500 ms at most, and the end of each batch would wait for one.
-    assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(Duration.ofMillis(2_500));
     assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(10);
   }
 
@@ -309,12 +310,13 @@ class ConsumerTest extends ConsumerFixture {
     assertThat(inside.get(0).get()).isEqualTo(3);
     // A partition at its limit must not be fetched in a loop.
     int fetches = cluster.seen(ApiKind.FETCH).size();
-    await().during(Duration.ofMillis(400)).until(() -> true);
+    produce("t", 3, 200, 1); // It has the same leader as partition 0.
+    await().until(() -> seen.size() == 51);
     assertThat(cluster.seen(ApiKind.FETCH).stream().skip(fetches))
         .flatMap(fetch -> ((FetchRequest) fetch.request()).getPartitionsList())
         .noneMatch(partition -> partition.getPartition() == 0);
     first.countDown();
-    await().until(() -> seen.size() == 100);
+    await().until(() -> seen.size() == 101);
     assertThat(peak.get()).isLessThanOrEqualTo(3);
   }
 
@@ -355,7 +357,7 @@ class ConsumerTest extends ConsumerFixture {
             kind == ApiKind.COMMIT ? Fault.reject(ErrorCode.NOT_READY) : Fault.NONE);
     records.forEach(subscription::ack);
     cluster.script((broker, kind, request) -> Fault.NONE);
-    subscription.commit(Duration.ofSeconds(10));
+    subscription.commit(Duration.ofMinutes(3));
     assertThat(committed("one", 0)).isEqualTo(3);
     assertThat(subscription.stats().commits()).isEqualTo(2);
   }

@@ -29,12 +29,10 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** An {@link Error} on a client thread closes the client and is reported with its cause. */
-@Timeout(60)
 class FatalErrorTest {
 
   private final FakeCluster cluster = new FakeCluster(1);

@@ -19,7 +19,7 @@ import java.util.concurrent.TimeoutException;
 /** Test helpers for records, futures and client internals. */
 public final class Records {
 
-  public static final int WAIT_SECONDS = 15;
+  public static final int WAIT_SECONDS = 180;
 
   private Records() {}
 

@@ -29,12 +29,10 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** The retry policy of the request driver, observed through its callers. */
-@Timeout(30)
 class RequestRetryTest {
 
   private static final TopicPartition T0 = new TopicPartition("t", 0);
@@ -76,7 +74,7 @@ class RequestRetryTest {
 
   @Test
   void sendsOneRequestPerLeader() throws InterruptedException {
-    client.context().metadata().awaitTopic("t", 15_000);
+    client.context().metadata().awaitTopic("t", 180_000);
     var partitions = IntStream.range(0, 6).mapToObj(p -> new TopicPartition("t", p)).toList();
     assertThat(get(admin.listOffsets(partitions, OffsetSpec.latest()))).hasSize(6);
     assertThat(cluster.seen(ApiKind.LIST_OFFSETS)).hasSize(3);

@@ -52,10 +52,17 @@ public final class TrainingRun {
     try (Broker first = startBroker(1);
         Broker second = startBroker(2);
         Broker third = startBroker(3)) {
-      first.updatePeerAddress(2, HOST, second.address().getPort());
-      first.updatePeerAddress(3, HOST, third.address().getPort());
+      // Any broker can win the first election, and must then reach both of the others.
+      introduce(first, second);
+      introduce(first, third);
+      introduce(second, third);
       COMMANDS.lines().forEach(command -> run(command, first));
     }
+  }
+
+  private static void introduce(Broker one, Broker other) {
+    one.updatePeerAddress(other.identity().id(), HOST, other.address().getPort());
+    other.updatePeerAddress(one.identity().id(), HOST, one.address().getPort());
   }
 
   private static Broker startBroker(int id) throws IOException {

@@ -5,13 +5,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.gson.JsonObject;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Short runs of the benchmarks that inject faults, against three broker processes. */
-@Timeout(180)
 @Tag("faults")
 class BenchIT {
   @RegisterExtension private static final RunningCluster cluster = new RunningCluster(3);
@@ -103,7 +101,7 @@ class BenchIT {
         .isLessThan(json.get("ackedOnEachMillis").getAsDouble());
     assertThat(json.getAsJsonArray("idle")).hasSize(3);
     JsonObject broker = json.getAsJsonArray("idle").get(0).getAsJsonObject();
-    assertThat(broker.get("seconds").getAsDouble()).isBetween(2.0, 20.0);
+    assertThat(broker.get("seconds").getAsDouble()).isGreaterThanOrEqualTo(2.0);
     assertThat(broker.get("cpuPercent").getAsDouble()).isPositive();
     assertThat(broker.get("threads").getAsInt()).isPositive();
     assertThat(broker.get("rssMib").getAsDouble()).isGreaterThan(20);

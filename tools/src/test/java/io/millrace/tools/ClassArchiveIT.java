@@ -7,12 +7,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the launcher on a copy of the jars, with the JDK of this test. */
 @Tag("faults")
-@Timeout(600)
 class ClassArchiveIT {
   private static final Path ROOT = Path.of("").toAbsolutePath().getParent();
   private static final String VERSION = "millrace --version";
@@ -21,7 +19,10 @@ class ClassArchiveIT {
 
   @Test
   void archiveIsCreatedOnceAndIgnoredIfUnusable() throws Exception {
-    run("mkdir 'my lib' && cp \"$ROOT\"/tools/target/lib/*.jar 'my lib'");
+    // The space tests the launcher's quoting. The jars are links, because JDK 17 archives no class
+    // from a jar whose real path contains a space.
+    run("mkdir jars 'my lib' && cp \"$ROOT\"/tools/target/lib/*.jar jars");
+    run("ln -s \"$PWD\"/jars/*.jar 'my lib'");
     String version = run("MILLRACE_CDS=off " + VERSION);
 
     assertThat(run(VERSION + " & " + VERSION + "; wait")).isEqualTo(version + version);

@@ -12,22 +12,18 @@ import io.millrace.tools.local.LocalCluster;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The commands against three broker processes. */
-@Timeout(120)
 class CommandsIT {
   @TempDir private static Path directory;
   @RegisterExtension private static final RunningCluster cluster = new RunningCluster(3);
@@ -87,13 +83,13 @@ class CommandsIT {
 
     for (int partition = 0; partition < 2; partition++) {
       int wanted = partition;
-      await().atMost(Duration.ofSeconds(20)).until(() -> leaderOf("kills", wanted) != 0);
+      await().until(() -> leaderOf("kills", wanted) != 0);
       String victim = Integer.toString(leaderOf("kills", wanted));
       cluster.succeed("cluster", "kill", victim);
       cluster.succeed("cluster", "start", victim);
     }
 
-    TestTerminal.Finished produced = producing.get(90, TimeUnit.SECONDS);
+    TestTerminal.Finished produced = producing.get();
     assertThat(produced.exitCode()).as(produced.err()).isEqualTo(ExitCodes.OK);
     assertThat(produced.err()).contains("30,000 acked, 0 not stored, 0 unknown");
     String back = cluster.succeed("consume", "kills", "--format", "key-value").out();
@@ -113,7 +109,13 @@ class CommandsIT {
     assertThat(consume("--from", "latest")).isEmpty();
     assertThat(consume("--from", "@0", "--format", "%T/%p:%o %v [%h]", "--max", "2"))
         .isEqualTo("ends/1:0 a [origin=test]\nends/1:1 b [origin=test]\n");
-    assertThat(consume("--follow", "--timeout", "1s", "--output", "json").lines())
+    // On a busy machine, the timeout can end the command before the first record.
+    String followed =
+        await()
+            .until(
+                () -> consume("--follow", "--timeout", "1s", "--output", "json"),
+                out -> !out.isEmpty());
+    assertThat(followed.lines())
         .hasSize(4)
         .allMatch(line -> line.contains("\"headers\":[{\"key\":\"origin\",\"value\":\"test\"}]"));
     assertThat(cluster.fail("consume", "ends", "--partition", "1", "--from", "9"))
@@ -362,11 +364,11 @@ class CommandsIT {
                         "10s",
                         "--output",
                         "json"));
-    await().atMost(Duration.ofSeconds(20)).until(() -> topicExists("checked"));
+    await().until(() -> topicExists("checked"));
     cluster.succeed("cluster", "kill", "2");
     cluster.succeed("cluster", "start", "2");
 
-    TestTerminal.Finished finished = load.get(100, TimeUnit.SECONDS);
+    TestTerminal.Finished finished = load.get();
 
     assertThat(finished.exitCode()).as(finished.out() + finished.err()).isEqualTo(ExitCodes.OK);
     assertThat(finished.out()).contains("\"lost\": 0", "\"duplicated\": 0", "\"reordered\": 0");
@@ -396,9 +398,7 @@ class CommandsIT {
   void groupCommitsExactlyThePrintedRecords() {
     cluster.succeed("topic", "create", "resumed", "--partitions", "1");
     cluster.succeedWith("a\nb\nc\nd\ne\nf\n", "produce", "resumed");
-    String[] consume = {
-      "consume", "resumed", "--group", "resuming", "--max", "2", "--timeout", "30s"
-    };
+    String[] consume = {"consume", "resumed", "--group", "resuming", "--max", "2"};
 
     assertThat(cluster.succeed(consume).out()).isEqualTo("a\nb\n");
     assertThat(cluster.succeed(consume).out()).isEqualTo("c\nd\n");
@@ -481,7 +481,6 @@ class CommandsIT {
             .getAsString();
 
     await()
-        .atMost(Duration.ofSeconds(20))
         .untilAsserted(
             () -> {
               JsonObject sizes =

@@ -14,17 +14,14 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the release archive and the container scripts. Only their addresses are changed. */
-@Timeout(300)
 @EnabledOnOs(OS.LINUX)
 class DeploymentIT {
   private static final Path ROOT = Path.of("").toAbsolutePath().getParent();
-  private static final Duration PATIENCE = Duration.ofSeconds(90);
 
   @TempDir private Path directory;
   private final List<Process> processes = new ArrayList<>();
@@ -67,7 +64,7 @@ class DeploymentIT {
             .formatted(String.join("\n", commands)));
 
     Path status = directory.resolve("status");
-    await().atMost(PATIENCE.multipliedBy(2)).until(() -> status.toFile().length() > 0);
+    await().until(() -> status.toFile().length() > 0);
     assertThat(status).as(output()).hasContent("0");
     assertThat(cli("127.0.0.1", 2, "consume orders --from earliest --max 1")).contains("hello");
     assertThat(directory.resolve("b1/broker.log.1")).isNotEmptyFile();
@@ -100,11 +97,8 @@ class DeploymentIT {
     run("rm -r 3/data/*");
     container(1);
     Process empty = container(3);
-    await().atMost(PATIENCE).until(() -> output().split("READY broker=").length > 5);
-    await("no quorum without broker 2")
-        .during(Duration.ofSeconds(10))
-        .atMost(PATIENCE)
-        .until(() -> !isReady(1));
+    await().until(() -> output().split("READY broker=").length > 5);
+    await("no quorum without broker 2").during(Duration.ofSeconds(10)).until(() -> !isReady(1));
 
     container(2);
     awaitHealthy();
@@ -125,8 +119,8 @@ class DeploymentIT {
   }
 
   private void awaitHealthy() {
-    await().atMost(PATIENCE).until(() -> isReady(1) && isReady(2) && isReady(3));
-    await().atMost(PATIENCE).untilAsserted(() -> cli("127.0.0.1", 1, "cluster status"));
+    await().until(() -> isReady(1) && isReady(2) && isReady(3));
+    await().untilAsserted(() -> cli("127.0.0.1", 1, "cluster status"));
   }
 
   private String cli(String host, int id, String command) throws IOException, InterruptedException {

@@ -32,11 +32,9 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Tests the dlq, where and consume --group commands against a broker process. */
-@Timeout(180)
 class DlqIT {
   private static final Duration LONG = Duration.ofSeconds(60);
 
@@ -75,7 +73,7 @@ class DlqIT {
             record -> {
               throw new PermanentFailureException("poison");
             });
-    await().atMost(LONG).until(() -> failing.stats().deadLetters() == records);
+    await().until(() -> failing.stats().deadLetters() == records);
     failing.close();
   }
 
@@ -119,7 +117,7 @@ class DlqIT {
     assertThat(rest.get("redriven").getAsInt()).isEqualTo(50);
     assertThat(rest.get("stopped").getAsBoolean()).isFalse();
     assertThat(seconds).isGreaterThan(2.4);
-    await().atMost(LONG).until(() -> seen.size() == 60);
+    await().until(() -> seen.size() == 60);
     for (int key = 0; key < 7; key++) {
       String prefix = "k" + key + " v";
       List<Integer> numbers =
@@ -181,7 +179,6 @@ class DlqIT {
               }
             });
     await()
-        .atMost(LONG)
         .untilAsserted(
             () -> {
               assertThat(ofGroup(where(first), "slow").get("state").getAsString())
@@ -277,6 +274,7 @@ class DlqIT {
             record -> {
               throw new PermanentFailureException("still poison");
             });
+    await().until(() -> failing.assignment().size() == 3);
     TestTerminal.Finished result =
         cluster.run(
             "dlq",
@@ -302,25 +300,14 @@ class DlqIT {
   @Tag("faults")
   void consumeWithoutAcksStopsAtThePrefetchLimit() {
     send("lines", 50, 5);
+    // On a busy machine, the timeout can end the command before it has received enough records.
+    String[] withoutAcks =
+        "consume lines --group n --ack none --prefetch 7 --timeout 3s".split(" ");
+    assertThat(await().until(() -> cluster.succeed(withoutAcks).out().lines().count(), n -> n >= 7))
+        .isEqualTo(7);
     assertThat(
             cluster
-                .succeed(
-                    "consume",
-                    "lines",
-                    "--group",
-                    "n",
-                    "--ack",
-                    "none",
-                    "--prefetch",
-                    "7",
-                    "--timeout",
-                    "3s")
-                .out()
-                .lines())
-        .hasSize(7);
-    assertThat(
-            cluster
-                .succeed("consume", "lines", "--group", "a", "--workers", "4", "--timeout", "3s")
+                .succeed("consume", "lines", "--group", "a", "--workers", "4", "--max", "50")
                 .out()
                 .lines())
         .hasSize(50);

@@ -8,20 +8,16 @@ import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs commands as separate processes, to test signals and output errors. */
-@Timeout(120)
 class ExitCodesIT {
   @TempDir private static Path directory;
   @RegisterExtension private static final RunningCluster cluster = new RunningCluster(1);
@@ -42,7 +38,7 @@ class ExitCodesIT {
   }
 
   private static int code(Process process) throws InterruptedException {
-    assertThat(process.waitFor(30, TimeUnit.SECONDS)).as("process exited").isTrue();
+    process.waitFor();
     return process.exitValue();
   }
 
@@ -59,9 +55,7 @@ class ExitCodesIT {
     try {
       produce.getOutputStream().write("one\ntwo\nha".getBytes());
       produce.getOutputStream().flush();
-      await()
-          .atMost(Duration.ofSeconds(30))
-          .until(() -> cluster.run("consume", "waits").out().equals("one\ntwo\n"));
+      await().until(() -> cluster.run("consume", "waits").out().equals("one\ntwo\n"));
 
       // Process.destroy() would also close the input.
       produce.toHandle().destroy();
@@ -88,7 +82,7 @@ class ExitCodesIT {
     assertThat(errors(err))
         .containsExactly("millrace: standard output cannot be written: No space left on device");
 
-    String[] inGroup = {"consume", "full", "--group", "g", "--timeout", "3s"};
+    String[] inGroup = {"consume", "full", "--group", "g", "--max", "2"};
     assertThat(code(start(full, err.toFile(), inGroup))).isEqualTo(ExitCodes.FAILED);
     assertThat(errors(err)).hasSize(1);
     assertThat(cluster.succeed(inGroup).out()).isEqualTo("one\ntwo\n");

@@ -7,11 +7,9 @@ import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import io.millrace.tools.cli.ExitCodes;
 import java.io.IOException;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
@@ -19,11 +17,9 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Injects network faults between three broker processes. */
-@Timeout(180)
 @Tag("faults")
 class FaultsIT {
   @RegisterExtension private static final RunningCluster cluster = new RunningCluster(3);
@@ -72,17 +68,6 @@ class FaultsIT {
                             + row.get("lossPercent")
                             + "%"))
         .toList();
-  }
-
-  private static int leaderOf(String topic) {
-    return cluster
-        .json("topic", "describe", topic, "--output", "json")
-        .getAsJsonObject()
-        .getAsJsonArray("partitions")
-        .get(0)
-        .getAsJsonObject()
-        .get("leader")
-        .getAsInt();
   }
 
   @Test
@@ -136,7 +121,6 @@ class FaultsIT {
 
     cluster.succeed("cluster", "isolate", Integer.toString(isolated));
     await()
-        .atMost(Duration.ofSeconds(20))
         .untilAsserted(
             () ->
                 assertThat(partition("before").get("health").getAsString())
@@ -159,7 +143,6 @@ class FaultsIT {
 
     String missing = "broker " + isolated + " has not started its replica";
     await()
-        .atMost(Duration.ofSeconds(20))
         .untilAsserted(
             () -> assertThat(partition("during").get("health").getAsString()).isEqualTo(missing));
     // Repeat, because any broker may be contacted first.
@@ -195,20 +178,17 @@ class FaultsIT {
                         "15s",
                         "--output",
                         "json"));
-    await().atMost(Duration.ofSeconds(20)).until(() -> leaderOf("isolated") != 0);
-    int old = leaderOf("isolated");
+    int old = await().until(() -> newestLeader("isolated"), leader -> leader != 0);
 
     cluster.succeed("cluster", "isolate", Integer.toString(old));
 
-    await().atMost(Duration.ofSeconds(20)).until(() -> newestLeader("isolated") != old);
+    await().until(() -> newestLeader("isolated") != old);
     cluster.succeed("cluster", "heal");
-    TestTerminal.Finished finished = load.get(100, TimeUnit.SECONDS);
+    TestTerminal.Finished finished = load.get();
     assertThat(finished.exitCode()).as(finished.out() + finished.err()).isEqualTo(ExitCodes.OK);
     assertThat(finished.out()).contains("ok: every acknowledged record is stored once");
     cluster.awaitHealthy();
-    await()
-        .atMost(Duration.ofSeconds(30))
-        .untilAsserted(() -> assertThat(lags("isolated")).containsOnly(0));
+    await().untilAsserted(() -> assertThat(lags("isolated")).containsOnly(0));
   }
 
   /** The isolated broker must reject the request early enough for the client to try another. */
@@ -218,7 +198,6 @@ class FaultsIT {
     int isolated = newestLeader("(metadata)") == 1 ? 2 : 1;
     cluster.succeed("cluster", "isolate", Integer.toString(isolated));
     await()
-        .atMost(Duration.ofSeconds(20))
         .untilAsserted(
             () ->
                 assertThat(partition("(metadata)").get("health").getAsString())

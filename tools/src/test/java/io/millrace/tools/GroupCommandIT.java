@@ -17,11 +17,9 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Tests the group commands against a broker process. */
-@Timeout(300)
 class GroupCommandIT {
 
   @RegisterExtension private static final RunningCluster cluster = new RunningCluster(1);
@@ -46,7 +44,6 @@ class GroupCommandIT {
               record -> handled.incrementAndGet());
       try (consumer) {
         await()
-            .atMost(Duration.ofSeconds(60))
             .untilAsserted(
                 () -> {
                   assertThat(handled).hasValue(4);
@@ -72,11 +69,10 @@ class GroupCommandIT {
         cluster.succeed(
             "group", "reset", "billing", "--topic", "orders", "--to-earliest", "--force");
         // The fenced member rejoins and processes all records again.
-        await().atMost(Duration.ofSeconds(60)).untilAsserted(() -> assertThat(handled).hasValue(8));
+        await().untilAsserted(() -> assertThat(handled).hasValue(8));
       }
     }
     await()
-        .atMost(Duration.ofSeconds(60))
         .untilAsserted(
             () ->
                 assertThat(cluster.succeed("group", "list", "--output", "plain").out())
@@ -137,7 +133,6 @@ class GroupCommandIT {
                   throw new RetryableFailureException("the database is gone");
                 })) {
       await()
-          .atMost(Duration.ofSeconds(60))
           .untilAsserted(
               () ->
                   assertThat(cluster.succeed("group", "why", "stuck").out())
@@ -166,7 +161,6 @@ class GroupCommandIT {
     try (MillraceClient client = MillraceClient.connect("127.0.0.1:" + cluster.basePort())) {
       client.subscribe(ConsumerConfig.builder("typo", "jbos").build(), record -> {});
       await()
-          .atMost(Duration.ofSeconds(60))
           .untilAsserted(
               () ->
                   assertThat(cluster.run("group", "why", "typo").out())

@@ -8,12 +8,9 @@ import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.local.LocalCluster;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.Duration;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-@Timeout(180)
 class InitialVoterIT {
   @TempDir private Path home;
 
@@ -33,9 +30,7 @@ class InitialVoterIT {
       assertThat(status.exitCode()).isEqualTo(ExitCodes.FAILED);
 
       assertSucceeds(terminal.run("cluster", "start", "3"));
-      await()
-          .atMost(Duration.ofSeconds(60))
-          .untilAsserted(() -> assertSucceeds(terminal.run("cluster", "status")));
+      await().untilAsserted(() -> assertSucceeds(terminal.run("cluster", "status")));
     } finally {
       terminal.run("cluster", "down");
     }

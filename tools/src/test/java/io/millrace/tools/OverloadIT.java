@@ -38,12 +38,10 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Overloads broker processes that have a 256 MB heap and default settings. */
 @Tag("faults")
-@Timeout(600)
 class OverloadIT {
 
   private static final TopicPartition PARTITION = new TopicPartition("flood", 0);

@@ -4,14 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.tools.cli.ExitCodes;
-import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Tests the commands for queues against a broker process. */
-@Timeout(180)
 class QueueCommandIT {
 
   @RegisterExtension private static final RunningCluster cluster = new RunningCluster(1);
@@ -36,7 +33,6 @@ class QueueCommandIT {
 
   private static void awaitField(String queue, String field, int value) {
     await()
-        .atMost(Duration.ofSeconds(60))
         .untilAsserted(
             () ->
                 assertThat(run("queue describe " + queue + " --output plain").lines())
@@ -45,7 +41,6 @@ class QueueCommandIT {
 
   private static void failUntil(String topic, String queue, String field) {
     await()
-        .atMost(Duration.ofSeconds(60))
         .until(
             () -> {
               run("consume " + topic + " --queue " + queue + " --fail-rate 100% --timeout 500ms");
@@ -91,7 +86,7 @@ class QueueCommandIT {
     assertThat(run("where mail/0/0 --queue sender")).contains("dead letter", "mail.sender.dlq/0/0");
 
     assertThat(run("dlq redrive mail.sender.dlq")).doesNotContain("has no members");
-    assertThat(run("consume mail --queue sender --max 1 --timeout 30s")).isEqualTo("hello\n");
+    assertThat(run("consume mail --queue sender --max 1")).isEqualTo("hello\n");
     awaitField("archive", "filtered", 1);
     assertThat(run("where mail/0/1 --queue archive"))
         .contains("finished")

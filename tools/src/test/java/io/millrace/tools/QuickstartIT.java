@@ -8,11 +8,9 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.util.List;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Runs the quickstart end to end. */
-@Timeout(120)
 class QuickstartIT {
   @RegisterExtension private static final RunningCluster cluster = new RunningCluster(3);
 

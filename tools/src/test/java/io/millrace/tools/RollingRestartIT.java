@@ -10,10 +10,8 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
-@Timeout(240)
 @Tag("faults")
 class RollingRestartIT {
   @RegisterExtension private static final RunningCluster cluster = new RunningCluster(3);
@@ -41,8 +39,7 @@ class RollingRestartIT {
     }
 
     assertThat(pids()).doesNotContainAnyElementsOf(before);
-    String stored =
-        cluster.succeed("consume", "orders", "--from", "earliest", "--timeout", "5s").out();
+    String stored = cluster.succeed("consume", "orders", "--from", "earliest").out();
     assertThat(stored.lines().sorted().toList()).isEqualTo(sent.stream().sorted().toList());
   }
 

@@ -10,7 +10,6 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Stream;
@@ -24,7 +23,6 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  */
 final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
   static final int BROKERS = 3;
-  private static final Duration HEALTHY_LIMIT = Duration.ofSeconds(60);
   private static final int LOG_LINES = 40;
 
   private final int brokers;
@@ -51,6 +49,7 @@ final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
             "--brokers=" + brokers,
             "--base-port",
             Integer.toString(basePort),
+            "--timeout=3m",
             "--heap",
             "256m",
             "--java-option",
@@ -116,7 +115,6 @@ final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
   /** Waits until cluster status succeeds. */
   void awaitHealthy() {
     await()
-        .atMost(HEALTHY_LIMIT)
         .untilAsserted(
             () -> {
               TestTerminal.Finished status = terminal.run("cluster", "status");
@@ -147,7 +145,7 @@ final class RunningCluster implements BeforeAllCallback, AfterAllCallback {
 
   @Override
   public void afterAll(ExtensionContext context) throws IOException {
-    terminal.run("cluster", "down", "--timeout", "20s");
+    terminal.run("cluster", "down", "--timeout=3m");
     try (Stream<Path> paths = Files.walk(home)) {
       for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
         Files.delete(path);

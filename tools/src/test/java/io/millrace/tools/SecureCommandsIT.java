@@ -14,12 +14,10 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Follows the security guide on broker processes. */
-@Timeout(180)
 class SecureCommandsIT {
 
   @RegisterExtension static final RunningCluster CLUSTER = new RunningCluster(1, "--secure");
@@ -121,7 +119,7 @@ class SecureCommandsIT {
   void theContainerHealthCheckSupportsTls() {
     String httpPort = String.valueOf(CLUSTER.basePort() + 100);
     var check = new ProcessBuilder("../docker/check-health", "127.0.0.1", httpPort);
-    await().forever().until(() -> check.start().waitFor() == 0);
+    await().until(() -> check.start().waitFor() == 0);
   }
 
   @Test

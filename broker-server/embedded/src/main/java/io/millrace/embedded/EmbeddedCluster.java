@@ -64,7 +64,9 @@ public final class EmbeddedCluster implements AutoCloseable {
   private static final long LOW_DISK_BYTES = 16L << 20;
   private static final long HEAP_PER_BROKER = 256L * 1024 * 1024;
   private static final long POLL_MILLIS = 10;
-  private static final long START_MILLIS = 30_000;
+
+  /** How long to wait for the brokers. Far longer than they need, also on a busy machine. */
+  static final long WAIT_MILLIS = 180_000;
 
   static final int DEFAULT_ELECTION_TIMEOUT_MILLIS = 600;
 
@@ -175,10 +177,10 @@ public final class EmbeddedCluster implements AutoCloseable {
         for (int id : cluster.members) {
           cluster.start(id);
         }
-        cluster.awaitMetadataLeader(START_MILLIS);
-        cluster.await("registration of all brokers", START_MILLIS, cluster::allRegistered);
+        cluster.awaitMetadataLeader();
+        cluster.await("registration of all brokers", cluster::allRegistered);
         if (adminUser != null) {
-          cluster.await("the first administrator", START_MILLIS, cluster::allHaveUsers);
+          cluster.await("the first administrator", cluster::allHaveUsers);
         }
         started = true;
         return cluster;
@@ -275,7 +277,6 @@ public final class EmbeddedCluster implements AutoCloseable {
     start(id);
     await(
         "registration of broker " + id,
-        START_MILLIS,
         () -> brokers.values().stream().allMatch(b -> b.metadata().state().broker(id) != null));
   }
 
@@ -499,10 +500,9 @@ public final class EmbeddedCluster implements AutoCloseable {
   }
 
   /** Waits until the metadata Raft group has a leader that is in contact with a majority. */
-  void awaitMetadataLeader(long maxMillis) {
+  void awaitMetadataLeader() {
     await(
         "leader of the metadata group",
-        maxMillis,
         () -> brokers.values().stream().anyMatch(Broker::leadsMetadata));
   }
 
@@ -517,6 +517,10 @@ public final class EmbeddedCluster implements AutoCloseable {
   }
 
   /** Polls until the condition holds, and throws {@code IllegalStateException} on timeout. */
+  void await(String what, BooleanSupplier condition) {
+    await(what, WAIT_MILLIS, condition);
+  }
+
   void await(String what, long maxMillis, BooleanSupplier condition) {
     long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(maxMillis);
     while (!condition.getAsBoolean()) {

@@ -18,7 +18,6 @@ import io.millrace.protocol.message.ProduceResponse;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -113,7 +112,13 @@ class AuthorizationIT {
 
   @BeforeAll
   static void start() throws Exception {
-    cluster = EmbeddedCluster.builder().brokers(1).admin("admin", RawSession.PASSWORD).start();
+    // The handshake timeout must not be what disconnects an anonymous client.
+    cluster =
+        EmbeddedCluster.builder()
+            .brokers(1)
+            .setting("handshake.timeout.millis", 600_000)
+            .admin("admin", RawSession.PASSWORD)
+            .start();
     admin = RawSession.loggedIn(cluster, 1, "admin");
     for (String topic : List.of("t", "hidden", "idle")) {
       prepare(ApiKind.CREATE_TOPIC, "name: '" + topic + "' settings { partitions: 1 }");
@@ -128,7 +133,6 @@ class AuthorizationIT {
     prepare(ApiKind.GROUP_HEARTBEAT, member + " kind: HEARTBEAT_JOIN");
     assertThat(produce(admin, "hidden")).containsExactly(NONE);
     await()
-        .atMost(Duration.ofMinutes(1))
         .until(
             () -> admin.call(ApiKind.QUEUE_WHERE, "queue: 'known-queue'").contains("hidden-key"));
   }
@@ -303,10 +307,7 @@ class AuthorizationIT {
   }
 
   private static void prepare(ApiKind kind, String request) {
-    assertThat(
-            await()
-                .atMost(Duration.ofMinutes(1))
-                .until(() -> admin.errorOf(kind, request), code -> !code.retriable()))
+    assertThat(await().until(() -> admin.errorOf(kind, request), code -> !code.retriable()))
         .as(request)
         .isEqualTo(NONE);
   }

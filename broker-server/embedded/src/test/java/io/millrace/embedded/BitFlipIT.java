@@ -19,14 +19,11 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
-import java.util.UUID;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -34,7 +31,6 @@ import org.junit.jupiter.params.provider.ValueSource;
  * Corrupts or truncates each kind of file, on running and stopped brokers. No acknowledged record
  * may be lost, and the replica must repair itself.
  */
-@Timeout(240)
 @Tag("faults")
 class BitFlipIT extends DiskFaultCluster {
 
@@ -225,7 +221,7 @@ class BitFlipIT extends DiskFaultCluster {
     start(FsyncPolicy.ALWAYS, 200);
     produce(300);
     cluster.stop(2);
-    cluster.await("leader of two", WAIT_MILLIS, () -> leader() == 1 || leader() == 3);
+    cluster.await("leader of two", () -> leader() == 1 || leader() == 3);
     produce(10);
     flip(3, Place.CLOSED_SEGMENT);
     assertThat(awaitRepaired(3).getRecovery()).contains("repaired after: corrupt log");
@@ -237,7 +233,7 @@ class BitFlipIT extends DiskFaultCluster {
     // Repeat with corruption that is detected at startup.
     cluster.kill(3);
     flip(3, Place.LAST_SEGMENT);
-    cluster.await("broker 1 to step down", WAIT_MILLIS, () -> !leads(1));
+    cluster.await("broker 1 to step down", () -> !leads(1));
     cluster.start(3);
     awaitRepaired(3);
     produce(10);
@@ -251,8 +247,6 @@ class BitFlipIT extends DiskFaultCluster {
    */
   @ParameterizedTest
   @ValueSource(booleans = {true, false})
-  @EnabledIfSystemProperty(named = "millrace.bitFlipMatrix", matches = "true")
-  @Timeout(900)
   void repairsEveryLocationWithAnotherReplicaDown(boolean running) throws Exception {
     start(FsyncPolicy.ALWAYS, 200);
     produce(300);
@@ -269,7 +263,7 @@ class BitFlipIT extends DiskFaultCluster {
         cluster.kill(3);
       }
       if (!cluster.isRunning(3)) {
-        cluster.await("broker 1 to step down", WAIT_MILLIS, () -> !leads(1));
+        cluster.await("broker 1 to step down", () -> !leads(1));
         cluster.start(3);
       } else {
         await(
@@ -307,7 +301,7 @@ class BitFlipIT extends DiskFaultCluster {
     start(FsyncPolicy.ALWAYS, 300);
     produce(300);
     try (MillraceClient client = connect()) {
-      client.admin().deleteRecords(new TopicPartition(TOPIC, 0), 100).get(30, TimeUnit.SECONDS);
+      client.admin().deleteRecords(new TopicPartition(TOPIC, 0), 100).get();
     }
     for (int id : cluster.ids()) {
       await(id, "truncated log prefix", r -> r.getFirstIndex() > 1);
@@ -315,7 +309,7 @@ class BitFlipIT extends DiskFaultCluster {
     }
     for (int id : cluster.ids()) {
       // Wait until the first segment contains live records.
-      cluster.await("removal", WAIT_MILLIS, () -> baseOffset(segments(id).get(1)) > 100);
+      cluster.await("removal", () -> baseOffset(segments(id).get(1)) > 100);
     }
     cluster.ids().forEach(cluster::stop);
     disks.get(2).lose(segments(2).get(0));
@@ -368,7 +362,7 @@ class BitFlipIT extends DiskFaultCluster {
     TopicPartition partition = new TopicPartition(TOPIC, 0);
     produce(300);
     try (MillraceClient client = connect()) {
-      client.admin().deleteRecords(partition, 100).get(30, TimeUnit.SECONDS);
+      client.admin().deleteRecords(partition, 100).get();
     }
     for (int id : cluster.ids()) {
       await(id, "truncated log prefix", r -> r.getFirstIndex() > 1);
@@ -376,7 +370,6 @@ class BitFlipIT extends DiskFaultCluster {
     }
     cluster.await(
         "equal log starts",
-        WAIT_MILLIS,
         () -> cluster.ids().stream().map(this::firstSegment).distinct().count() == 1);
     salvageSuffix(position);
   }
@@ -422,7 +415,7 @@ class BitFlipIT extends DiskFaultCluster {
     awaitAllOk();
     // A replica verifies its log start before it serves as leader.
     for (int id : cluster.ids()) {
-      transferLeadershipTo(id);
+      Leaders.move(cluster, TOPIC, 0, id);
       assertReadable(keptFrom, next - 1);
     }
     awaitAllOk();
@@ -439,7 +432,8 @@ class BitFlipIT extends DiskFaultCluster {
         Reader<byte[], byte[]> reader = client.reader()) {
       reader.assignAll(TOPIC);
       long expected = first;
-      long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
+      long deadline =
+          System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(EmbeddedCluster.WAIT_MILLIS);
       while (expected <= last) {
         assertThat(System.nanoTime()).as("read deadline").isLessThan(deadline);
         for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(500))) {
@@ -449,20 +443,6 @@ class BitFlipIT extends DiskFaultCluster {
         }
       }
     }
-  }
-
-  private void transferLeadershipTo(int broker) {
-    UUID topic = cluster.broker(broker).metadata().state().topic(TOPIC).id();
-    cluster.await(
-        "leadership of broker " + broker,
-        WAIT_MILLIS,
-        () -> {
-          int leader = leader();
-          if (leader != 0 && leader != broker) {
-            cluster.broker(leader).moveLeader(topic, 0, broker);
-          }
-          return leader == broker;
-        });
   }
 
   private String firstSegment(int broker) {
@@ -478,13 +458,9 @@ class BitFlipIT extends DiskFaultCluster {
             .setAcceptLossFrom(Math.max(0, lossFrom))
             .build();
     return Awaitility.await()
-        .atMost(Duration.ofMillis(WAIT_MILLIS))
         .ignoreExceptionsInstanceOf(ExecutionException.class)
         .until(
-            () ->
-                ClusterOperations.of(client.admin())
-                    .salvage(broker, request)
-                    .get(30, TimeUnit.SECONDS),
+            () -> ClusterOperations.of(client.admin()).salvage(broker, request).get(),
             PartitionSalvageResponse::getWaiting);
   }
 

@@ -41,8 +41,7 @@ final class Browser implements AutoCloseable {
             .redirectErrorStream(true)
             .redirectOutput(log.toFile())
             .start();
-    Matcher started =
-        await().atMost(TIMEOUT).until(() -> STARTED.matcher(Files.readString(log)), Matcher::find);
+    Matcher started = await().until(() -> STARTED.matcher(Files.readString(log)), Matcher::find);
     List<String> flags = new ArrayList<>(List.of(FLAGS.split(" ")));
     flags.add("--user-data-dir=" + directory.resolve("profile"));
     if (System.getProperty("user.name").equals("root")) {
@@ -65,7 +64,6 @@ final class Browser implements AutoCloseable {
 
   void awaitText(String selector, String regex) {
     await()
-        .atMost(TIMEOUT)
         .pollInterval(Duration.ofMillis(250))
         .untilAsserted(
             () ->
@@ -81,7 +79,7 @@ final class Browser implements AutoCloseable {
         target?.click();
         return Boolean(target);
         """;
-    await(text).atMost(TIMEOUT).until(() -> run(script, text).asBoolean());
+    await(text).until(() -> run(script, text).asBoolean());
   }
 
   /** Returns script errors and violations of the content security policy since the last call. */

@@ -2,7 +2,6 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicSpec;
@@ -23,10 +22,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Tests topics with a maximum partition size. */
-@Timeout(240)
 @Tag("faults")
 class ByteLimitIT {
 
@@ -34,7 +31,6 @@ class ByteLimitIT {
   private static final int LIMIT_BYTES = 2 << 20;
   private static final int OTHER_ENTRIES_BYTES = 16 * 1024;
   private static final int VALUE_BYTES = 8 * 1024;
-  private static final long WAIT_MILLIS = 60_000;
 
   private final Random random = new Random(1);
   private EmbeddedCluster cluster;
@@ -55,13 +51,12 @@ class ByteLimitIT {
   }
 
   private MillraceClient connect() {
-    return MillraceClient.connect(
-        ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(5)).build());
+    return MillraceClient.connect(cluster.bootstrapServers());
   }
 
   private void create(TopicSpec spec) throws Exception {
     try (MillraceClient client = connect()) {
-      client.admin().createTopic(spec).get(30, TimeUnit.SECONDS);
+      client.admin().createTopic(spec).get();
     }
   }
 
@@ -70,7 +65,7 @@ class ByteLimitIT {
     byte[] value = new byte[VALUE_BYTES];
     random.nextBytes(value);
     try {
-      producer.send(ProducerRecord.of(TOPIC, null, value)).get(60, TimeUnit.SECONDS);
+      producer.send(ProducerRecord.of(TOPIC, null, value)).get();
       return null;
     } catch (ExecutionException rejected) {
       return (MillraceException) rejected.getCause();
@@ -79,8 +74,7 @@ class ByteLimitIT {
 
   private int produceUntilRejected(MillraceClient client) throws Exception {
     try (Producer<byte[], byte[]> producer =
-        client.producer(
-            ProducerConfig.builder().deliveryTimeout(Duration.ofMillis(1500)).build())) {
+        client.producer(ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(10)).build())) {
       for (int acknowledged = 0; ; acknowledged++) {
         MillraceException rejection = send(producer);
         if (rejection != null) {
@@ -108,7 +102,8 @@ class ByteLimitIT {
       reader.assignAll(TOPIC);
       long end = reader.endOffsets().values().iterator().next();
       long next = 0;
-      long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
+      long deadline =
+          System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(EmbeddedCluster.WAIT_MILLIS);
       while (next < end) {
         assertThat(System.nanoTime()).as("read deadline").isLessThan(deadline);
         for (var record : reader.poll(Duration.ofMillis(500))) {
@@ -145,24 +140,19 @@ class ByteLimitIT {
       // A new leader enforces the limit immediately.
       int leader = cluster.leaderOf(TOPIC, 0);
       cluster.stop(leader);
-      cluster.await("leader", WAIT_MILLIS, () -> cluster.leaderOf(TOPIC, 0) != 0);
+      cluster.await("leader", () -> cluster.leaderOf(TOPIC, 0) != 0);
       assertThat(takesRecords(client)).as("a new leader of a full partition").isFalse();
       cluster.start(leader);
 
-      client
-          .admin()
-          .deleteRecords(new TopicPartition(TOPIC, 0), acknowledged / 2)
-          .get(30, TimeUnit.SECONDS);
-      cluster.await(
-          "a successful write after the deletion", WAIT_MILLIS, () -> takesRecords(client));
+      client.admin().deleteRecords(new TopicPartition(TOPIC, 0), acknowledged / 2).get();
+      cluster.await("a successful write after the deletion", () -> takesRecords(client));
 
       produceUntilRejected(client);
       client
           .admin()
           .alterTopic(TOPIC, TopicChange.builder().maxPartitionBytes(2L * LIMIT_BYTES).build())
-          .get(30, TimeUnit.SECONDS);
-      cluster.await(
-          "a successful write with the higher limit", WAIT_MILLIS, () -> takesRecords(client));
+          .get();
+      cluster.await("a successful write with the higher limit", () -> takesRecords(client));
     }
   }
 
@@ -176,9 +166,7 @@ class ByteLimitIT {
             .retention(Duration.ofSeconds(2))
             .build());
     try (MillraceClient client = connect();
-        Producer<byte[], byte[]> producer =
-            client.producer(
-                ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(60)).build())) {
+        Producer<byte[], byte[]> producer = client.producer()) {
       // The excess records are accepted once the first ones expire.
       for (int i = 0; i < 2 * LIMIT_BYTES / VALUE_BYTES; i++) {
         assertThat(send(producer)).isNull();

@@ -9,20 +9,16 @@ import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.protocol.message.ReplicaStatus;
-import java.util.UUID;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(180)
 class CatchUpIT {
   private static final String TOPIC = "orders";
-  private static final long WAIT_MILLIS = 60_000;
 
   private static final ProducerRecord<byte[], byte[]> RECORD =
       ProducerRecord.of(TOPIC, new byte[512 << 10]);
 
-  /** At this limit, each record of a backlog takes eight seconds. */
+  /** At this limit, each record takes eight seconds, and a backlog far outlasts any wait. */
   private final EmbeddedCluster cluster =
       EmbeddedCluster.builder().brokers(3).setting("catchup.bytes.per.second", 64 << 10).start();
 
@@ -55,7 +51,7 @@ class CatchUpIT {
   void targetOfALeadershipTransferIsNotThrottled() throws Exception {
     restartThirdBrokerWithBacklog(96); // Just within the lag that a transfer accepts.
 
-    cluster.await("the transfer", WAIT_MILLIS, () -> moveLeaderTo(3));
+    Leaders.move(cluster, TOPIC, 0, 3);
   }
 
   private void restartThirdBrokerWithBacklog(int records) throws Exception {
@@ -65,16 +61,7 @@ class CatchUpIT {
       producer.send(RECORD).get();
     }
     cluster.start(3);
-    cluster.await("the first entries", WAIT_MILLIS, () -> logEndOffset(3) > 0);
-  }
-
-  private boolean moveLeaderTo(int broker) {
-    int leader = cluster.leaderOf(TOPIC, 0);
-    if (leader != 0 && leader != broker) {
-      UUID topic = cluster.broker(leader).metadata().state().topic(TOPIC).id();
-      cluster.broker(leader).moveLeader(topic, 0, broker).join();
-    }
-    return leader == broker;
+    cluster.await("the first entries", () -> logEndOffset(3) > 0);
   }
 
   private long logEndOffset(int broker) {

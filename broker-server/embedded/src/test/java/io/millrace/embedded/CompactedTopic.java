@@ -31,8 +31,6 @@ import java.util.stream.Stream;
 /** A compacted topic with one partition, and a map of the values that it must hold. */
 final class CompactedTopic {
 
-  static final long WAIT_MILLIS = 120_000;
-
   final String name;
   final TopicPartition partition;
   final Map<String, String> expected = new HashMap<>();
@@ -81,7 +79,7 @@ final class CompactedTopic {
       while (reader.position(partition) < endOffset) {
         assertThat(Duration.ofNanos(System.nanoTime() - start))
             .as(reader::health)
-            .isLessThan(Duration.ofMillis(WAIT_MILLIS));
+            .isLessThan(Duration.ofMillis(EmbeddedCluster.WAIT_MILLIS));
         records.addAll(reader.poll(Duration.ofMillis(200)));
       }
     }
@@ -112,8 +110,7 @@ final class CompactedTopic {
   }
 
   void await(int broker, String event, Predicate<ReplicaStatus> condition) {
-    cluster.await(
-        event + " on broker " + broker, WAIT_MILLIS, () -> condition.test(status(broker)));
+    cluster.await(event + " on broker " + broker, () -> condition.test(status(broker)));
   }
 
   ReplicaStatus status(int broker) {
@@ -128,7 +125,6 @@ final class CompactedTopic {
     awaitAll("all records", r -> r.getHighWatermark() == endOffset);
     cluster.await(
         "equal digests",
-        WAIT_MILLIS,
         () ->
             cluster.ids().stream()
                     .map(broker -> status(broker).getCompacted().getDigest())

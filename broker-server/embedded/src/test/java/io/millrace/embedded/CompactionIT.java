@@ -30,13 +30,11 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
  * Compacted topics on a cluster: reading them, deleting from them, and repairing their replicas.
  */
-@Timeout(300)
 class CompactionIT {
 
   @TempDir static Path directory;
@@ -82,7 +80,7 @@ class CompactionIT {
     topic.awaitAll(
         "expired tombstones", r -> r.getCompacted().getRecords() == topic.expected.size());
     topic.assertLatestValues();
-    cluster.await("free space", CompactedTopic.WAIT_MILLIS, () -> topic.diskBytes(1) < 50_000);
+    cluster.await("free space", () -> topic.diskBytes(1) < 50_000);
     assertThat(run("topic", "sizes", "latest")).contains("compactedBelow");
     assertThat(run("partition", "verify", "latest")).contains("equal");
   }
@@ -100,7 +98,6 @@ class CompactionIT {
     try (var consumer = client.consumer(config)) {
       cluster.await(
           "no lag",
-          CompactedTopic.WAIT_MILLIS,
           () -> {
             var records = consumer.poll(Duration.ofMillis(100));
             assertThat(records).hasSizeLessThanOrEqualTo(7);
@@ -131,7 +128,6 @@ class CompactionIT {
       consumer.seek(partition, 1);
       cluster.await(
           "the last record",
-          CompactedTopic.WAIT_MILLIS,
           () -> {
             consumer
                 .poll(Duration.ofMillis(100))

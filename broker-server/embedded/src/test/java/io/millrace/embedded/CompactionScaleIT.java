@@ -77,10 +77,7 @@ class CompactionScaleIT {
                   && r.getCompacted().getTombstones() == 0);
       topic.awaitEqualFiles();
       for (int broker : cluster.ids()) {
-        cluster.await(
-            "free space",
-            CompactedTopic.WAIT_MILLIS,
-            () -> topic.diskBytes(broker) < 3 * liveBytes + SEGMENT_BYTES);
+        cluster.await("free space", () -> topic.diskBytes(broker) < 3 * liveBytes + SEGMENT_BYTES);
         System.out.printf(
             "broker %d: %,d bytes on disk, %,d compacted, %,d live%n",
             broker,

@@ -19,12 +19,10 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Uses the web console in a real browser. Run with {@code mvn verify -Pbrowser}. */
 @Tag("browser")
-@Timeout(600)
 class ConsoleBrowserIT {
 
   private static final String MARKUP =

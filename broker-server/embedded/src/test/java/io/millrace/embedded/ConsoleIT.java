@@ -26,15 +26,11 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** The console's endpoints, without a browser. See also {@link ConsoleBrowserIT}. */
-@Timeout(300)
 class ConsoleIT {
-
-  private static final Duration TIMEOUT = Duration.ofMinutes(1);
 
   private static EmbeddedCluster cluster;
   private static MillraceClient client;
@@ -83,7 +79,6 @@ class ConsoleIT {
   private static Reply get(EmbeddedCluster target, String path) {
     return await()
         .pollDelay(Duration.ZERO)
-        .atMost(TIMEOUT)
         .until(() -> send(target, "GET " + path, "localhost"), reply -> reply.status() != 503);
   }
 
@@ -166,7 +161,7 @@ class ConsoleIT {
           .forEach(i -> producer.send(ProducerRecord.of("prices", "k" + i / 100, "v")));
     }
     String endpoint = "records?topic=prices&partition=0&offset=";
-    await().atMost(TIMEOUT).until(() -> api(cluster, endpoint + 2400).get("records").size() == 1);
+    await().until(() -> api(cluster, endpoint + 2400).get("records").size() == 1);
 
     JsonNode latest = api(cluster, endpoint);
     assertThat(latest.get("records")).hasSize(10);
@@ -232,7 +227,6 @@ class ConsoleIT {
       three.kill(2);
       three.kill(3);
       await()
-          .atMost(TIMEOUT)
           .untilAsserted(
               () ->
                   assertThat(api(three, "cluster").at("/metadata/problems"))

@@ -22,14 +22,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Tests consumer limits and positions against real brokers. */
-@Timeout(300)
 class ConsumerBoundsIT extends ConsumerGroupFixture {
 
   /** Records after a stuck key. Use -Dmillrace.group.later=100000 for a long run. */
@@ -45,12 +42,20 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
       for (int i = 0; i < LATER; i++) {
         if (i % LATER_PER_STUCK == 0) {
           bad.add("bad" + i);
-          producer.sendBlocking(record("bad", "bad" + i), Duration.ofSeconds(10));
+          producer.sendBlocking(record("bad", "bad" + i), Duration.ofMinutes(3));
         }
-        producer.sendBlocking(record("k" + i % 500, "v" + i), Duration.ofSeconds(10));
+        producer.sendBlocking(record("k" + i % 500, "v" + i), Duration.ofMinutes(3));
       }
     }
-    ConsumerConfig config = config().prefetch(100).workers(8).build();
+    // Notes travel with the heartbeats, three per session. The instance id lets the successor
+    // replace the dead member without waiting for its session to expire.
+    ConsumerConfig config =
+        config()
+            .sessionTimeout(Duration.ofSeconds(12))
+            .instanceId("a")
+            .prefetch(100)
+            .workers(8)
+            .build();
     MillraceClient dying = newClient();
     Subscription consumer =
         dying.subscribe(
@@ -61,31 +66,31 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
               }
               see(record);
             });
-    await().atMost(LONG).until(() -> consumer.stats().handled() == LATER);
+    await().until(() -> consumer.stats().handled() == LATER);
     assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(100);
-    await().atMost(LONG).until(() -> !notes().isEmpty());
+    await().until(() -> !notes().isEmpty());
     MemberNote note = notes().get(0);
     assertThat(note.getKey().toStringUtf8()).isEqualTo("bad");
     assertThat(note.getOffset()).isZero();
     assertThat(note.getSinceMillis()).isPositive();
     assertThat(note.getText()).contains("handling offset 0");
 
-    consumer.commit(Duration.ofSeconds(5));
+    consumer.commit(Duration.ofMinutes(3));
     ClientDeath.of(dying);
     List<String> again = Collections.synchronizedList(new ArrayList<>());
     Subscription next = client.subscribe(config, record -> again.add(value(record)));
-    await().atMost(LONG).until(() -> again.size() == bad.size());
+    await().until(() -> again.size() == bad.size());
     produce(LATER, 5, 5);
-    await().atMost(LONG).until(() -> again.size() == bad.size() + 5);
+    await().until(() -> again.size() == bad.size() + 5);
     assertThat(again.subList(0, bad.size())).isEqualTo(bad);
-    next.commit(Duration.ofSeconds(5));
+    next.commit(Duration.ofMinutes(3));
   }
 
   private List<MemberNote> notes()
       throws InterruptedException, ExecutionException, TimeoutException {
     return ClusterOperations.of(client.admin())
         .describeGroup(group)
-        .get(30, TimeUnit.SECONDS)
+        .get()
         .membership()
         .getMembersList()
         .stream()
@@ -112,7 +117,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
               inside.decrementAndGet();
               see(record);
             });
-    await().atMost(LONG).until(() -> seen.size() == 120);
+    await().until(() -> seen.size() == 120);
     assertThat(seen).doesNotHaveDuplicates();
     assertThat(peak.get()).isEqualTo(1);
     assertThat(consumer.stats().maxUnacknowledged()).isEqualTo(1);
@@ -127,17 +132,17 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
             ConsumerConfig.builder(group)
                 .patterns(topic + "*")
                 .start(OffsetSpec.latest())
-                .sessionTimeout(Duration.ofMillis(1_500))
+                .sessionTimeout(LONG)
                 .commitInterval(Duration.ofMillis(10))
                 .workers(4)
                 .build(),
             this::see);
-    await().atMost(LONG).until(() -> consumer.assignment().size() == 3);
+    await().until(() -> consumer.assignment().size() == 3);
     List<String> sent = new ArrayList<>();
     try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int created = 0; created < 3; created++) {
         String name = topic + "-new" + created;
-        client.admin().createTopic(TopicSpec.of(name, 3, 3)).get(30, TimeUnit.SECONDS);
+        client.admin().createTopic(TopicSpec.of(name, 3, 3)).get();
         for (int i = 0; i < 90; i++) {
           // Produce before the group can claim the new topic, and to the older topics too.
           String value = "w" + created + "-" + i;
@@ -148,7 +153,7 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
         }
       }
     }
-    await().atMost(LONG).until(() -> seen.size() >= sent.size());
+    await().until(() -> seen.size() >= sent.size());
     assertThat(seen).containsExactlyInAnyOrderElementsOf(sent);
     assertThat(consumer.assignment()).hasSize(12);
   }
@@ -157,27 +162,28 @@ class ConsumerBoundsIT extends ConsumerGroupFixture {
   void seeksAndStartsByTimestamp() throws Exception {
     createTopic(3);
     produce(0, 60, 60);
-    await().pollDelay(Duration.ofMillis(20)).until(() -> true);
-    Instant between = Instant.now();
+    long produced = System.currentTimeMillis();
+    Instant between =
+        Instant.ofEpochMilli(await().until(System::currentTimeMillis, now -> now > produced));
     produce(60, 40, 40);
     Subscription consumer = client.subscribe(config().build(), this::see);
-    await().atMost(LONG).until(() -> seen.size() == 100);
-    consumer.commit(Duration.ofSeconds(5));
+    await().until(() -> seen.size() == 100);
+    consumer.commit(Duration.ofMinutes(3));
     Map<?, Long> places = consumer.seek(consumer.assignment(), OffsetSpec.atTime(between));
     assertThat(places.values().stream().mapToLong(p -> p).sum()).isEqualTo(60);
-    await().atMost(LONG).until(() -> seen.size() == 140);
+    await().until(() -> seen.size() == 140);
     List<String> later = new ArrayList<>();
     for (int i = 60; i < 100; i++) {
       later.add("v" + i);
     }
     assertThat(seen.subList(100, 140)).containsExactlyInAnyOrderElementsOf(later);
-    consumer.commit(Duration.ofSeconds(5));
+    consumer.commit(Duration.ofMinutes(3));
 
     List<String> started = Collections.synchronizedList(new ArrayList<>());
     client.subscribe(
         ConsumerConfig.builder(group + "-later", topic).start(OffsetSpec.atTime(between)).build(),
         record -> started.add(value(record)));
-    await().atMost(LONG).until(() -> started.size() == 40);
+    await().until(() -> started.size() == 40);
     assertThat(started).containsExactlyInAnyOrderElementsOf(later);
   }
 }

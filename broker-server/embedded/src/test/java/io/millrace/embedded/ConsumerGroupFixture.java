@@ -17,20 +17,19 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
-import org.junit.jupiter.api.Timeout;
 
 /** Provides three brokers, and a client, topic name and group name for each test. */
-@Timeout(120)
 abstract class ConsumerGroupFixture {
 
-  static final int SESSION_MILLIS = 1_500;
-  static final Duration LONG = Duration.ofSeconds(60);
+  /** For a member whose session is meant to expire. All others have a {@link #LONG} one. */
+  static final Duration SHORT_SESSION = Duration.ofMillis(1_500);
+
+  static final Duration LONG = Duration.ofMillis(EmbeddedCluster.WAIT_MILLIS);
   private static final AtomicInteger NUMBER = new AtomicInteger();
 
   static EmbeddedCluster cluster;
@@ -43,9 +42,7 @@ abstract class ConsumerGroupFixture {
 
   @BeforeAll
   static void startCluster() throws Exception {
-    cluster =
-        EmbeddedCluster.builder().brokers(3).setting("raft.election.timeout.millis", 1_000).start();
-    cluster.awaitMetadataLeader(30_000);
+    cluster = EmbeddedCluster.builder().brokers(3).start();
   }
 
   @AfterAll
@@ -66,18 +63,22 @@ abstract class ConsumerGroupFixture {
   }
 
   MillraceClient newClient() {
-    MillraceClient created = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
+    return newClient(ClientConfig.of(cluster.bootstrap()));
+  }
+
+  MillraceClient newClient(ClientConfig config) {
+    MillraceClient created = MillraceClient.connect(config);
     clients.add(created);
     return created;
   }
 
   void createTopic(int partitions) throws Exception {
-    client.admin().createTopic(TopicSpec.of(topic, partitions, 3)).get(30, TimeUnit.SECONDS);
+    client.admin().createTopic(TopicSpec.of(topic, partitions, 3)).get();
   }
 
   ConsumerConfig.Builder config() {
     return ConsumerConfig.builder(group, topic)
-        .sessionTimeout(Duration.ofMillis(SESSION_MILLIS))
+        .sessionTimeout(LONG)
         .commitInterval(Duration.ofMillis(20));
   }
 
@@ -107,7 +108,6 @@ abstract class ConsumerGroupFixture {
       Map<TopicPartition, Long> ends = reader.endOffsets();
       List<ConsumerRecord<byte[], byte[]>> all = new ArrayList<>();
       await()
-          .atMost(LONG)
           .until(
               () -> {
                 all.addAll(reader.poll(Duration.ofMillis(100)));

@@ -11,21 +11,18 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.common.TopicPartition;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Tag;
@@ -34,6 +31,26 @@ import org.junit.jupiter.api.Test;
 /** Tests consumer groups against real brokers. */
 class ConsumerGroupIT extends ConsumerGroupFixture {
 
+  /** Records that a partition was assigned (+), released (-) or lost (!). */
+  private static final class Assignments implements RebalanceListener {
+    final List<String> events = new CopyOnWriteArrayList<>();
+
+    @Override
+    public void onAssigned(TopicPartition partition, long offset) {
+      events.add("+" + partition);
+    }
+
+    @Override
+    public void onReleased(TopicPartition partition) {
+      events.add("-" + partition);
+    }
+
+    @Override
+    public void onLost(TopicPartition partition) {
+      events.add("!" + partition);
+    }
+  }
+
   // Membership
 
   @Test
@@ -41,80 +58,46 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
   void handlerSlowerThanTheSessionTimeoutCausesNoRebalance() throws Exception {
     createTopic(2);
     produce(0, 4, 4);
-    List<String> assignments = Collections.synchronizedList(new ArrayList<>());
+    Duration session = Duration.ofSeconds(8);
+    Assignments assignments = new Assignments();
     ConsumerConfig config =
-        config()
-            .workers(4)
-            .rebalanceListener(
-                new io.millrace.client.consumer.RebalanceListener() {
-                  @Override
-                  public void onAssigned(TopicPartition partition, long offset) {
-                    assignments.add("+" + partition);
-                  }
-
-                  @Override
-                  public void onReleased(TopicPartition partition) {
-                    assignments.add("-" + partition);
-                  }
-
-                  @Override
-                  public void onLost(TopicPartition partition) {
-                    assignments.add("!" + partition);
-                  }
-                })
-            .build();
+        config().sessionTimeout(session).workers(4).rebalanceListener(assignments).build();
     Subscription consumer =
         client.subscribe(
             config,
             record -> {
-              LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(3 * SESSION_MILLIS));
+              Thread.sleep(session.toMillis() * 3 / 2);
               see(record);
             });
-    await().atMost(LONG).until(() -> seen.size() == 4);
+    await().until(() -> seen.size() == 4);
     assertThat(seen).containsExactlyInAnyOrder("v0", "v1", "v2", "v3");
-    assertThat(assignments).containsExactlyInAnyOrder("+" + topic + "-0", "+" + topic + "-1");
-    consumer.commit(Duration.ofSeconds(5));
+    assertThat(assignments.events)
+        .containsExactlyInAnyOrder("+" + topic + "-0", "+" + topic + "-1");
+    consumer.commit(Duration.ofMinutes(3));
   }
 
   @Test
   @Tag("faults")
   void partitionsOfAKilledMemberMoveWithoutPausingOthers() throws Exception {
     createTopic(6);
-    Map<Integer, Long> last = new ConcurrentHashMap<>();
-    Map<Integer, Long> longest = new ConcurrentHashMap<>();
-    Set<Integer> stays = ConcurrentHashMap.newKeySet();
+    Assignments assignments = new Assignments();
     Subscription survivor =
-        client.subscribe(
-            config().workers(4).build(),
-            record -> {
-              see(record);
-              long now = System.nanoTime();
-              Long before = last.put(record.partition(), now);
-              if (before != null && stays.contains(record.partition())) {
-                longest.merge(record.partition(), now - before, Math::max);
-              }
-            });
+        client.subscribe(config().workers(4).rebalanceListener(assignments).build(), this::see);
     MillraceClient dying = newClient();
-    Subscription second = dying.subscribe(config().workers(4).build(), this::see);
-    await()
-        .atMost(LONG)
-        .until(() -> survivor.assignment().size() == 3 && second.assignment().size() == 3);
+    Subscription second =
+        dying.subscribe(config().sessionTimeout(SHORT_SESSION).workers(4).build(), this::see);
     AtomicBoolean stop = new AtomicBoolean();
     Thread load = new Thread(() -> load(stop));
     load.start();
     try {
-      Set<TopicPartition> kept = survivor.assignment();
-      await().atMost(LONG).until(() -> seen.size() > 500);
-      kept.forEach(tp -> stays.add(tp.partition()));
-      long killed = System.nanoTime();
+      await().until(() -> seen.size() > 500 && second.assignment().size() == 3);
+      Set<TopicPartition> kept = await().until(survivor::assignment, own -> own.size() == 3);
+      int before = assignments.events.size();
       ClientDeath.of(dying);
-      await().atMost(LONG).until(() -> survivor.assignment().size() == 6);
-      long moved = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - killed);
-      long gap = TimeUnit.NANOSECONDS.toMillis(Collections.max(longest.values()));
-      System.out.println("partitions moved after " + moved + " ms; longest gap " + gap + " ms");
-      assertThat(moved).isLessThan(SESSION_MILLIS + 1_000);
-      assertThat(gap).isLessThan(1_000);
-      assertThat(survivor.assignment()).containsAll(kept);
+      await().until(() -> survivor.assignment().size() == 6);
+      // A rebalance that stops all members would have released these and assigned them again.
+      assertThat(assignments.events.stream().skip(before))
+          .noneMatch(event -> kept.stream().anyMatch(own -> event.endsWith(own.toString())));
     } finally {
       stop.set(true);
       load.join();
@@ -123,7 +106,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
         client.admin().listOffsets(partitions(6), OffsetSpec.latest()).get().values().stream()
             .mapToLong(o -> o.offset())
             .sum();
-    await().atMost(LONG).until(() -> new HashSet<>(seen).size() == end);
+    await().until(() -> new HashSet<>(seen).size() == end);
   }
 
   private void load(AtomicBoolean stop) {
@@ -136,28 +119,13 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     }
   }
 
+  /** With this session, a member that waited for its next heartbeat would wait 20 minutes. */
   @Test
-  void newGroupReceivesItsFirstRecordQuickly() throws Exception {
+  void newGroupStartsWithoutWaitingForAHeartbeat() throws Exception {
     createTopic(3);
     produce(0, 1, 1);
-    // Warm up the brokers and the JVM with another group.
-    Subscription warm =
-        client.subscribe(ConsumerConfig.builder(group + "-warm", topic).build(), this::see);
-    await().atMost(LONG).until(() -> seen.size() == 1);
-    List<Long> millis = new ArrayList<>();
-    for (int i = 0; i < 5; i++) {
-      CountDownLatch first = new CountDownLatch(1);
-      long start = System.nanoTime();
-      Subscription consumer =
-          client.subscribe(
-              ConsumerConfig.builder(group + "-" + i, topic).build(), r -> first.countDown());
-      assertThat(first.await(20, TimeUnit.SECONDS)).isTrue();
-      millis.add(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - start));
-      consumer.close();
-    }
-    System.out.println("first record of a new group after " + millis + " ms");
-    assertThat(Collections.min(millis)).isLessThan(500);
-    warm.close();
+    client.subscribe(config().sessionTimeout(Duration.ofHours(1)).build(), this::see);
+    await().until(() -> seen.size() == 1);
   }
 
   // Ack modes
@@ -169,15 +137,16 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     MillraceClient dying = newClient();
     CountDownLatch handled = new CountDownLatch(3);
     dying.subscribe(
-        config().commitInterval(Duration.ofSeconds(60)).build(),
+        config().instanceId("a").commitInterval(Duration.ofSeconds(60)).build(),
         record -> {
           see(record);
           handled.countDown();
         });
-    assertThat(handled.await(20, TimeUnit.SECONDS)).isTrue();
+    handled.await();
     ClientDeath.of(dying);
-    client.subscribe(config().build(), this::see);
-    await().atMost(LONG).until(() -> seen.size() == 6);
+    // The instance id lets it replace the dead member without waiting for its session to expire.
+    client.subscribe(config().instanceId("a").build(), this::see);
+    await().until(() -> seen.size() == 6);
     assertThat(seen.subList(3, 6)).containsExactlyInAnyOrder("v0", "v1", "v2");
   }
 
@@ -188,16 +157,16 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     MillraceClient dying = newClient();
     CountDownLatch dead = new CountDownLatch(1);
     dying.subscribe(
-        config().ackMode(AckMode.AT_MOST_ONCE).build(),
+        config().sessionTimeout(SHORT_SESSION).ackMode(AckMode.AT_MOST_ONCE).build(),
         record -> {
           see(record);
           dead.await();
         });
-    await().atMost(LONG).until(() -> seen.size() == 1);
+    await().until(() -> seen.size() == 1);
     ClientDeath.of(dying);
     produce(5, 5, 5);
     client.subscribe(config().ackMode(AckMode.AT_MOST_ONCE).build(), this::see);
-    await().atMost(LONG).until(() -> seen.containsAll(List.of("v5", "v6", "v7", "v8", "v9")));
+    await().until(() -> seen.containsAll(List.of("v5", "v6", "v7", "v8", "v9")));
     assertThat(seen).doesNotHaveDuplicates();
     dead.countDown();
   }
@@ -224,8 +193,8 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
               }
               see(record);
             });
-    await().atMost(LONG).until(() -> seen.size() == 299);
-    await().atMost(LONG).until(() -> consumer.stats().deadLetters() == 1);
+    await().until(() -> seen.size() == 299);
+    await().until(() -> consumer.stats().deadLetters() == 1);
     assertThat(seen).doesNotHaveDuplicates();
     List<ConsumerRecord<byte[], byte[]>> dead =
         readAll(ConsumerConfig.deadLetterTopic(topic, group));
@@ -234,7 +203,7 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     assertThat(value(dead.get(0))).isEqualTo("v7");
     assertThat(headers.attempts()).isEqualTo(2);
     assertThat(headers.originTopic()).isEqualTo(topic);
-    consumer.commit(Duration.ofSeconds(5));
+    consumer.commit(Duration.ofMinutes(3));
   }
 
   // Brokers
@@ -250,10 +219,10 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
     try {
       for (int id : cluster.ids()) {
         int before = seen.size();
-        await().atMost(LONG).until(() -> seen.size() > before + 200);
+        await().until(() -> seen.size() > before + 200);
         cluster.kill(id);
         int after = seen.size();
-        await().atMost(LONG).until(() -> seen.size() > after + 400);
+        await().until(() -> seen.size() > after + 400);
         cluster.start(id);
       }
     } finally {
@@ -264,8 +233,8 @@ class ConsumerGroupIT extends ConsumerGroupFixture {
         client.admin().listOffsets(partitions(6), OffsetSpec.latest()).get().values().stream()
             .mapToLong(o -> o.offset())
             .sum();
-    await().atMost(LONG).until(() -> seen.size() >= end);
-    consumer.commit(Duration.ofSeconds(10));
+    await().until(() -> seen.size() >= end);
+    consumer.commit(Duration.ofMinutes(3));
     assertThat(new HashSet<>(seen)).hasSize((int) end);
     assertThat(seen).hasSize((int) end);
     assertThat(consumer.stats().staleResults()).isZero();

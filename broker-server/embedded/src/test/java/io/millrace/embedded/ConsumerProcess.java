@@ -26,7 +26,7 @@ public final class ConsumerProcess {
     client.subscribe(
         ConsumerConfig.builder(args[2], args[1])
             .ackMode(AckMode.valueOf(args[3]))
-            .sessionTimeout(Duration.ofMillis(ConsumerGroupFixture.SESSION_MILLIS))
+            .sessionTimeout(Duration.ofSeconds(5))
             .commitInterval(Duration.ofMillis(Integer.parseInt(args[4])))
             .build(),
         record -> {

@@ -9,7 +9,6 @@ import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.segment.LogIdentity;
-import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
@@ -44,7 +43,6 @@ import org.junit.jupiter.api.io.TempDir;
 abstract class DiskFaultCluster {
 
   static final String TOPIC = "ledger";
-  static final long WAIT_MILLIS = 60_000;
   static final int SEGMENT_BYTES = 64 * 1024;
 
   @TempDir Path directory;
@@ -55,7 +53,7 @@ abstract class DiskFaultCluster {
   final TreeMap<Long, String> acknowledged = new TreeMap<>();
   int retentionCheckMillis = 1000;
   int deleteDelayMillis = 60_000;
-  int electionTimeoutMillis = EmbeddedCluster.DEFAULT_ELECTION_TIMEOUT_MILLIS;
+  boolean stableLeaders = true;
   EmbeddedCluster cluster;
   private int sent;
 
@@ -80,7 +78,7 @@ abstract class DiskFaultCluster {
             .disks(disks::get)
             .setting("retention.check.interval.millis", retentionCheckMillis)
             .setting("segment.delete.delay.millis", deleteDelayMillis)
-            .setting("raft.election.timeout.millis", electionTimeoutMillis)
+            .stableLeaders(stableLeaders)
             .setting("scrub.interval.millis", scrubMillis)
             .start();
     try (MillraceClient client = connect()) {
@@ -91,7 +89,7 @@ abstract class DiskFaultCluster {
               .segmentBytes(SEGMENT_BYTES)
               .fsync(fsync)
               .build();
-      client.admin().createTopic(topic).get(30, TimeUnit.SECONDS);
+      client.admin().createTopic(topic).get();
     }
   }
 
@@ -103,8 +101,7 @@ abstract class DiskFaultCluster {
   }
 
   MillraceClient connect() {
-    return MillraceClient.connect(
-        ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(5)).build());
+    return MillraceClient.connect(cluster.bootstrapServers());
   }
 
   void produce(int count) throws Exception {
@@ -112,11 +109,8 @@ abstract class DiskFaultCluster {
     List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
     try (MillraceClient client = connect();
         Producer<byte[], byte[]> producer =
-            client.producer(
-                ProducerConfig.builder()
-                    .batchBytes(4096)
-                    .deliveryTimeout(Duration.ofSeconds(40))
-                    .build())) {
+            client.producer(ProducerConfig.builder().batchBytes(4096).build())) {
+
       for (int i = 0; i < count; i++) {
         String value = "record " + sent++ + " " + "x".repeat(random.nextInt(2000));
         values.add(value);
@@ -124,7 +118,7 @@ abstract class DiskFaultCluster {
             producer.send(ProducerRecord.of(TOPIC, null, value.getBytes(StandardCharsets.UTF_8))));
       }
       for (int i = 0; i < count; i++) {
-        RecordMetadata ack = acks.get(i).get(60, TimeUnit.SECONDS);
+        RecordMetadata ack = acks.get(i).get();
         acknowledged.put(ack.offset(), values.get(i));
       }
     }
@@ -147,9 +141,7 @@ abstract class DiskFaultCluster {
 
   ReplicaStatus await(int broker, String what, Predicate<ReplicaStatus> condition) {
     cluster.await(
-        what + " on broker " + broker,
-        WAIT_MILLIS,
-        () -> replicas(broker).stream().anyMatch(condition));
+        what + " on broker " + broker, () -> replicas(broker).stream().anyMatch(condition));
     return replicas(broker).get(0);
   }
 
@@ -204,7 +196,6 @@ abstract class DiskFaultCluster {
   void awaitEqualEnds() {
     cluster.await(
         "equal ends",
-        WAIT_MILLIS,
         () ->
             cluster.ids().stream()
                     .map(id -> replicas(id).get(0))
@@ -225,7 +216,8 @@ abstract class DiskFaultCluster {
         Reader<byte[], byte[]> reader = client.reader()) {
       reader.assignAll(TOPIC);
       long next = 0;
-      long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
+      long deadline =
+          System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(EmbeddedCluster.WAIT_MILLIS);
       while (next <= acknowledged.lastKey()) {
         assertThat(System.nanoTime()).as("read deadline").isLessThan(deadline);
         for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(500))) {

@@ -18,11 +18,9 @@ import javax.tools.JavaFileObject;
 import javax.tools.StandardJavaFileManager;
 import javax.tools.ToolProvider;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Checks that the documentation's programs compile and that its links resolve. */
-@Timeout(120)
 class DocumentationIT {
   private static final Pattern BLOCK = Pattern.compile("```java\n(.*?)```", Pattern.DOTALL);
   private static final Pattern PUBLIC_CLASS = Pattern.compile("(?m)^public class (\\w+)");

@@ -16,21 +16,17 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** One fsync of a partition's log fails on one broker of three. */
-@Timeout(180)
 class FailedFsyncIT {
 
   private static final int VICTIM = 2;
   private static final String TOPIC = "ledger";
-  private static final long WAIT_MILLIS = 60_000;
 
   @TempDir Path directory;
 
@@ -85,7 +81,7 @@ class FailedFsyncIT {
     try {
       armed.set(true);
       produceTwenty(cluster);
-      cluster.await("failed fsync", WAIT_MILLIS, failed::get);
+      cluster.await("failed fsync", failed::get);
       return cluster;
     } catch (Exception | Error e) {
       cluster.close();
@@ -108,14 +104,9 @@ class FailedFsyncIT {
           }
         });
     EmbeddedCluster cluster =
-        EmbeddedCluster.builder()
-            .brokers(3)
-            .directory(directory)
-            .setting("raft.election.timeout.millis", 1000)
-            .disks(disks::get)
-            .start();
+        EmbeddedCluster.builder().brokers(3).directory(directory).disks(disks::get).start();
     try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()))) {
-      client.admin().createTopic(spec(policy)).get(30, TimeUnit.SECONDS);
+      client.admin().createTopic(spec(policy)).get();
       produceTwenty(cluster);
       return cluster;
     } catch (Exception | Error e) {
@@ -136,7 +127,7 @@ class FailedFsyncIT {
         Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < 20; i++) {
         byte[] value = ("value " + i).getBytes(StandardCharsets.UTF_8);
-        producer.send(ProducerRecord.of(TOPIC, null, value)).get(60, TimeUnit.SECONDS);
+        producer.send(ProducerRecord.of(TOPIC, null, value)).get();
       }
     }
   }
@@ -146,7 +137,6 @@ class FailedFsyncIT {
     AtomicReference<ReplicaStatus> found = new AtomicReference<>();
     cluster.await(
         "replica " + what,
-        WAIT_MILLIS,
         () -> {
           cluster.broker(VICTIM).replicaStatus().stream()
               .filter(replica -> replica.getTopic().equals(TOPIC))

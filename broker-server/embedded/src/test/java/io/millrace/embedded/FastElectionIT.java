@@ -47,7 +47,7 @@ class FastElectionIT {
             .disks(id -> disk.disk())
             .setting("raft.election.timeout.millis", ELECTION_TIMEOUT_MILLIS)
             .start();
-    cluster.awaitMetadataLeader(WAIT_MILLIS);
+    cluster.awaitMetadataLeader();
     try (MillraceClient client = connect()) {
       client.admin().createTopic(TopicSpec.of(TOPIC, 1, 3)).get(20, TimeUnit.SECONDS);
     }

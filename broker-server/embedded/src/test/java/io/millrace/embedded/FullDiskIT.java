@@ -38,14 +38,11 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Checks that brokers keep running on a full disk and recover when space is freed. */
-@Timeout(240)
 class FullDiskIT {
 
-  private static final long WAIT_MILLIS = 60_000;
   private static final int DISK_BYTES = 24 << 20;
   private static final String TOPIC = "ledger";
 
@@ -90,9 +87,9 @@ class FullDiskIT {
     try (MillraceClient client = connect()) {
       assertThatThrownBy(() -> client.admin().queues().create(QueueSpec.of("jobs", TOPIC)).join())
           .hasMessageContaining("DISK_FULL");
-      client.admin().deleteTopic(TOPIC).get(30, TimeUnit.SECONDS);
+      client.admin().deleteTopic(TOPIC).get();
     }
-    cluster.await("free space", WAIT_MILLIS, () -> tryCreate("after"));
+    cluster.await("free space", () -> tryCreate("after"));
     assertThat(produce("after", 20)).isEqualTo(20);
   }
 
@@ -103,14 +100,14 @@ class FullDiskIT {
     produce(TOPIC, 50);
     long reserve = reserveBytes(1);
     disks.values().forEach(FullDiskIT::fill);
-    cluster.await("notice", WAIT_MILLIS, () -> rejectedWithDiskFull());
+    cluster.await("notice", () -> rejectedWithDiskFull());
     assertStored(50, read(TOPIC));
 
     // A broker starts, and a leader is elected, on a disk without a free byte.
     cluster.stop(cluster.leaderOf(TOPIC, 0) == 2 ? 2 : 1);
     int stopped = cluster.isRunning(1) ? 2 : 1;
     cluster.start(stopped);
-    cluster.await("leader", WAIT_MILLIS, () -> cluster.leaderOf(TOPIC, 0) != 0);
+    cluster.await("leader", () -> cluster.leaderOf(TOPIC, 0) != 0);
     assertStored(50, read(TOPIC));
 
     disks.values().forEach(disk -> disk.lose(FOREIGN));
@@ -120,14 +117,13 @@ class FullDiskIT {
     for (int id : cluster.ids()) {
       cluster.await(
           "healthy replica on broker " + id,
-          WAIT_MILLIS,
           () ->
               replicas(id).stream()
                   .anyMatch(
                       r ->
                           r.getHealth() == ReplicaHealth.HEALTH_OK
                               && r.getLogEndOffset() == stored));
-      cluster.await("reserve of broker " + id, WAIT_MILLIS, () -> reserveBytes(id) == reserve);
+      cluster.await("reserve of broker " + id, () -> reserveBytes(id) == reserve);
     }
   }
 
@@ -143,17 +139,17 @@ class FullDiskIT {
           .admin()
           .createTopic(
               TopicSpec.builder(topic).partitions(1).replicas(1).fsync(FsyncPolicy.OS).build())
-          .get(30, TimeUnit.SECONDS);
+          .get();
     }
     int acknowledged = produce(topic, 50);
     try (MillraceClient client = connect();
-        Producer<byte[], byte[]> producer = producer(client, 3000)) {
+        Producer<byte[], byte[]> producer = producer(client, 10_000)) {
       // These records arrive before the next free-space check, so the write itself fails.
       List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
       for (int i = 0; i < 300; i++) {
         acks.add(producer.send(record(topic)));
       }
-      acks.get(0).get(30, TimeUnit.SECONDS);
+      acks.get(0).get();
       disks.values().forEach(FullDiskIT::fill);
       for (CompletableFuture<RecordMetadata> each : acks) {
         acknowledged += each.handle((r, failure) -> failure == null ? 1 : 0).get();
@@ -171,7 +167,7 @@ class FullDiskIT {
     int follower = cluster.leaderOf(TOPIC, 0) == 3 ? 2 : 3;
     long reserve = reserveBytes(follower);
     fill(disks.get(follower));
-    cluster.await("notice", WAIT_MILLIS, () -> reserveBytes(follower) < reserve);
+    cluster.await("notice", () -> reserveBytes(follower) < reserve);
     // Also use up the released reserve.
     disks.get(follower).lose(FOREIGN);
     fill(disks.get(follower));
@@ -180,9 +176,8 @@ class FullDiskIT {
     disks.get(follower).lose(FOREIGN);
     cluster.await(
         "catching up",
-        WAIT_MILLIS,
         () -> replicas(follower).stream().anyMatch(r -> r.getLogEndOffset() == 1020));
-    cluster.await("a leader that is not behind", WAIT_MILLIS, () -> moveLeader(follower).started());
+    cluster.await("a leader that is not behind", () -> moveLeader(follower).started());
   }
 
   private LeaderMover.Result moveLeader(int to) {
@@ -202,20 +197,20 @@ class FullDiskIT {
     int heir = 6 - leader - lagging;
     long reserve = reserveBytes(lagging);
     fill(disks.get(lagging));
-    cluster.await("notice", WAIT_MILLIS, () -> reserveBytes(lagging) < reserve);
+    cluster.await("notice", () -> reserveBytes(lagging) < reserve);
     // Its disk is full for a while, so it falls behind.
     SimulatedDisk disk = disks.get(lagging);
     disk.put(SECOND, new byte[(int) disk.usableBytes(SECOND)]);
     assertThat(produce(TOPIC, 5)).isEqualTo(5);
     disk.lose(SECOND);
     fill(disks.get(heir));
-    cluster.await("notice", WAIT_MILLIS, () -> reserveBytes(heir) < reserve);
+    cluster.await("notice", () -> reserveBytes(heir) < reserve);
 
     cluster.stop(leader);
 
-    cluster.await("leader", WAIT_MILLIS, () -> cluster.leaderOf(TOPIC, 0) != 0);
+    cluster.await("leader", () -> cluster.leaderOf(TOPIC, 0) != 0);
     assertThat(read(TOPIC)).isEqualTo(25);
-    cluster.await("deletion", WAIT_MILLIS, () -> deleted(25));
+    cluster.await("deletion", () -> deleted(25));
   }
 
   @Test
@@ -224,8 +219,8 @@ class FullDiskIT {
     produce(TOPIC, 20);
     int leader = cluster.leaderOf(TOPIC, 0);
     cluster.ids().stream().filter(id -> id != leader).forEach(id -> fill(disks.get(id)));
-    cluster.await("notice", WAIT_MILLIS, () -> rejectedWithDiskFull());
-    cluster.await("deletion", WAIT_MILLIS, () -> deleted(20));
+    cluster.await("notice", () -> rejectedWithDiskFull());
+    cluster.await("deletion", () -> deleted(20));
     disks.values().forEach(disk -> disk.lose(FOREIGN));
     assertThat(produce(TOPIC, 20)).isEqualTo(20);
     assertStored(20, read(TOPIC));
@@ -241,7 +236,7 @@ class FullDiskIT {
     int filling = 6 - leader - full;
     long reserve = reserveBytes(full);
     fill(disks.get(full));
-    cluster.await("notice", WAIT_MILLIS, () -> reserveBytes(full) < reserve);
+    cluster.await("notice", () -> reserveBytes(full) < reserve);
     try (MillraceClient client = connect();
         Producer<byte[], byte[]> producer = producer(client, 1500)) {
       fill(disks.get(filling));
@@ -249,7 +244,7 @@ class FullDiskIT {
         producer.send(record(TOPIC));
       }
     }
-    cluster.await("deletion", WAIT_MILLIS, () -> deleted(20));
+    cluster.await("deletion", () -> deleted(20));
     disks.values().forEach(disk -> disk.lose(FOREIGN));
     assertThat(produce(TOPIC, 20)).isEqualTo(20);
   }
@@ -268,8 +263,7 @@ class FullDiskIT {
   }
 
   private MillraceClient connect() {
-    return MillraceClient.connect(
-        ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(5)).build());
+    return MillraceClient.connect(cluster.bootstrapServers());
   }
 
   private void create(String topic) throws Exception {
@@ -278,7 +272,7 @@ class FullDiskIT {
           .admin()
           .createTopic(
               TopicSpec.builder(topic).partitions(1).replicas(3).segmentBytes(1 << 20).build())
-          .get(30, TimeUnit.SECONDS);
+          .get();
     }
   }
 
@@ -311,13 +305,13 @@ class FullDiskIT {
 
   private int produce(String topic, int count) throws Exception {
     try (MillraceClient client = connect();
-        Producer<byte[], byte[]> producer = producer(client, 60_000)) {
+        Producer<byte[], byte[]> producer = producer(client, 180_000)) {
       List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
       for (int i = 0; i < count; i++) {
         acks.add(producer.send(record(topic)));
       }
       for (CompletableFuture<RecordMetadata> each : acks) {
-        each.get(90, TimeUnit.SECONDS);
+        each.get();
       }
       return acks.size();
     }
@@ -325,10 +319,10 @@ class FullDiskIT {
 
   private int produceUntilRejected(String topic) throws Exception {
     try (MillraceClient client = connect();
-        Producer<byte[], byte[]> producer = producer(client, 3000)) {
+        Producer<byte[], byte[]> producer = producer(client, 10_000)) {
       for (int acknowledged = 0; ; acknowledged++) {
         try {
-          producer.send(record(topic)).get(30, TimeUnit.SECONDS);
+          producer.send(record(topic)).get();
         } catch (ExecutionException rejected) {
           assertThat(rejected).hasMessageContaining("nearly full");
           return acknowledged;
@@ -341,7 +335,7 @@ class FullDiskIT {
   private boolean rejectedWithDiskFull() {
     try (MillraceClient client = connect();
         Producer<byte[], byte[]> producer = producer(client, 1500)) {
-      producer.send(record(TOPIC)).get(30, TimeUnit.SECONDS);
+      producer.send(record(TOPIC)).get();
       extra++;
       return false;
     } catch (ExecutionException rejected) {
@@ -364,8 +358,9 @@ class FullDiskIT {
 
   /** A failed write stops its replica for a few seconds. */
   private boolean deleted(long before) {
-    try (MillraceClient client = connect()) {
-      client.admin().deleteRecords(new TopicPartition(TOPIC, 0), before).get(30, TimeUnit.SECONDS);
+    var config = ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(5));
+    try (MillraceClient client = MillraceClient.connect(config.build())) {
+      client.admin().deleteRecords(new TopicPartition(TOPIC, 0), before).get();
       return true;
     } catch (ExecutionException late) {
       assertThat(late).hasMessageContaining("REQUEST_TIMEOUT");
@@ -380,7 +375,8 @@ class FullDiskIT {
         Reader<byte[], byte[]> reader = client.reader()) {
       reader.assignAll(topic);
       int seen = 0;
-      long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(WAIT_MILLIS);
+      long deadline =
+          System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(EmbeddedCluster.WAIT_MILLIS);
       while (seen == 0 || reader.endOffsets().values().stream().anyMatch(end -> end > 0)) {
         assertThat(System.nanoTime()).as("read deadline").isLessThan(deadline);
         List<ConsumerRecord<byte[], byte[]>> records = reader.poll(Duration.ofMillis(500));

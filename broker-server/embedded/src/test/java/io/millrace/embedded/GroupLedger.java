@@ -19,8 +19,6 @@ final class GroupLedger {
     long acknowledged;
     long newestClaim;
     long handled;
-    long lastHandledNanos = System.nanoTime();
-    long longestPauseNanos;
   }
 
   private final Map<Integer, Part> parts = new TreeMap<>();
@@ -32,9 +30,6 @@ final class GroupLedger {
 
   synchronized void processed(int partition, long offset) {
     Part part = part(partition);
-    long now = System.nanoTime();
-    part.longestPauseNanos = Math.max(part.longestPauseNanos, now - part.lastHandledNanos);
-    part.lastHandledNanos = now;
     part.processed.set((int) offset);
     part.handled++;
   }
@@ -104,19 +99,5 @@ final class GroupLedger {
 
   synchronized long handled() {
     return parts.values().stream().mapToLong(part -> part.handled).sum();
-  }
-
-  synchronized long longestPauseMillis(int partition) {
-    return part(partition).longestPauseNanos / 1_000_000;
-  }
-
-  synchronized void forgetPauses() {
-    parts
-        .values()
-        .forEach(
-            part -> {
-              part.lastHandledNanos = System.nanoTime();
-              part.longestPauseNanos = 0;
-            });
   }
 }

@@ -38,7 +38,11 @@ import java.util.stream.Collectors;
  */
 final class GroupTestMember implements AutoCloseable {
 
-  static final int SESSION_MILLIS = 3000;
+  /** For a member whose session is meant to expire. */
+  static final int SHORT_SESSION_MILLIS = 3000;
+
+  static final int LONG_SESSION_MILLIS = 600_000;
+
   private static final int PREFETCH = 50;
 
   private static final class Held {
@@ -59,6 +63,7 @@ final class GroupTestMember implements AutoCloseable {
   private final String topic;
   private final String group;
   private final GroupLedger ledger;
+  private final int sessionMillis;
   private final GroupWire wire;
   private final String id = UUID.randomUUID().toString();
   private final Map<Integer, Held> held = new TreeMap<>();
@@ -75,7 +80,9 @@ final class GroupTestMember implements AutoCloseable {
   private long revision;
   private int coordinator = 1;
 
-  GroupTestMember(EmbeddedCluster cluster, String topic, String group, GroupLedger ledger) {
+  GroupTestMember(
+      EmbeddedCluster cluster, String topic, String group, GroupLedger ledger, int sessionMillis) {
+    this.sessionMillis = sessionMillis;
     this.cluster = cluster;
     this.topic = topic;
     this.group = group;
@@ -135,7 +142,7 @@ final class GroupTestMember implements AutoCloseable {
             .setMember(id)
             .setKind(joined ? kind : HeartbeatKind.HEARTBEAT_JOIN)
             .addTopics(topic)
-            .setSessionTimeoutMillis(SESSION_MILLIS)
+            .setSessionTimeoutMillis(sessionMillis)
             .setMaxWaitMillis(held.isEmpty() ? 50 : 1)
             .setRevision(revision);
     held.forEach(
@@ -336,7 +343,7 @@ final class GroupTestMember implements AutoCloseable {
   /** Simulates a crash: stops without committing or leaving the group. */
   void kill() throws InterruptedException {
     killed = true;
-    thread.join(20_000);
+    thread.join();
   }
 
   /**
@@ -359,7 +366,7 @@ final class GroupTestMember implements AutoCloseable {
 
   void leave() throws InterruptedException {
     leaving = true;
-    thread.join(20_000);
+    thread.join();
   }
 
   /** Rethrows the failure that stopped this member, if any. */

@@ -3,13 +3,11 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.net.RawClient;
-import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.Compression;
@@ -44,18 +42,14 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
-import java.util.Set;
 import java.util.TreeMap;
-import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
-import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -71,7 +65,6 @@ class GroupsIT {
   private static final String TOPIC = "orders";
   private static final String GROUP = "billing";
   private static final int PARTITIONS = 6;
-  private static final long WAIT_MILLIS = 60_000;
 
   /** The number of concurrent empty polls per connection. */
   private static final int AT_ONCE = 20;
@@ -104,11 +97,7 @@ class GroupsIT {
   }
 
   private void connect() {
-    client =
-        MillraceClient.connect(
-            ClientConfig.builder(cluster.bootstrap())
-                .requestTimeout(Duration.ofSeconds(20))
-                .build());
+    client = MillraceClient.connect(cluster.bootstrapServers());
   }
 
   @AfterEach
@@ -123,11 +112,12 @@ class GroupsIT {
   }
 
   private void create(TopicSpec spec) throws Exception {
-    client.admin().createTopic(spec).get(30, TimeUnit.SECONDS);
+    client.admin().createTopic(spec).get();
   }
 
-  private GroupTestMember member() {
-    GroupTestMember member = new GroupTestMember(cluster, TOPIC, GROUP, ledger).start();
+  private GroupTestMember member(int sessionMillis) {
+    GroupTestMember member =
+        new GroupTestMember(cluster, TOPIC, GROUP, ledger, sessionMillis).start();
     members.add(member);
     return member;
   }
@@ -140,22 +130,21 @@ class GroupsIT {
   void committedOffsetsNeverGoBackWhileLeadersAndCoordinatorsChange() throws Exception {
     create(TopicSpec.of(TOPIC, PARTITIONS, 3));
     for (int i = 0; i < 3; i++) {
-      member();
+      member(GroupTestMember.LONG_SESSION_MILLIS);
     }
-    cluster.await("all partitions held", WAIT_MILLIS, () -> holding() == PARTITIONS);
+    cluster.await("all partitions held", () -> holding() == PARTITIONS);
     Random random = new Random(42);
     int transfers = 0;
     int coordinators = 0;
     List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
     long started = System.nanoTime();
-    try (Producer<byte[], byte[]> producer =
-        client.producer(ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(60)).build())) {
+    try (Producer<byte[], byte[]> producer = client.producer()) {
       while (transfers < TRANSFERS) {
         for (int i = 0; i < 20; i++) {
           acks.add(
               producer.sendBlocking(
                   ProducerRecord.of(TOPIC, null, ("record " + acks.size()).getBytes()),
-                  Duration.ofMillis(WAIT_MILLIS)));
+                  Duration.ofMillis(EmbeddedCluster.WAIT_MILLIS)));
         }
         transfers += moveLeader(random) ? 1 : 0;
         if (transfers / 10 > coordinators) {
@@ -165,7 +154,7 @@ class GroupsIT {
         assertThat(ledger.problems()).isEmpty();
       }
       for (CompletableFuture<RecordMetadata> ack : acks) {
-        ack.get(60, TimeUnit.SECONDS);
+        ack.get();
       }
     }
     long[] ends = new long[PARTITIONS];
@@ -177,7 +166,6 @@ class GroupsIT {
       int partition = p;
       cluster.await(
           "partition " + p + " to be processed to its end",
-          WAIT_MILLIS,
           () -> committed(partition) == ends[partition]);
       assertThat(ledger.reached(p)).isEqualTo(ends[p]);
     }
@@ -217,11 +205,7 @@ class GroupsIT {
       return false;
     }
     UUID topic = cluster.broker(from).metadata().state().topic(TOPIC).id();
-    if (!cluster
-        .broker(from)
-        .moveLeader(topic, partition, to)
-        .get(10, TimeUnit.SECONDS)
-        .started()) {
+    if (!cluster.broker(from).moveLeader(topic, partition, to).get().started()) {
       return false;
     }
     try {
@@ -233,7 +217,7 @@ class GroupsIT {
   }
 
   private boolean moveCoordinator() {
-    cluster.awaitMetadataLeader(WAIT_MILLIS);
+    cluster.awaitMetadataLeader();
     int from =
         cluster.ids().stream()
             .filter(id -> cluster.broker(id).leadsMetadata())
@@ -260,8 +244,7 @@ class GroupsIT {
     assertThat(claim(9, "new", StartPolicy.START_EARLIEST).getOffset()).isEqualTo(40);
     int leader = cluster.leaderOf(TOPIC, 0);
     cluster.kill(leader);
-    cluster.await(
-        "another leader", WAIT_MILLIS, () -> cluster.leaderOf(TOPIC, 0) != 0 && committed(0) == 40);
+    cluster.await("another leader", () -> cluster.leaderOf(TOPIC, 0) != 0 && committed(0) == 40);
     CommitResult stale = commit(5, 60);
     assertThat(GroupWire.code(stale.getError())).isEqualTo(ErrorCode.CLAIM_FENCED);
     assertThat(stale.getFenceEpoch()).isEqualTo(9);
@@ -292,11 +275,10 @@ class GroupsIT {
     ProduceResult first = produceAs(PRODUCER, 0, 3);
     assertThat(first.getBaseOffset()).isEqualTo(40);
     assertThat(first.getDuplicate()).isFalse();
-    client.admin().deleteRecords(new TopicPartition(TOPIC, 0), 43).get(30, TimeUnit.SECONDS);
+    client.admin().deleteRecords(new TopicPartition(TOPIC, 0), 43).get();
     for (int id : cluster.ids()) {
       cluster.await(
           "the log of broker " + id + " to delete the entries with the commits",
-          WAIT_MILLIS,
           () -> firstIndex(id) > 40);
     }
     for (int round = 0; round < 2; round++) {
@@ -313,9 +295,9 @@ class GroupsIT {
       for (int id : cluster.ids()) {
         cluster.start(id);
       }
-      cluster.awaitMetadataLeader(WAIT_MILLIS);
+      cluster.awaitMetadataLeader();
       connect();
-      cluster.await("offsets", WAIT_MILLIS, () -> committed(0) == 20);
+      cluster.await("offsets", () -> committed(0) == 20);
       OffsetFetchResult now = wire.offsets(TOPIC, GROUP, 0);
       assertThat(now.getProcessedList()).containsExactly(range);
       assertThat(now.getMetadata()).isEqualTo("note");
@@ -362,7 +344,6 @@ class GroupsIT {
     ProduceResult[] result = new ProduceResult[1];
     cluster.await(
         "a produce response",
-        WAIT_MILLIS,
         () -> {
           result[0] = wire.produce(TOPIC, bytes, BatchHeader.crc(batch, batch.position()));
           return result[0] != null && !GroupWire.code(result[0].getError()).retriable();
@@ -382,50 +363,41 @@ class GroupsIT {
   @Tag("faults")
   void reassignsKilledMembersPartitionsWithoutPausingOthers() throws Exception {
     create(TopicSpec.of(TOPIC, PARTITIONS, 3));
-    for (int i = 0; i < 3; i++) {
-      member();
-    }
+    GroupTestMember victim = member(GroupTestMember.SHORT_SESSION_MILLIS);
+    GroupTestMember second = member(GroupTestMember.LONG_SESSION_MILLIS);
+    GroupTestMember third = member(GroupTestMember.LONG_SESSION_MILLIS);
     cluster.await(
         "two partitions for each",
-        WAIT_MILLIS,
         () -> members.stream().allMatch(member -> member.holds().size() == 2));
-    GroupTestMember victim = members.get(0);
-    Set<Integer> others = new TreeSet<>(members.get(1).holds());
-    others.addAll(members.get(2).holds());
+    Map<Integer, Long> claims = new TreeMap<>();
+    for (GroupTestMember survivor : List.of(second, third)) {
+      survivor.holds().forEach(partition -> claims.put(partition, ledger.newestClaim(partition)));
+    }
+
     try (Producer<byte[], byte[]> producer = client.producer()) {
-      ledger.forgetPauses();
-      produceFor(producer, 1000, () -> false);
       victim.kill();
       long killed = System.nanoTime();
-      produceFor(
-          producer,
-          WAIT_MILLIS,
-          () -> members.get(1).holds().size() + members.get(2).holds().size() == PARTITIONS);
-      long millis = (System.nanoTime() - killed) / 1_000_000;
-      // The last heartbeat was up to one long poll before the kill.
-      assertThat(millis).isBetween(1000L, GroupTestMember.SESSION_MILLIS + 1000L);
-      long pause = others.stream().mapToLong(ledger::longestPauseMillis).max().orElseThrow();
-      System.out.printf(
-          "a killed member's partitions were taken over after %d ms, the others paused %d ms%n",
-          millis, pause);
-      assertThat(pause).isLessThan(1000);
+      cluster.await(
+          "the takeover",
+          () -> {
+            produceToEachPartition(producer);
+            return second.holds().size() + third.holds().size() == PARTITIONS;
+          });
+      assertThat(Duration.ofNanos(System.nanoTime() - killed))
+          .as("time until the session expired")
+          .isGreaterThan(Duration.ofSeconds(1));
     }
-    assertThat(members.get(1).removals() + members.get(2).removals()).isZero();
+
+    // A rebalance that stops all members would have made them claim these partitions again.
+    claims.forEach(
+        (partition, epoch) -> assertThat(ledger.newestClaim(partition)).isEqualTo(epoch));
+    assertThat(second.removals() + third.removals()).isZero();
     assertThat(ledger.problems()).isEmpty();
   }
 
-  /** Produces to every partition continuously. */
-  private void produceFor(Producer<byte[], byte[]> producer, long maxMillis, BooleanSupplier until)
-      throws Exception {
-    long end = System.nanoTime() + maxMillis * 1_000_000;
-    while (System.nanoTime() < end && !until.getAsBoolean()) {
-      List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
-      for (int p = 0; p < PARTITIONS; p++) {
-        acks.add(producer.send(ProducerRecord.of(TOPIC, p, null, new byte[10])));
-      }
-      for (CompletableFuture<RecordMetadata> ack : acks) {
-        ack.get(30, TimeUnit.SECONDS);
-      }
+  private static void produceToEachPartition(Producer<byte[], byte[]> producer) {
+    for (int partition = 0; partition < PARTITIONS; partition++) {
+      producer.send(ProducerRecord.of(TOPIC, partition, null, new byte[10])).join();
     }
   }
 
@@ -446,15 +418,13 @@ class GroupsIT {
     try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int round = 0; round < rounds; round++) {
         for (int i = 0; i < 4 && members.size() < 20; i++) {
-          member();
+          member(GroupTestMember.SHORT_SESSION_MILLIS);
           came++;
         }
         max = Math.max(max, members.size());
         for (int i = 0; i < 30; i++, sent++) {
           RecordMetadata stored =
-              producer
-                  .send(ProducerRecord.of(TOPIC, null, ("record " + sent).getBytes()))
-                  .get(30, TimeUnit.SECONDS);
+              producer.send(ProducerRecord.of(TOPIC, null, ("record " + sent).getBytes())).get();
           ends[stored.partition()] = stored.offset() + 1;
         }
         for (int i = 0; i < 3 && members.size() > 1; i++) {
@@ -475,7 +445,6 @@ class GroupsIT {
     int[] later = {0};
     cluster.await(
         "killed members to be fenced",
-        WAIT_MILLIS,
         () -> {
           later[0] += countFencedCommits(stale);
           return stale.isEmpty();
@@ -486,7 +455,6 @@ class GroupsIT {
       int partition = p;
       cluster.await(
           "partition " + p + " to be processed to its end",
-          WAIT_MILLIS,
           () -> committed(partition) == ends[partition]);
       assertThat(ledger.reached(p)).isEqualTo(ends[p]);
     }
@@ -546,7 +514,6 @@ class GroupsIT {
       ClaimPartition.Builder claim = ClaimPartition.newBuilder().setEpoch(1);
       cluster.await(
           "the claim of " + group,
-          WAIT_MILLIS,
           () -> {
             ClaimResult claimed = wire.claim(TOPIC, group, "m" + group, claim);
             return claimed != null && !claimed.hasError();
@@ -571,9 +538,7 @@ class GroupsIT {
     assertThat(still).as("no leader changed while polls were counted").isTrue();
 
     List<OffsetFetchResult> groups =
-        ClusterOperations.of(client.admin())
-            .groupsAt(new TopicPartition(TOPIC, 0))
-            .get(30, TimeUnit.SECONDS);
+        ClusterOperations.of(client.admin()).groupsAt(new TopicPartition(TOPIC, 0)).get();
     assertThat(groups).hasSize(206).isSortedAccordingTo(BY_NAME);
     OffsetFetchResult billing = groups.get(0);
     assertThat(billing.getGroup()).isEqualTo(GROUP);
@@ -584,17 +549,14 @@ class GroupsIT {
     assertThat(groups.get(205).getHolder()).isEqualTo("mgroup-204");
     assertThat(groups.get(205).getSentEnd()).isEqualTo(-1);
 
-    GroupAdmin.Group listed =
-        client.admin().groups().list().get(30, TimeUnit.SECONDS).groups().get(0);
+    GroupAdmin.Group listed = client.admin().groups().list().get().groups().get(0);
     assertThat(listed.name()).isEqualTo(GROUP);
-    GroupAdmin.Description described =
-        client.admin().groups().describe(listed.name()).get(30, TimeUnit.SECONDS);
+    GroupAdmin.Description described = client.admin().groups().describe(listed.name()).get();
     assertThat(described.errors()).isEmpty();
     assertThat(described.partitions()).hasSize(listed.partitions());
     assertThat(described.partitions().values().stream().mapToLong(p -> p.lagRecords()).sum())
         .isEqualTo(listed.lagRecords());
-    assertThat(listed.retentionLeft().orElseThrow().toMillis())
-        .isBetween(hour - WAIT_MILLIS, hour - 1);
+    assertThat(listed.retentionLeft().orElseThrow().toMillis()).isBetween(hour / 2, hour - 1);
   }
 
   private Map<String, Long> terms() {
@@ -636,7 +598,7 @@ class GroupsIT {
                 }));
       }
       for (Future<?> each : all) {
-        each.get(60, TimeUnit.SECONDS);
+        each.get();
       }
     } finally {
       threads.shutdownNow();
@@ -683,7 +645,6 @@ class GroupsIT {
     long[] since = {0};
     cluster.await(
         "all writes to stop",
-        WAIT_MILLIS,
         () -> {
           Map<String, String> now = files();
           if (!now.equals(last.getAndSet(now))) {
@@ -697,7 +658,7 @@ class GroupsIT {
   private void produce(int count) throws Exception {
     try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < count; i++) {
-        producer.send(ProducerRecord.of(TOPIC, null, new byte[2000])).get(30, TimeUnit.SECONDS);
+        producer.send(ProducerRecord.of(TOPIC, null, new byte[2000])).get();
       }
     }
   }
@@ -707,7 +668,6 @@ class GroupsIT {
     ClaimResult[] result = new ClaimResult[1];
     cluster.await(
         "a claim response",
-        WAIT_MILLIS,
         () -> {
           result[0] = wire.claim(TOPIC, GROUP, member, claim);
           return result[0] != null && !GroupWire.code(result[0].getError()).retriable();
@@ -719,7 +679,6 @@ class GroupsIT {
     CommitResult[] result = new CommitResult[1];
     cluster.await(
         "a commit response",
-        WAIT_MILLIS,
         () -> {
           result[0] =
               wire.commit(

@@ -16,13 +16,11 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Grows a topic from six partitions under load, while the controller and leaders are killed. */
 @Tag("faults")
-@Timeout(300)
 class GrowthFaultsIT extends ConsumerGroupFixture {
   private static final int KEYS = 200;
 
@@ -39,7 +37,7 @@ class GrowthFaultsIT extends ConsumerGroupFixture {
   void consumerGroupKeepsKeyOrder(int partitions) throws Exception {
     createTopic(6);
     for (int i = 0; i < 3; i++) {
-      newClient().subscribe(config().sessionTimeout(LONG).workers(4).build(), this::handle);
+      newClient().subscribe(config().workers(4).build(), this::handle);
     }
     growWithKills(partitions);
   }
@@ -69,19 +67,17 @@ class GrowthFaultsIT extends ConsumerGroupFixture {
     try {
       awaitProgress();
       client.admin().alterTopic(topic, TopicChange.builder().partitions(partitions).build());
-      int controller = await().atMost(LONG).until(this::controller, id -> id > 0);
+      int controller = await().until(this::controller, id -> id > 0);
       // The first barrier is the start of the pause that other leaders have to end.
-      await().atMost(LONG).pollInterval(Duration.ofMillis(1)).until(this::hasBarrier);
+      await().pollInterval(Duration.ofMillis(1)).until(this::hasBarrier);
       cluster.kill(controller);
       await()
-          .atMost(LONG)
           .ignoreExceptions()
           .until(
               () -> client.admin().describeTopic(topic).join().partitions().size() == partitions);
       cluster.start(controller);
       for (int partition : List.of(1, partitions - 1)) {
-        int leader =
-            await().atMost(LONG).until(() -> cluster.leaderOf(topic, partition), id -> id > 0);
+        int leader = await().until(() -> cluster.leaderOf(topic, partition), id -> id > 0);
         cluster.kill(leader);
         awaitProgress();
         cluster.start(leader);
@@ -93,7 +89,7 @@ class GrowthFaultsIT extends ConsumerGroupFixture {
     }
     int sent = load.get();
     mayHandle.release(2 * BACKLOG);
-    await().atMost(LONG).until(() -> versions.count() >= sent);
+    await().until(() -> versions.count() >= sent);
     versions.verify(sent);
     // All brokers may have new ports, which the idle client has not learned.
     var ends =
@@ -135,6 +131,6 @@ class GrowthFaultsIT extends ConsumerGroupFixture {
 
   private void awaitProgress() {
     int target = versions.count() + BACKLOG;
-    await().atMost(LONG).until(() -> versions.count() >= target);
+    await().until(() -> versions.count() >= target);
   }
 }

@@ -4,11 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.client.ClientConfig;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.consumer.AckMode;
-import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.Ordering;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.internal.inspect.GroupDiagnosis;
@@ -38,10 +38,16 @@ class GrowthIT extends ConsumerGroupFixture {
     createTopic(2);
     var producer = newClient().producer();
     var idleProducer = newClient().producer();
-    var reader = newClient().reader();
+    // The reader must notice the growth without a periodic refresh of its metadata.
+    var reader =
+        newClient(
+                ClientConfig.builder(cluster.bootstrap())
+                    .metadataMaxAge(Duration.ofHours(1))
+                    .build())
+            .reader();
     reader.assignAll(topic);
     KeyVersions versions = new KeyVersions();
-    newClient().subscribe(stableConfig().build(), versions::see);
+    newClient().subscribe(config().build(), versions::see);
     updateAllKeys(idleProducer);
     updateAllKeys(producer);
 
@@ -51,11 +57,9 @@ class GrowthIT extends ConsumerGroupFixture {
         .isPositive();
 
     int total = 3 * KEYS + 1;
-    await().atMost(LONG).until(() -> versions.count() >= total);
+    await().until(() -> versions.count() >= total);
     versions.verify(total);
-    // Less than the metadata's maximum age, after which the reader would refresh it anyway.
     await()
-        .atMost(LONG.dividedBy(2))
         .until(
             () -> {
               reader.poll(Duration.ZERO).forEach(this::see);
@@ -70,9 +74,8 @@ class GrowthIT extends ConsumerGroupFixture {
     partitions(4).forEach(partition -> start.put(partition, 0L));
     for (int pass = 0; pass < 2; pass++) {
       KeyVersions versions = new KeyVersions();
-      try (var consumer = client.consumer(stableConfig().build())) {
+      try (var consumer = client.consumer(config().build())) {
         await()
-            .atMost(LONG)
             .until(
                 () -> {
                   consumer.poll(Duration.ZERO).forEach(versions::see);
@@ -88,31 +91,29 @@ class GrowthIT extends ConsumerGroupFixture {
   void waitIsExplainedAndEndsWhenTheOlderRecordsAreDeleted() throws Exception {
     produceWhileGrowing(1, 2);
     AtomicInteger fromNewPartition = new AtomicInteger();
-    var neverAcks = stableConfig().ackMode(AckMode.MANUAL).ordering(Ordering.NONE).build();
+    var neverAcks = config().ackMode(AckMode.MANUAL).ordering(Ordering.NONE).build();
     client.subscribe(neverAcks, record -> fromNewPartition.addAndGet(record.partition()));
 
-    await().atMost(LONG).ignoreExceptions().untilAsserted(() -> assertThat(why()).contains(HOLD));
+    await().ignoreExceptions().untilAsserted(() -> assertThat(why()).contains(HOLD));
     assertThat(fromNewPartition).hasValue(0);
 
     client.admin().deleteRecords(new TopicPartition(topic, 0), KEYS).join();
-    await().atMost(LONG).until(() -> fromNewPartition.get() > 0);
+    await().until(() -> fromNewPartition.get() > 0);
     assertThat(why()).doesNotContain(HOLD);
   }
 
   @Test
   void groupAtLatestSkipsOldBarriersAndReadsLaterPartitionsFromTheStart() throws Exception {
     produceWhileGrowing(1, 2);
-    var config = stableConfig().start(OffsetSpec.latest()).build();
+    var config = config().start(OffsetSpec.latest()).build();
     try (var first = client.subscribe(config, this::see)) {
-      await().atMost(LONG).until(() -> first.assignment().size() == 2);
+      await().until(() -> first.assignment().size() == 2);
     }
     grow(3);
     updateAllKeys(client.producer());
 
     client.subscribe(config, this::see);
-    await()
-        .atMost(LONG)
-        .untilAsserted(() -> assertThat(List.copyOf(seen)).hasSize(KEYS).containsOnly("3"));
+    await().untilAsserted(() -> assertThat(List.copyOf(seen)).hasSize(KEYS).containsOnly("3"));
   }
 
   @Test
@@ -135,13 +136,12 @@ class GrowthIT extends ConsumerGroupFixture {
     updateAllKeys(producer);
 
     await()
-        .atMost(LONG)
         .untilAsserted(
             () ->
                 assertThat(queues.describe(group).join().partitions())
                     .anyMatch(partition -> partition.problem().equals(HOLD)));
     resume.countDown();
-    await().atMost(LONG).until(() -> versions.count() >= 2 * KEYS);
+    await().until(() -> versions.count() >= 2 * KEYS);
     versions.verify(2 * KEYS);
   }
 
@@ -152,10 +152,6 @@ class GrowthIT extends ConsumerGroupFixture {
     assertThatThrownBy(() -> grow(0)).hasMessageContaining("from 2 to 0");
     assertThatThrownBy(() -> grow(1001)).hasMessageContaining("2 to 1000");
     grow(2);
-  }
-
-  private ConsumerConfig.Builder stableConfig() {
-    return config().sessionTimeout(LONG);
   }
 
   private List<String> why() {

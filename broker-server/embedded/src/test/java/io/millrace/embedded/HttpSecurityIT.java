@@ -28,7 +28,6 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -37,10 +36,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 /**
  * Checks logins and ACLs on the HTTP listener. The name of every protected resource has "payroll".
  */
-@Timeout(180)
 class HttpSecurityIT {
   private static final Path SOURCES = Path.of("../http/src/main/java/io/millrace/http");
-  private static final Duration TIMEOUT = Duration.ofSeconds(90);
 
   @TempDir private static Path directory;
   private static SecureCluster secure;
@@ -116,9 +113,7 @@ class HttpSecurityIT {
 
   private static void assertFiltered(String path) {
     assertNeedsLogin(path);
-    await()
-        .atMost(TIMEOUT)
-        .untilAsserted(() -> assertThat(expect(200, path, "owner")).contains("payroll"));
+    await().untilAsserted(() -> assertThat(expect(200, path, "owner")).contains("payroll"));
     assertThat(expect(200, path, "stranger")).doesNotContain("payroll");
   }
 
@@ -163,9 +158,7 @@ class HttpSecurityIT {
   @Test
   void failedLoginsAreLimitedAndLogged() {
     secure.addUser("target");
-    await()
-        .atMost(TIMEOUT)
-        .until(() -> get(http, "/", basic("target", "guess")).body().contains("too many"));
+    await().until(() -> get(http, "/", basic("target", "guess")).body().contains("too many"));
     assertThat(expect(200, "/api/events", "monitor"))
         .contains("Login as target")
         .doesNotContain("guess");
@@ -213,7 +206,6 @@ class HttpSecurityIT {
     }
     return await()
         .pollDelay(Duration.ZERO)
-        .atMost(TIMEOUT)
         .until(
             () -> client.send(request.build(), HttpResponse.BodyHandlers.ofString()),
             response -> response.statusCode() != 503);

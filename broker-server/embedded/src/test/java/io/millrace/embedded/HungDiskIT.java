@@ -6,27 +6,21 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.Gauge;
-import java.time.Duration;
 import java.util.Arrays;
-import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /**
  * Hangs a leader's fsyncs while its heartbeats continue: an append's in one partition and a
  * checkpoint's in another. Hard state writes still work, because brokers in one JVM share those
  * threads.
  */
-@Timeout(180)
 @Tag("faults")
 class HungDiskIT extends DiskFaultCluster {
 
@@ -34,7 +28,6 @@ class HungDiskIT extends DiskFaultCluster {
 
   HungDiskIT() {
     super(11);
-    electionTimeoutMillis = 5000; // Avoid elections caused by a busy machine.
     retentionCheckMillis = 50;
     deleteDelayMillis = 60_000;
   }
@@ -47,14 +40,12 @@ class HungDiskIT extends DiskFaultCluster {
     CountDownLatch diskResumes = new CountDownLatch(1);
     CountDownLatch stateMachineWaits = new CountDownLatch(1);
     try (MillraceClient client = connect();
-        Producer<byte[], byte[]> producer =
-            client.producer(
-                ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(60)).build())) {
+        Producer<byte[], byte[]> producer = client.producer()) {
       TopicSpec orders =
           TopicSpec.builder(ORDERS.topic()).partitions(1).replicas(3).fsync(FsyncPolicy.OS).build();
-      client.admin().createTopic(orders).get(30, TimeUnit.SECONDS);
-      cluster.await("orders led there too", WAIT_MILLIS, () -> ordersAreLedBy(hung));
-      producer.send(order()).get(60, TimeUnit.SECONDS);
+      client.admin().createTopic(orders).get();
+      Leaders.move(cluster, ORDERS.topic(), 0, hung);
+      producer.send(order()).get();
       disks
           .get(hung)
           .beforeSync(
@@ -68,35 +59,26 @@ class HungDiskIT extends DiskFaultCluster {
                 }
               });
       // Deleting a segment requires a checkpoint.
-      client.admin().deleteRecords(ORDERS, 1).get(30, TimeUnit.SECONDS);
+      client.admin().deleteRecords(ORDERS, 1).get();
       await(stateMachineWaits);
       CompletableFuture<RecordMetadata> inFlight = producer.send(order());
 
       produce(50);
       assertThat(unwrittenBytes(hung)).isPositive();
-      cluster.await("another leader", WAIT_MILLIS, () -> leader() != 0 && leader() != hung);
+      cluster.await("another leader", () -> leader() != 0 && leader() != hung);
       produce(50);
       readAll();
-      assertThat(inFlight.get(60, TimeUnit.SECONDS).offset()).isEqualTo(1);
+      assertThat(inFlight.get().offset()).isEqualTo(1);
       assertThat(unwrittenBytes(hung)).as("still on the heap").isPositive();
     } finally {
       diskResumes.countDown();
     }
-    cluster.await("released budget", WAIT_MILLIS, () -> unwrittenBytes(hung) == 0);
+    cluster.await("released budget", () -> unwrittenBytes(hung) == 0);
     assertWhole();
   }
 
   private static ProducerRecord<byte[], byte[]> order() {
     return ProducerRecord.of(ORDERS.topic(), new byte[10]);
-  }
-
-  private boolean ordersAreLedBy(int broker) {
-    int leader = cluster.leaderOf(ORDERS.topic(), 0);
-    if (leader != 0 && leader != broker) {
-      UUID topic = cluster.broker(leader).metadata().state().topic(ORDERS.topic()).id();
-      cluster.broker(leader).moveLeader(topic, 0, broker).join();
-    }
-    return leader == broker;
   }
 
   private static void await(CountDownLatch latch) {

@@ -14,11 +14,9 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests periodic fsync with several logs. */
-@Timeout(120)
 class IntervalSyncIT {
 
   @TempDir Path directory;
@@ -43,11 +41,8 @@ class IntervalSyncIT {
       for (String topic : new String[] {"orders", "payments"}) {
         TopicSpec.Builder spec =
             TopicSpec.builder(topic).partitions(1).replicas(1).fsync(FsyncPolicy.INTERVAL);
-        client
-            .admin()
-            .createTopic(spec.fsyncInterval(Duration.ofMillis(50)).build())
-            .get(30, TimeUnit.SECONDS);
-        producer.send(ProducerRecord.of(topic, new byte[10])).get(30, TimeUnit.SECONDS);
+        client.admin().createTopic(spec.fsyncInterval(Duration.ofMillis(50)).build()).get();
+        producer.send(ProducerRecord.of(topic, new byte[10])).get();
       }
       await(both);
     }
@@ -56,7 +51,7 @@ class IntervalSyncIT {
   /** Blocks each fsync until the other has started. */
   private static void await(CountDownLatch both) {
     try {
-      if (!both.await(30, TimeUnit.SECONDS)) {
+      if (!both.await(EmbeddedCluster.WAIT_MILLIS, TimeUnit.MILLISECONDS)) {
         throw new AssertionError("one log is synced only after the other");
       }
     } catch (InterruptedException e) {

@@ -34,12 +34,10 @@ import org.apache.kafka.common.errors.UnsupportedVersionException;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Apache Kafka's admin client against one broker, whose metadata is never stale. */
-@Timeout(120)
 @EmbeddedMillrace(brokers = 1, kafka = true)
 class KafkaAdminIT {
 

@@ -37,13 +37,11 @@ import org.apache.kafka.common.serialization.StringSerializer;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Apache Kafka's Java producer and consumer against three brokers. */
-@Timeout(180)
 class KafkaClientsIT {
 
   private static final Duration PATIENCE = Duration.ofSeconds(90);
@@ -58,8 +56,13 @@ class KafkaClientsIT {
 
   @BeforeAll
   static void start() throws IOException {
+    // One test isolates a leader, which must then be replaced.
     cluster =
-        EmbeddedCluster.builder().kafka().setting("raft.election.timeout.millis", 2000).start();
+        EmbeddedCluster.builder()
+            .kafka()
+            .stableLeaders(false)
+            .setting("leader.balancing.enabled", false)
+            .start();
     client = MillraceClient.connect(cluster.bootstrapServers());
   }
 
@@ -112,7 +115,7 @@ class KafkaClientsIT {
     String topic = createTopic(fault, 3);
     List<Future<RecordMetadata>> acks = new ArrayList<>();
     List<ConsumerRecord<String, String>> read = new ArrayList<>();
-    int leader = await().atMost(PATIENCE).until(() -> cluster.leaderOf(topic, 0), id -> id != 0);
+    int leader = await().until(() -> cluster.leaderOf(topic, 0), id -> id != 0);
     try (var producer = producer(Map.of("batch.size", 256, "request.timeout.ms", 5000));
         var consumer = consumer(topic, 3)) {
       for (int i = 0; i < 6000; i++) {

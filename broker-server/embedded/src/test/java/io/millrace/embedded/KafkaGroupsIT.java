@@ -50,12 +50,10 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Consumer groups with stock kafka-clients, and their interplay with native clients. */
-@Timeout(180)
 class KafkaGroupsIT {
 
   private static final int PARTITIONS = 4;
@@ -344,11 +342,7 @@ class KafkaGroupsIT {
   }
 
   private static void until(Callable<Boolean> condition) {
-    await()
-        .pollInSameThread()
-        .pollInterval(Duration.ofMillis(10))
-        .atMost(Duration.ofMinutes(1))
-        .until(condition);
+    await().pollInSameThread().pollInterval(Duration.ofMillis(10)).until(condition);
   }
 
   private ConsumerGroupDescription describe() throws Exception {

@@ -53,14 +53,12 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Checks logins and ACLs on the Kafka listener, with single requests and with real clients. */
-@Timeout(180)
 class KafkaSecurityIT {
   private static final Set<Errors> DENIALS =
       Set.of(
@@ -195,7 +193,7 @@ class KafkaSecurityIT {
     secure.addUser("auto", Acl.topic("auto", WRITE, "auto*"), Acl.topic("auto", ADMIN, "auto.own"));
     assertThat(errors("auto", metadata("auto.other")))
         .containsExactly(Errors.UNKNOWN_TOPIC_OR_PARTITION);
-    await().atMost(TIMEOUT).until(() -> errors("auto", metadata("auto.own")).isEmpty());
+    await().until(() -> errors("auto", metadata("auto.own")).isEmpty());
   }
 
   @Test
@@ -214,9 +212,7 @@ class KafkaSecurityIT {
   }
 
   private static void awaitDisconnect(KafkaSocket socket) {
-    await()
-        .atMost(TIMEOUT)
-        .untilAsserted(() -> assertDisconnects(socket, new DescribeClusterRequestData()));
+    await().untilAsserted(() -> assertDisconnects(socket, new DescribeClusterRequestData()));
   }
 
   @Test
@@ -346,7 +342,6 @@ class KafkaSecurityIT {
     secure.admin().admin().createTopic(TopicSpec.of(name, 1, 1)).join();
     await()
         .pollDelay(Duration.ZERO)
-        .atMost(TIMEOUT)
         .until(() -> errors(SecureCluster.ADMIN, KafkaRule.commit(name, name)).isEmpty());
   }
 

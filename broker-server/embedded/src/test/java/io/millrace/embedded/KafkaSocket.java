@@ -26,7 +26,7 @@ final class KafkaSocket implements AutoCloseable {
   KafkaSocket(SecureCluster secure) throws Exception {
     int port = secure.cluster().broker(1).kafkaAddress().port();
     socket = secure.sslContext().getSocketFactory().createSocket("127.0.0.1", port);
-    socket.setSoTimeout(60_000);
+    socket.setSoTimeout((int) EmbeddedCluster.WAIT_MILLIS);
     socket.setTcpNoDelay(true);
   }
 

@@ -58,12 +58,10 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Sends the Kafka listener requests that the Java client would not send. */
-@Timeout(120)
 class KafkaWireIT {
 
   private static EmbeddedCluster cluster;
@@ -99,7 +97,7 @@ class KafkaWireIT {
   @BeforeEach
   void connect() throws IOException {
     socket = new Socket("127.0.0.1", cluster.broker(1).kafkaAddress().port());
-    socket.setSoTimeout(60_000);
+    socket.setSoTimeout((int) EmbeddedCluster.WAIT_MILLIS);
     socket.setTcpNoDelay(true);
   }
 

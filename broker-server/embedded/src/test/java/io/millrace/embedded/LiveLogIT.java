@@ -21,17 +21,14 @@ import java.nio.file.attribute.FileTime;
 import java.time.Duration;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Runs the log commands against brokers under load. */
-@Timeout(180)
 @Tag("faults")
 class LiveLogIT {
   private static final String TOPIC = "busy";
@@ -76,11 +73,11 @@ class LiveLogIT {
                     .replicas(3)
                     .segmentBytes(256 * 1024)
                     .build())
-            .get(30, TimeUnit.SECONDS);
+            .get();
         Thread sender = new Thread(() -> send(producer, stopping, acked), "sender");
         sender.start();
         try {
-          cluster.await("some load", 30_000, () -> acked.get() > 2000);
+          cluster.await("some load", () -> acked.get() > 2000);
           for (int check = 0; check < ROUNDS; check++) {
             long before = acked.get();
             int id = 1 + check % 3;
@@ -92,7 +89,7 @@ class LiveLogIT {
             }
             isOk(terminal, cluster.dataDirectory(id));
             long looked = before;
-            cluster.await("more load", 30_000, () -> acked.get() > looked);
+            cluster.await("more load", () -> acked.get() > looked);
           }
           dumpsToTheEnd(terminal, cluster.dataDirectory(1));
         } finally {
@@ -102,7 +99,6 @@ class LiveLogIT {
       }
       cluster.await(
           "everything on all brokers",
-          30_000,
           () -> cluster.ids().stream().allMatch(id -> recordsOf(cluster, id) >= acked.get()));
       for (int id : cluster.ids()) {
         cluster.stop(id);
@@ -124,7 +120,7 @@ class LiveLogIT {
         producer
             .sendBlocking(
                 ProducerRecord.of(TOPIC, Long.toString(number).getBytes(), value),
-                Duration.ofSeconds(10))
+                Duration.ofMinutes(3))
             .whenComplete((ack, failure) -> acked.addAndGet(failure == null ? 1 : 0));
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();

@@ -41,11 +41,7 @@ class LoginIT {
 
   @Test
   void deletedUserStaysDeletedAndResetAdministratorCanRecoverTheCluster() throws Exception {
-    cluster =
-        EmbeddedCluster.builder()
-            .setting("raft.election.timeout.millis", 3000)
-            .admin("first", PASSWORD)
-            .start();
+    cluster = EmbeddedCluster.builder().admin("first", PASSWORD).start();
     try (RawSession first = RawSession.loggedIn(cluster, 1, "first")) {
       assertThat(first.tryAlter("first", "delete: true")).isEqualTo(ErrorCode.REJECTED);
       first.addUser("second", "ADMIN CLUSTER");
@@ -61,9 +57,7 @@ class LoginIT {
     // Broker 3 misses the deletion, and restarts alone with the file from its formatting.
     cluster.stop(3);
     try (RawSession second = RawSession.loggedIn(cluster, 2, "second")) {
-      await()
-          .atMost(Duration.ofMinutes(1))
-          .until(() -> second.tryAlter("first", "delete: true") == ErrorCode.UNKNOWN_USER);
+      await().until(() -> second.tryAlter("first", "delete: true") == ErrorCode.UNKNOWN_USER);
     }
     cluster.kill(1);
     cluster.kill(2);
@@ -82,7 +76,6 @@ class LoginIT {
     assertThat(login(3, "rescuer", "wrong")).isEqualTo(UNAUTHENTICATED);
     try (RawSession rescuer = RawSession.loggedIn(cluster, 3, "rescuer")) {
       await()
-          .atMost(Duration.ofMinutes(1))
           .until(() -> rescuer.call(ApiKind.RECOVER_GROUP, "lost: [1, 2]").contains("chosen: 3"));
       rescuer.send(ApiKind.RECOVER_GROUP, "lost: [1, 2] cluster_id: '" + cluster.clusterId() + "'");
       assertThat(loginWhenReady(3, "second", PASSWORD)).isEqualTo(NONE);
@@ -104,7 +97,6 @@ class LoginIT {
     adminFile(1).write("admin", "пароль".toCharArray(), true);
     cluster.start(1);
     await()
-        .atMost(Duration.ofMinutes(1))
         .until(() -> Files.notExists(cluster.dataDirectory(1).resolve(DataLayout.PENDING_ADMIN)));
     assertThat(login(1, "admin", PASSWORD)).isEqualTo(UNAUTHENTICATED);
     assertThat(login(1, "admin", "пароль")).isEqualTo(NONE);
@@ -151,10 +143,7 @@ class LoginIT {
     try (RawClient idle = new RawClient(HostPort.parse(cluster.addressOf(1)).resolve())) {
       new RawSession(idle).send(ApiKind.HELLO, "min_version: 1 max_version: 1");
       // Each check skips one byte of the response.
-      await()
-          .pollInterval(Duration.ofMillis(1))
-          .atMost(Duration.ofMinutes(1))
-          .until(idle::isClosed);
+      await().pollInterval(Duration.ofMillis(1)).until(idle::isClosed);
     }
   }
 
@@ -185,9 +174,7 @@ class LoginIT {
   }
 
   private ErrorCode loginWhenReady(int broker, String user, String password) {
-    return await()
-        .atMost(Duration.ofMinutes(1))
-        .until(() -> login(broker, user, password), code -> code != NOT_READY);
+    return await().until(() -> login(broker, user, password), code -> code != NOT_READY);
   }
 
   private String saltOf(int broker, String user) throws IOException {

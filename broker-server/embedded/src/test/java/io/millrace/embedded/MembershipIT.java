@@ -26,36 +26,29 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeSet;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Tests reassignment, decommissioning and disk replacement under load. */
-@Timeout(value = 120, unit = TimeUnit.SECONDS)
 class MembershipIT {
 
-  private static final Duration LIMIT = Duration.ofSeconds(60);
+  private static final Duration LIMIT = Duration.ofMillis(EmbeddedCluster.WAIT_MILLIS);
 
   private static EmbeddedCluster start(int brokers) throws Exception {
     return EmbeddedCluster.builder().brokers(brokers).start();
   }
 
   private static MillraceClient connect(EmbeddedCluster cluster) {
-    return MillraceClient.connect(
-        ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(5)).build());
+    return MillraceClient.connect(cluster.bootstrapServers());
   }
 
   private static void create(EmbeddedCluster cluster, String topic, int partitions, int replicas)
       throws Exception {
     try (MillraceClient client = connect(cluster)) {
-      client
-          .admin()
-          .createTopic(TopicSpec.of(topic, partitions, replicas))
-          .get(30, TimeUnit.SECONDS);
+      client.admin().createTopic(TopicSpec.of(topic, partitions, replicas)).get();
     }
   }
 
@@ -71,7 +64,7 @@ class MembershipIT {
   private static void submit(EmbeddedCluster cluster, MetadataCommand command) throws Exception {
     int running = cluster.ids().stream().filter(cluster::isRunning).findFirst().orElseThrow();
     MetadataResult result =
-        cluster.broker(running).metadata().submit(command, 20_000).get(30, TimeUnit.SECONDS);
+        cluster.broker(running).metadata().submit(command, EmbeddedCluster.WAIT_MILLIS).get();
     assertThat(MetadataResults.isDone(result)).as(result.getErrorText()).isTrue();
   }
 
@@ -87,7 +80,6 @@ class MembershipIT {
   /** Waits until the partition has exactly these healthy members and no pending removals. */
   private static void awaitSettled(EmbeddedCluster cluster, String topic, int p, Integer... at) {
     Awaitility.await()
-        .atMost(LIMIT)
         .untilAsserted(
             () -> {
               PartitionEntry entry = partition(cluster, topic, p);
@@ -135,11 +127,11 @@ class MembershipIT {
       Integer[] to = {others.first(), others.last(), old.last()};
       try (MillraceClient client = connect(cluster);
           SteadyLoad load = new SteadyLoad(client, "orders")) {
-        cluster.await("records", 30_000, () -> load.acked() > 200);
+        cluster.await("records", () -> load.acked() > 200);
         retarget(cluster, "orders", 0, to);
         awaitSettled(cluster, "orders", 0, to);
         int moved = load.acked();
-        cluster.await("records after the move", 30_000, () -> load.acked() > moved + 200);
+        cluster.await("records after the move", () -> load.acked() > moved + 200);
         load.stop(cluster);
         assertThat(load.failures()).isEmpty();
         load.verify(client);
@@ -158,7 +150,7 @@ class MembershipIT {
       create(cluster, "orders", 1, 3);
       try (MillraceClient client = connect(cluster);
           SteadyLoad load = new SteadyLoad(client, "orders")) {
-        cluster.await("records", 30_000, () -> load.acked() > 100);
+        cluster.await("records", () -> load.acked() > 100);
         TreeSet<Integer> at = new TreeSet<>();
         partition(cluster, "orders", 0).voters().forEach(r -> at.add(r.broker()));
         for (int victim : cluster.ids()) {
@@ -174,7 +166,7 @@ class MembershipIT {
           at.addAll(to);
         }
         int moved = load.acked();
-        cluster.await("records after the moves", 30_000, () -> load.acked() > moved + 100);
+        cluster.await("records after the moves", () -> load.acked() > moved + 100);
         load.stop(cluster);
         assertThat(load.failures()).isEmpty();
         load.verify(client);
@@ -197,7 +189,6 @@ class MembershipIT {
       retarget(cluster, "orders", 0, to.toArray(Integer[]::new));
       cluster.await(
           "the target at all brokers",
-          10_000,
           () -> partition(cluster, "orders", 0).previousBrokers().equals(at));
       submit(cluster, MetadataCommands.cancelTargets(List.of()));
       cluster.start(away);
@@ -214,11 +205,11 @@ class MembershipIT {
       int to = at % 3 + 1;
       try (MillraceClient client = connect(cluster);
           SteadyLoad load = new SteadyLoad(client, "single")) {
-        cluster.await("records", 30_000, () -> load.acked() > 100);
+        cluster.await("records", () -> load.acked() > 100);
         retarget(cluster, "single", 0, to);
         awaitSettled(cluster, "single", 0, to);
         int moved = load.acked();
-        cluster.await("records after the move", 30_000, () -> load.acked() > moved + 100);
+        cluster.await("records after the move", () -> load.acked() > moved + 100);
         load.stop(cluster);
         assertThat(load.failures()).isEmpty();
         load.verify(client);
@@ -245,7 +236,6 @@ class MembershipIT {
   private static void awaitMetadata(
       EmbeddedCluster cluster, List<Integer> voters, List<Integer> learners) {
     Awaitility.await()
-        .atMost(LIMIT)
         .untilAsserted(
             () -> {
               PartitionEntry group = state(cluster).metadataGroup();
@@ -285,7 +275,7 @@ class MembershipIT {
       create(cluster, "orders", 4, 3);
       try (MillraceClient client = connect(cluster);
           SteadyLoad load = new SteadyLoad(client, "orders")) {
-        cluster.await("records", 30_000, () -> load.acked() > 100);
+        cluster.await("records", () -> load.acked() > 100);
         cluster.join(4);
         awaitMetadata(cluster, List.of(1, 2, 3), List.of(4));
         // Decommission the metadata leader, which is the hardest case.
@@ -304,7 +294,7 @@ class MembershipIT {
         submit(cluster, MetadataCommands.forgetBroker(goes));
         awaitMetadata(cluster, stay, List.of());
         int moved = load.acked();
-        cluster.await("records after it all", 30_000, () -> load.acked() > moved + 100);
+        cluster.await("records after it all", () -> load.acked() > moved + 100);
         load.stop(cluster);
         assertThat(load.failures()).isEmpty();
       }
@@ -315,7 +305,7 @@ class MembershipIT {
   @Tag("faults")
   void decommissionShrinksTheMetadataGroup() throws Exception {
     try (EmbeddedCluster cluster = start(5)) {
-      cluster.await("all brokers", 30_000, () -> state(cluster).brokers().size() == 5);
+      cluster.await("all brokers", () -> state(cluster).brokers().size() == 5);
       submit(cluster, MetadataCommands.setDraining(5, true));
       awaitMetadata(cluster, List.of(1, 2, 3), List.of(4, 5));
       cluster.stop(5);
@@ -330,7 +320,7 @@ class MembershipIT {
       create(cluster, "orders", 3, 3);
       try (MillraceClient client = connect(cluster);
           SteadyLoad load = new SteadyLoad(client, "orders")) {
-        cluster.await("records", 30_000, () -> load.acked() > 100);
+        cluster.await("records", () -> load.acked() > 100);
         cluster.kill(2);
         cluster.wipe(2);
         cluster.start(2);
@@ -353,14 +343,14 @@ class MembershipIT {
       create(cluster, "orders", 1, 3);
       try (MillraceClient client = connect(cluster);
           SteadyLoad load = new SteadyLoad(client, "orders")) {
-        cluster.await("records", 30_000, () -> load.acked() > 100);
+        cluster.await("records", () -> load.acked() > 100);
         load.stop(cluster);
       }
       cluster.ids().forEach(cluster::kill);
       cluster.wipe(3);
       cluster.start(3);
       Awaitility.await()
-          .pollDelay(Duration.ofSeconds(2))
+          .during(Duration.ofSeconds(2))
           .until(() -> cluster.broker(3).metadataLeader() == 0);
       assertThat(cluster.broker(3).replicaStatus()).isEmpty();
       cluster.start(1);
@@ -381,19 +371,19 @@ class MembershipIT {
       cluster.kill(at);
       cluster.wipe(at);
       cluster.start(at);
-      cluster.await("its empty replica", 30_000, () -> status(cluster, at, group) != null);
-      try (MillraceClient client = connect(cluster)) {
+      cluster.await("its empty replica", () -> status(cluster, at, group) != null);
+      // The first two calls wait for the missing leader until they time out.
+      var impatient =
+          ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(10));
+      try (MillraceClient client = MillraceClient.connect(impatient.build())) {
         assertThat(client.admin().groups().delete("billing", false))
             .failsWithin(LIMIT)
             .withThrowableThat()
             .withMessageContaining("single-0");
-        assertThat(
-                ClusterOperations.of(client.admin())
-                    .describeGroup("billing")
-                    .get(30, TimeUnit.SECONDS))
+        assertThat(ClusterOperations.of(client.admin()).describeGroup("billing").get())
             .satisfies(
                 told -> assertThat(told.partitions()).singleElement().matches(p -> p.hasError()));
-        client.admin().deleteTopic("single").get(30, TimeUnit.SECONDS);
+        client.admin().deleteTopic("single").get();
         assertThat(client.admin().groups().delete("billing", false)).succeedsWithin(LIMIT);
       }
     }
@@ -404,8 +394,7 @@ class MembershipIT {
     cluster.kill(id);
     cluster.wipe(id);
     cluster.start(id);
-    cluster.await(
-        "the new metadata replica", 30_000, () -> cluster.broker(id).metadataLeader() != 0);
+    cluster.await("the new metadata replica", () -> cluster.broker(id).metadataLeader() != 0);
     awaitMetadata(cluster, List.of(1, 2, 3), learners);
   }
 
@@ -414,7 +403,6 @@ class MembershipIT {
       throws Exception {
     cluster.await(
         "broker " + leader + " to lead",
-        30_000,
         () -> {
           cluster.ids().stream()
               .filter(id -> id != leader && cluster.isRunning(id))
@@ -425,7 +413,6 @@ class MembershipIT {
     cluster.start(stopped);
     cluster.await(
         "broker " + stopped + " to register again",
-        30_000,
         () -> cluster.broker(stopped).metadata().state().index() > index);
     assertThat(cluster.fatalErrors()).isEmpty();
   }
@@ -436,7 +423,7 @@ class MembershipIT {
       cluster.join(4);
       awaitMetadata(cluster, List.of(1, 2, 3), List.of(4));
       cluster.await(
-          "the registry", 30_000, () -> cluster.broker(4).metadata().state().brokers().size() == 4);
+          "the registry", () -> cluster.broker(4).metadata().state().brokers().size() == 4);
       cluster.stop(4);
       replaceDisk(cluster, 2, List.of(4));
       assertRejoins(cluster, 4, 2);
@@ -450,7 +437,7 @@ class MembershipIT {
         EmbeddedCluster.builder().brokers(3).disks(id -> id == 3 ? disk : new LocalDisk());
     try (EmbeddedCluster cluster = options.start()) {
       cluster.await(
-          "the registry", 30_000, () -> cluster.broker(3).metadata().state().brokers().size() == 3);
+          "the registry", () -> cluster.broker(3).metadata().state().brokers().size() == 3);
       cluster.stop(3); // Writes the checkpoint.
       cluster.start(3);
       replaceDisk(cluster, 2, List.of());

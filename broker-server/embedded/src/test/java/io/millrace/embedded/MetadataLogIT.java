@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.net.RawClient;
-import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.common.ErrorCode;
@@ -16,22 +15,17 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Continuous metadata changes use bounded disk space. */
-@Timeout(300)
 @Tag("faults")
 class MetadataLogIT {
 
-  private static final long WAIT_MILLIS = 60_000;
   private static final long MIB = 1L << 20;
 
   /** The retained log, the active segment, pending deletions and a margin. */
@@ -146,19 +140,14 @@ class MetadataLogIT {
   }
 
   private void createTopic(String name) throws Exception {
-    try (MillraceClient client =
-        MillraceClient.connect(
-            ClientConfig.builder(cluster.bootstrap())
-                .requestTimeout(Duration.ofSeconds(30))
-                .build())) {
-      client.admin().createTopic(TopicSpec.of(name, 1, 3)).get(60, TimeUnit.SECONDS);
+    try (MillraceClient client = MillraceClient.connect(cluster.bootstrapServers())) {
+      client.admin().createTopic(TopicSpec.of(name, 1, 3)).get();
     }
   }
 
   private void awaitEqualStates(Integer... brokers) {
     cluster.await(
         "equal metadata",
-        WAIT_MILLIS,
         () -> {
           MetadataState first = cluster.broker(brokers[0]).metadata().state();
           return Stream.of(brokers)

@@ -51,7 +51,6 @@ abstract class MonitoredCluster {
             .http()
             .setting("kafka.listen", "127.0.0.1:0")
             .disks(disks::get)
-            .setting("raft.election.timeout.millis", 2000)
             .start();
   }
 
@@ -72,11 +71,11 @@ abstract class MonitoredCluster {
   }
 
   static void eventually(ThrowingRunnable assertion) {
-    await().pollInSameThread().atMost(Duration.ofSeconds(60)).untilAsserted(assertion);
+    await().pollInSameThread().untilAsserted(assertion);
   }
 
   HttpResponse<String> get(String url) {
-    var request = HttpRequest.newBuilder(URI.create(url)).timeout(Duration.ofSeconds(30)).build();
+    var request = HttpRequest.newBuilder(URI.create(url)).build();
     return http.sendAsync(request, HttpResponse.BodyHandlers.ofString()).join();
   }
 

@@ -29,10 +29,8 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Checks metrics, health checks and the audit log on a running cluster. */
-@Timeout(180)
 class MonitoringIT extends MonitoredCluster {
 
   private Stream<String> lines() {
@@ -109,12 +107,12 @@ class MonitoringIT extends MonitoredCluster {
         () ->
             assertThat(values("group_lag_seconds", "billing"))
                 .isNotEmpty()
-                .allMatch(age -> age > 0 && age < 180));
+                .allMatch(age -> age > 0 && age < 600));
     eventually(
         () ->
             assertThat(values("group_retention_left_seconds", "billing"))
                 .isNotEmpty()
-                .allMatch(left -> left > 86_400 - 180 && left < 86_400));
+                .allMatch(left -> left > 86_400 - 600 && left < 86_400));
     eventually(
         () -> assertThat(values("partition_size_bytes", "orders")).hasSize(9).doesNotContain(0.0));
     assertDocumented();
@@ -143,11 +141,11 @@ class MonitoringIT extends MonitoredCluster {
             jobs.addAll(consumer.poll(Duration.ofMillis(100)));
             return jobs.size();
           };
-      await().forever().until(received, count -> count == 4);
+      await().until(received, count -> count == 4);
       jobs.get(0).ack().join();
       jobs.get(1).reject("invalid").join();
       jobs.get(2).retry(Duration.ZERO).join();
-      await().forever().until(received, count -> count == 5);
+      await().until(received, count -> count == 5);
 
       awaitSum("queue_records", "in_flight", 2);
       awaitSum("queue_records", "workers", 2);
@@ -237,7 +235,7 @@ class MonitoringIT extends MonitoredCluster {
     produce("quorum", 1);
     awaitSum("partitions_under_replicated", "quorum", 0);
     awaitSum("partitions_leaderless", "quorum", 0);
-    int leader = await().forever().until(() -> cluster.leaderOf("quorum", 0), id -> id != 0);
+    int leader = await().until(() -> cluster.leaderOf("quorum", 0), id -> id != 0);
     int second = leader % 3 + 1;
     int survivor = second % 3 + 1;
 

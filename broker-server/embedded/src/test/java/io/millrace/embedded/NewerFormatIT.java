@@ -21,16 +21,13 @@ import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import java.util.zip.CRC32C;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A broker that finds a file of a newer format must fail to start without modifying anything. */
-@Timeout(120)
 class NewerFormatIT {
 
   @TempDir Path directory;
@@ -90,10 +87,8 @@ class NewerFormatIT {
         EmbeddedCluster.builder().brokers(1).directory(directory).start()) {
       try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
           Producer<byte[], byte[]> producer = client.producer()) {
-        client.admin().createTopic(TopicSpec.of("t", 1, 1)).get(30, TimeUnit.SECONDS);
-        producer
-            .send(ProducerRecord.of("t", null, "value".getBytes(StandardCharsets.UTF_8)))
-            .get(30, TimeUnit.SECONDS);
+        client.admin().createTopic(TopicSpec.of("t", 1, 1)).get();
+        producer.send(ProducerRecord.of("t", null, "value".getBytes(StandardCharsets.UTF_8))).get();
       }
       cluster.stop(1);
       Path data = cluster.dataDirectory(1);
@@ -110,7 +105,7 @@ class NewerFormatIT {
       assertRejected(cluster, find(data, "raft/meta/[0-9.]+\\.log"), NewerFormatIT::head);
 
       cluster.start(1);
-      cluster.await("a leader", 30_000, () -> cluster.leaderOf("t", 0) == 1);
+      cluster.await("a leader", () -> cluster.leaderOf("t", 0) == 1);
     }
   }
 

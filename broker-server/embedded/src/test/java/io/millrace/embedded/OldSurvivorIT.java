@@ -5,31 +5,25 @@ import static io.millrace.embedded.RecoveryIT.get;
 import static io.millrace.embedded.RecoveryIT.of;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.protocol.message.RecoverGroupResponse;
 import io.millrace.protocol.message.ReplicaRole;
 import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
-import java.util.concurrent.TimeUnit;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Tests unsafe recovery from a survivor that is outdated or was never a voter. */
-@Timeout(value = 180, unit = TimeUnit.SECONDS)
 @Tag("faults")
 class OldSurvivorIT {
 
-  private static final Duration LIMIT = Duration.ofSeconds(60);
   private static final String TOPIC = "orders";
 
   /**
@@ -38,15 +32,10 @@ class OldSurvivorIT {
    */
   @Test
   void clientsWithNewerMetadataFindSurvivor() throws Exception {
-    try (EmbeddedCluster cluster = EmbeddedCluster.builder().brokers(3).start()) {
-      try (MillraceClient client =
-              MillraceClient.connect(
-                  ClientConfig.builder(cluster.bootstrap())
-                      .requestTimeout(Duration.ofSeconds(40))
-                      .build());
-          Producer<byte[], byte[]> producer =
-              client.producer(
-                  ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(50)).build())) {
+    try (EmbeddedCluster cluster =
+        EmbeddedCluster.builder().brokers(3).stableLeaders(false).start()) {
+      try (MillraceClient client = MillraceClient.connect(cluster.bootstrapServers());
+          Producer<byte[], byte[]> producer = client.producer()) {
         Admin admin = client.admin();
         get(admin.createTopic(TopicSpec.of(TOPIC, 1, 3)));
         send(producer);
@@ -83,7 +72,6 @@ class OldSurvivorIT {
         get(client.admin().createTopic(TopicSpec.of("before", 1, 1)));
         cluster.await(
             "metadata on all",
-            LIMIT.toMillis(),
             () ->
                 List.of(4, 5).stream()
                     .allMatch(id -> cluster.broker(id).metadata().state().topic("before") != null));
@@ -91,13 +79,12 @@ class OldSurvivorIT {
       List.of(1, 2, 3).forEach(cluster::kill);
       try (MillraceClient client = connect(cluster, 4)) {
         Admin admin = client.admin();
-        Awaitility.await().atMost(LIMIT).until(() -> cluster.broker(4).metadataLeader() == 0);
+        Awaitility.await().until(() -> cluster.broker(4).metadataLeader() == 0);
         int chosen = recover(admin, cluster, 4, "", 1, 2, 3);
         get(admin.createTopic(TopicSpec.of(TOPIC, 1, 1)));
         for (int id : List.of(4, 5)) {
           cluster.await(
               "metadata on broker " + id,
-              LIMIT.toMillis(),
               () -> cluster.broker(id).metadata().state().topic(TOPIC) != null);
         }
         assertThat(cluster.broker(chosen).metadata().state().metadataGroup().voters())
@@ -126,7 +113,6 @@ class OldSurvivorIT {
   private static void moveLeader(EmbeddedCluster cluster, int to) throws Exception {
     UUID topic = cluster.broker(to).metadata().state().topic(TOPIC).id();
     Awaitility.await()
-        .atMost(LIMIT)
         .pollInterval(Duration.ofMillis(200))
         .until(
             () -> {

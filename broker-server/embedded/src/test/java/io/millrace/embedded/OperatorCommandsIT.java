@@ -9,9 +9,7 @@ import io.millrace.protocol.message.RebuildReplicaRequest;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(60)
 class OperatorCommandsIT {
 
   private static RawClient connect(InetSocketAddress address) throws IOException {
@@ -22,7 +20,7 @@ class OperatorCommandsIT {
   @Test
   void blockedCommandsDoNotDelayOtherRequests() throws Exception {
     try (EmbeddedCluster cluster = EmbeddedCluster.builder().brokers(3).start()) {
-      cluster.awaitMetadataLeader(20_000);
+      cluster.awaitMetadataLeader();
       cluster.stop(3);
       try (RawClient client = connect(cluster.broker(1).address())) {
         client.hello();

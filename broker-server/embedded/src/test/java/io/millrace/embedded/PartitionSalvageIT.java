@@ -21,19 +21,15 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Corrupts the same entry on all replicas, so that only an operator can restore availability. */
-@Timeout(240)
 @Tag("faults")
 class PartitionSalvageIT {
 
-  private static final long WAIT_MILLIS = 60_000;
   private static final int RECORDS = 300;
 
   @TempDir Path directory;
@@ -50,13 +46,13 @@ class PartitionSalvageIT {
     try (EmbeddedCluster closing = cluster) {
       assertThat(closing.ids()).hasSize(3);
       produce(RECORDS, true);
-      cluster.await("equal logs", WAIT_MILLIS, this::hasEqualSegments);
+      cluster.await("equal logs", this::hasEqualSegments);
       assertThat(salvage(1).get("keptToOffset").isJsonNull()).as("no replica is waiting").isTrue();
 
       for (int id : cluster.ids()) {
         flip(segments(id).get(0), 30_000);
       }
-      cluster.await("three waiting replicas", WAIT_MILLIS, () -> waiting(salvage(-1)) == 3);
+      cluster.await("three waiting replicas", () -> waiting(salvage(-1)) == 3);
       JsonObject plan = salvage(0);
       long kept = plan.get("keptToOffset").getAsLong();
       assertThat(kept).isBetween(10L, 60L);
@@ -69,7 +65,7 @@ class PartitionSalvageIT {
 
       TestTerminal.Finished executed = run("--accept-loss-from", Long.toString(kept));
       assertThat(executed.exitCode()).as(executed.err()).isZero();
-      cluster.await("healthy replicas", WAIT_MILLIS, this::allSound);
+      cluster.await("healthy replicas", this::allSound);
       assertThat(produce(1, false).get(0).offset())
           .as("offsets continue after the kept records")
           .isEqualTo(kept);
@@ -88,24 +84,25 @@ class PartitionSalvageIT {
     cluster =
         EmbeddedCluster.builder()
             .brokers(3)
+            .stableLeaders(false)
             .directory(directory)
             .setting("scrub.interval.millis", 300)
             .start();
     try (EmbeddedCluster closing = cluster) {
       assertThat(closing.ids()).hasSize(3);
       produce(RECORDS, true);
-      cluster.await("equal logs", WAIT_MILLIS, this::hasEqualSegments);
+      cluster.await("equal logs", this::hasEqualSegments);
       for (int id : cluster.ids()) {
         flip(segments(id).get(0), 30_000);
       }
-      cluster.await("three waiting replicas", WAIT_MILLIS, () -> waiting(salvage(-1)) == 3);
+      cluster.await("three waiting replicas", () -> waiting(salvage(-1)) == 3);
       long kept = salvage(0).get("keptToOffset").getAsLong();
 
       cluster.isolate(2); // Clients still reach it.
       TestTerminal.Finished executed = run("--accept-loss-from", Long.toString(kept));
       assertThat(executed.exitCode()).as(executed.err()).isZero();
       for (int id : List.of(1, 3)) {
-        cluster.await("wait for broker 2", WAIT_MILLIS, () -> step(id).contains("broker 2"));
+        cluster.await("wait for broker 2", () -> step(id).contains("broker 2"));
       }
       for (int id : List.of(1, 3)) {
         cluster.stop(id);
@@ -116,11 +113,10 @@ class PartitionSalvageIT {
       for (int id : List.of(1, 3)) {
         cluster.await(
             "permitted loss reported by broker " + id,
-            WAIT_MILLIS,
             () -> step(id).contains("(loss is permitted from offset " + kept + ")"));
       }
       cluster.heal();
-      cluster.await("healthy replicas", WAIT_MILLIS, this::allSound);
+      cluster.await("healthy replicas", this::allSound);
       assertThat(produce(1, false).get(0).offset()).isEqualTo(kept);
     }
   }
@@ -146,13 +142,13 @@ class PartitionSalvageIT {
             .admin()
             .createTopic(
                 TopicSpec.builder("t").partitions(1).replicas(3).segmentBytes(64 * 1024).build())
-            .get(30, TimeUnit.SECONDS);
+            .get();
       }
       for (int i = 0; i < count; i++) {
         sent.add(producer.send(ProducerRecord.of("t", null, new byte[1000])));
       }
       for (CompletableFuture<RecordMetadata> each : sent) {
-        acks.add(each.get(60, TimeUnit.SECONDS));
+        acks.add(each.get());
       }
     }
     return acks;

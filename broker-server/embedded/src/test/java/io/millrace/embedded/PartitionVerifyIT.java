@@ -18,14 +18,11 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Checks that verification accepts equal replicas and locates a single differing entry. */
-@Timeout(120)
 class PartitionVerifyIT {
 
   private static final int RECORDS = 300;
@@ -35,21 +32,17 @@ class PartitionVerifyIT {
   @Test
   void comparesEveryEntry() throws Exception {
     try (EmbeddedCluster cluster =
-        EmbeddedCluster.builder()
-            .brokers(3)
-            .setting("raft.election.timeout.millis", 2000)
-            .directory(directory)
-            .start()) {
+        EmbeddedCluster.builder().brokers(3).directory(directory).start()) {
       try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
           Producer<byte[], byte[]> producer =
               client.producer(ProducerConfig.builder().batchBytes(1000).build())) {
-        client.admin().createTopic(TopicSpec.of("t", 1, 3)).get(30, TimeUnit.SECONDS);
+        client.admin().createTopic(TopicSpec.of("t", 1, 3)).get();
         for (int i = 0; i < RECORDS; i++) {
           byte[] value = ("value " + i).getBytes(StandardCharsets.UTF_8);
-          producer.send(ProducerRecord.of("t", null, value)).get(30, TimeUnit.SECONDS);
+          producer.send(ProducerRecord.of("t", null, value)).get();
         }
       }
-      cluster.await("equal ends", 30_000, () -> applied(cluster) == 1);
+      cluster.await("equal ends", () -> applied(cluster) == 1);
       JsonObject equal = verify(cluster, 0);
       assertThat(equal.get("result").getAsString()).isEqualTo("equal");
       assertThat(equal.get("lastEntry").getAsLong()).isGreaterThan(RECORDS);
@@ -62,7 +55,7 @@ class PartitionVerifyIT {
       cluster.start(2);
       // The new address takes time to propagate.
       cluster.await(
-          "a response from broker 2", 30_000, () -> !resultOf(cluster).contains("is unreachable"));
+          "a response from broker 2", () -> !resultOf(cluster).contains("is unreachable"));
       String result = verify(cluster, 1).get("result").getAsString();
       assertThat(result)
           .startsWith("differ: entry ")

@@ -31,18 +31,13 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests peer authentication between real brokers, with and without TLS. */
-@Timeout(180)
 class PeerAuthenticationIT {
-
-  private static final long WAIT_MILLIS = 30_000;
 
   @TempDir Path dir;
   private EmbeddedCluster cluster;
@@ -83,7 +78,7 @@ class PeerAuthenticationIT {
   /** Uses a new client, because a restarted broker has a new port. */
   private BrokerStatusResponse status(int broker) throws Exception {
     try (MillraceClient own = MillraceClient.connect(cluster.addressOf(broker))) {
-      return ClusterOperations.of(own.admin()).brokerStatus(broker).get(20, TimeUnit.SECONDS);
+      return ClusterOperations.of(own.admin()).brokerStatus(broker).get();
     }
   }
 
@@ -94,10 +89,11 @@ class PeerAuthenticationIT {
         byte[] value = ("v" + i).getBytes(StandardCharsets.UTF_8);
         acks.add(
             producer.sendBlocking(
-                ProducerRecord.of(topic, null, value), Duration.ofMillis(WAIT_MILLIS)));
+                ProducerRecord.of(topic, null, value),
+                Duration.ofMillis(EmbeddedCluster.WAIT_MILLIS)));
       }
       for (CompletableFuture<RecordMetadata> ack : acks) {
-        ack.get(60, TimeUnit.SECONDS);
+        ack.get();
       }
     }
   }
@@ -105,7 +101,6 @@ class PeerAuthenticationIT {
   private void awaitConnected(int broker, int other) {
     cluster.await(
         broker + " knows " + other,
-        WAIT_MILLIS,
         () -> cluster.broker(broker).knowsPeer(other) && cluster.broker(other).knowsPeer(broker));
   }
 
@@ -148,16 +143,14 @@ class PeerAuthenticationIT {
   @Test
   void rejectsABrokerWithTheWrongSecret() throws Exception {
     start(EmbeddedCluster.builder().brokers(3).directory(dir));
-    client.admin().createTopic(TopicSpec.of("orders", 2, 3)).get(30, TimeUnit.SECONDS);
+    client.admin().createTopic(TopicSpec.of("orders", 2, 3)).get();
     produce("orders", 50);
     cluster.stop(3);
     String right = Files.readString(cluster.secretFile());
     Files.writeString(cluster.secretFile(), ClusterSecret.random().print());
     cluster.start(3);
 
-    await()
-        .atMost(WAIT_MILLIS, TimeUnit.MILLISECONDS)
-        .until(() -> gauge(1, "millrace.connections.closed,reason=UNAUTHENTICATED") > 3);
+    await().until(() -> gauge(1, "millrace.connections.closed,reason=UNAUTHENTICATED") > 3);
     assertThat(cluster.broker(1).knowsPeer(3)).isFalse();
     assertThat(cluster.broker(2).knowsPeer(3)).isFalse();
     assertThat(cluster.broker(3).knowsPeer(1)).isFalse();
@@ -192,7 +185,7 @@ class PeerAuthenticationIT {
                 "peer.tls.key", id -> files.get(id) == null ? null : files.get(id).key())
             .perBrokerSetting(
                 "peer.tls.trust", id -> files.get(id) == null ? null : files.get(id).trust()));
-    client.admin().createTopic(TopicSpec.of("orders", 3, 3)).get(30, TimeUnit.SECONDS);
+    client.admin().createTopic(TopicSpec.of("orders", 3, 3)).get();
     produce("orders", 3_000);
 
     // The secret alone is not enough.
@@ -220,7 +213,6 @@ class PeerAuthenticationIT {
         3, new CertificateAuthority(dir.resolve("foreign")).issue("host-of-broker-3", "broker-3"));
     cluster.start(3);
     await()
-        .atMost(WAIT_MILLIS, TimeUnit.MILLISECONDS)
         .ignoreExceptions() // The new address takes a moment to propagate.
         .until(() -> gauge(1, "millrace.connections.closed,reason=TLS") > 3);
     assertThat(cluster.broker(1).knowsPeer(3)).isFalse();

@@ -3,7 +3,6 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.io.SimulatedDisk;
-import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
@@ -61,11 +60,7 @@ class PowerLossIT {
       acknowledged.add(new HashMap<>());
     }
     EmbeddedCluster.Builder options =
-        EmbeddedCluster.builder()
-            .brokers(3)
-            .directory(directory)
-            .setting("raft.election.timeout.millis", 600)
-            .disks(disks::get);
+        EmbeddedCluster.builder().brokers(3).directory(directory).disks(disks::get);
     try (EmbeddedCluster cluster = options.start()) {
       try (MillraceClient client = MillraceClient.connect(cluster.bootstrapServers())) {
         client
@@ -76,7 +71,7 @@ class PowerLossIT {
                     .replicas(3)
                     .segmentBytes(64 * 1024)
                     .build())
-            .get(30, TimeUnit.SECONDS);
+            .get();
       }
       for (int round = 1; round <= ROUNDS; round++) {
         try {
@@ -92,22 +87,24 @@ class PowerLossIT {
   }
 
   private static MillraceClient connect(EmbeddedCluster cluster) {
-    return MillraceClient.connect(
-        ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(3)).build());
+    return MillraceClient.connect(cluster.bootstrapServers());
   }
 
   private void runUntilPowerLoss(EmbeddedCluster cluster) throws Exception {
     List<CompletableFuture<RecordMetadata>> acks = new ArrayList<>();
     List<String> values = new ArrayList<>();
     ProducerConfig config =
-        ProducerConfig.builder()
-            .linger(Duration.ofMillis(1))
-            .batchBytes(2048)
-            .requestTimeout(Duration.ofSeconds(2))
-            .deliveryTimeout(Duration.ofSeconds(4))
-            .build();
+        ProducerConfig.builder().linger(Duration.ofMillis(1)).batchBytes(2048).build();
+
     try (MillraceClient client = connect(cluster);
         Producer<byte[], byte[]> producer = client.producer(config)) {
+      // However slow the machine is, each round has acknowledged records to check.
+      for (int partition = 0; partition < PARTITIONS; partition++) {
+        String value = "value " + sent++;
+        values.add(value);
+        acks.add(producer.send(ProducerRecord.of(TOPIC, partition, null, bytes(value))));
+      }
+      acks.forEach(CompletableFuture::join);
       long end = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(50 + random.nextInt(400));
       while (System.nanoTime() < end) {
         String value = "value " + sent++ + " " + "x".repeat(random.nextInt(300));
@@ -116,7 +113,7 @@ class PowerLossIT {
             producer.sendBlocking(
                 new ProducerRecord<>(
                     TOPIC, random.nextInt(PARTITIONS), null, bytes(value), List.of(), null),
-                Duration.ofSeconds(5)));
+                Duration.ofMinutes(3)));
       }
       disks.values().forEach(SimulatedDisk::kill);
       for (int id : cluster.ids()) {
@@ -142,15 +139,15 @@ class PowerLossIT {
     }
     for (int p = 0; p < PARTITIONS; p++) {
       int partition = p;
-      cluster.await(
-          "leader of partition " + p, 30_000, () -> cluster.leaderOf(TOPIC, partition) != 0);
+      cluster.await("leader of partition " + p, () -> cluster.leaderOf(TOPIC, partition) != 0);
     }
     try (MillraceClient client = MillraceClient.connect(cluster.bootstrapServers());
         Reader<byte[], byte[]> reader = client.reader()) {
       reader.assignAll(TOPIC);
       Map<String, Integer> seen = new HashMap<>();
       long[] next = new long[PARTITIONS];
-      long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(60);
+      long deadline =
+          System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(EmbeddedCluster.WAIT_MILLIS);
       while (!complete(next, reader)) {
         assertThat(System.nanoTime()).as("read deadline").isLessThan(deadline);
         for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(500))) {

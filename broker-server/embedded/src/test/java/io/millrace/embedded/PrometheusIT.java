@@ -26,7 +26,6 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
@@ -34,7 +33,6 @@ import org.junit.jupiter.api.io.TempDir;
  * {@code prometheus} and {@code promtool} on the PATH. It takes two minutes, because the alerts do.
  */
 @Tag("compat")
-@Timeout(420)
 class PrometheusIT extends MonitoredCluster {
 
   private static final Path FILES = Path.of("../../docker/monitoring");
@@ -62,7 +60,6 @@ class PrometheusIT extends MonitoredCluster {
             .redirectOutput(directory.resolve("log").toFile())
             .start();
     await()
-        .atMost(Duration.ofSeconds(60))
         .ignoreExceptions()
         .until(() -> query("up == 1").size() == 3);
   }
@@ -93,7 +90,6 @@ class PrometheusIT extends MonitoredCluster {
     List<String> queries =
         JSON.readTree(FILES.resolve("grafana-dashboard.json").toFile()).findValuesAsText("expr");
     await()
-        .atMost(Duration.ofMinutes(2))
         .pollInterval(Duration.ofSeconds(2))
         .untilAsserted(
             () -> {
@@ -112,7 +108,7 @@ class PrometheusIT extends MonitoredCluster {
     String killed = instance(3);
     cluster.kill(3);
     await()
-        .atMost(Duration.ofMinutes(4))
+        .atMost(Duration.ofMinutes(6))
         .pollInterval(Duration.ofSeconds(2))
         .untilAsserted(
             () -> {

@@ -12,7 +12,6 @@ import java.util.jar.JarFile;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The jars for applications contain nothing that could clash with another library. */
@@ -37,7 +36,6 @@ class PublishedJarsIT {
 
   /** Relocation can break resource and service lookups, which the other tests would not notice. */
   @Test
-  @Timeout(180)
   void optionalPartsWorkAfterRelocation(@TempDir Path certificates) throws Exception {
     new CertificateAuthority(certificates).issue("server", "127.0.0.1");
     Stream<String> libraries =

@@ -40,14 +40,12 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInfo;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The broker's side of queue groups: failover, dead letters, retention and definitions. */
-@Timeout(180)
 class QueueBrokerIT {
 
-  private static final Duration WAIT = Duration.ofSeconds(90);
+  private static final Duration WAIT = Duration.ofMillis(EmbeddedCluster.WAIT_MILLIS);
 
   @TempDir static Path directory;
   private static EmbeddedCluster cluster;
@@ -64,7 +62,6 @@ class QueueBrokerIT {
     cluster =
         EmbeddedCluster.builder()
             .brokers(3)
-            .setting("raft.election.timeout.millis", 2000)
             .directory(directory)
             .setting("retention.check.interval.millis", 100)
             .start();
@@ -164,12 +161,12 @@ class QueueBrokerIT {
     var records = receive(consumer(), 5);
     Stream.of(0, 1, 4).forEach(i -> records.get(i).ack().join());
     admin.alterTopic(name, TopicChange.builder().retention(Duration.ofSeconds(1)).build()).join();
-    await().atMost(WAIT).during(Duration.ofSeconds(1)).until(() -> logStartOffset() == 2);
+    await().during(Duration.ofSeconds(1)).until(() -> logStartOffset() == 2);
 
     admin.deleteRecords(new TopicPartition(name, 0), 3).join();
     awaitCounts(counts -> counts.lost() == 1 && counts.unfinished() == 1);
     admin.queues().delete(name).join();
-    await().atMost(WAIT).until(() -> logStartOffset() == 5);
+    await().until(() -> logStartOffset() == 5);
   }
 
   @Test
@@ -239,12 +236,11 @@ class QueueBrokerIT {
   }
 
   private void awaitCounts(Predicate<QueueAdmin.Counts> condition) {
-    await().atMost(WAIT).until(() -> admin.queues().describe(name).join().counts(), condition);
+    await().until(() -> admin.queues().describe(name).join().counts(), condition);
   }
 
   private void awaitProblem(String text, int dead) {
     await()
-        .atMost(WAIT)
         .until(
             () -> admin.queues().describe(name).join().partitions(),
             all ->

@@ -93,7 +93,7 @@ class QueueConsumerIT extends ConsumerGroupFixture {
     produce(0, 2, 2);
     var records = poll(consumer(10), 2);
     records.get(0).extend(Duration.ofMillis(100)).join();
-    await().atMost(LONG).until(() -> where(0).attempts() == 2);
+    await().until(() -> where(0).attempts() == 2);
 
     // Both acks go into one settlement, of which only a part is valid.
     var late = records.get(0).ack();
@@ -110,9 +110,9 @@ class QueueConsumerIT extends ConsumerGroupFixture {
     MillraceClient dying = newClient();
     dying.subscribeQueue(
         queueConfig().prefetch(1).build(), record -> new CountDownLatch(1).await());
-    await().atMost(LONG).until(() -> where(0).state() == RecordState.IN_FLIGHT);
+    await().until(() -> where(0).state() == RecordState.IN_FLIGHT);
     Instant firstDeadline = where(0).until().orElseThrow();
-    await().atMost(LONG).until(() -> where(0).until().orElseThrow().isAfter(firstDeadline));
+    await().until(() -> where(0).until().orElseThrow().isAfter(firstDeadline));
     assertThat(where(0).attempts()).isEqualTo(1);
 
     ClientDeath.of(dying);
@@ -129,7 +129,7 @@ class QueueConsumerIT extends ConsumerGroupFixture {
           see(record.record());
           new CountDownLatch(1).await();
         });
-    await().atMost(LONG).until(() -> !seen.isEmpty());
+    await().until(() -> !seen.isEmpty());
     client.subscribeQueue(queueConfig().build(), record -> {});
     awaitCounts(counts -> counts.acked() == 2);
   }
@@ -143,7 +143,6 @@ class QueueConsumerIT extends ConsumerGroupFixture {
     var held = poll(consumer, 1);
     int leader =
         await()
-            .atMost(LONG)
             .until(
                 () -> client.admin().describeTopic(topic).join().partitions().get(0).leader(),
                 id -> id != 0);
@@ -153,7 +152,7 @@ class QueueConsumerIT extends ConsumerGroupFixture {
       assertThat(ackAll(poll(consumer, 1))).containsExactly("v2");
     } finally {
       cluster.start(leader);
-      cluster.awaitMetadataLeader(30_000);
+      cluster.awaitMetadataLeader();
     }
   }
 
@@ -257,9 +256,7 @@ class QueueConsumerIT extends ConsumerGroupFixture {
   }
 
   private void awaitStuckDeadLetter() {
-    await()
-        .atMost(LONG)
-        .untilAsserted(() -> assertThat(partition().problem()).contains(deadLetterTopic()));
+    await().untilAsserted(() -> assertThat(partition().problem()).contains(deadLetterTopic()));
     assertThat(partition().dead()).isNotEmpty().allMatch(record -> record.reason().contains("bad"));
   }
 
@@ -338,7 +335,7 @@ class QueueConsumerIT extends ConsumerGroupFixture {
     send(record("a", "short").withTtl(MOMENT), record("a", "long").withTtl(HOUR));
     awaitCounts(counts -> counts.expired() == 1);
     assertThat(ackAll(poll(consumer(5), 1))).containsExactly("long");
-    await().atMost(LONG).until(() -> readAll(strict.deadLetterTopic()).size() == 2);
+    await().until(() -> readAll(strict.deadLetterTopic()).size() == 2);
   }
 
   @Test
@@ -463,7 +460,8 @@ class QueueConsumerIT extends ConsumerGroupFixture {
   @SafeVarargs
   private void send(ProducerRecord<byte[], byte[]>... records) {
     List<CompletableFuture<?>> acks = new ArrayList<>();
-    try (var producer = client.producer(ProducerConfig.builder().linger(LONG).build())) {
+    try (var producer =
+        client.producer(ProducerConfig.builder().linger(Duration.ofMinutes(1)).build())) {
       for (var record : records) {
         acks.add(producer.send(record));
       }
@@ -500,7 +498,7 @@ class QueueConsumerIT extends ConsumerGroupFixture {
   }
 
   private void awaitCounts(Predicate<QueueAdmin.Counts> condition) {
-    await().atMost(LONG).until(this::counts, condition);
+    await().until(this::counts, condition);
   }
 
   private QueueAdmin.PartitionStatus partition() {

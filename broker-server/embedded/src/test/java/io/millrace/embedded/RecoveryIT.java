@@ -25,32 +25,27 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Tests the operator commands for unsafe recovery and replica rebuild. */
-@Timeout(value = 180, unit = TimeUnit.SECONDS)
 @Tag("faults")
 class RecoveryIT {
-
-  private static final Duration LIMIT = Duration.ofSeconds(60);
 
   static MillraceClient connect(EmbeddedCluster cluster, int broker) {
     return MillraceClient.connect(
         ClientConfig.builder(List.of(cluster.addressOf(broker)))
-            .requestTimeout(Duration.ofSeconds(40))
+            .requestTimeout(Duration.ofMillis(EmbeddedCluster.WAIT_MILLIS))
             .build());
   }
 
   static <T> T get(CompletableFuture<T> future) throws Exception {
     try {
-      return future.get(60, TimeUnit.SECONDS);
+      return future.get();
     } catch (ExecutionException e) {
       throw e.getCause() instanceof MillraceException known ? known : e;
     }
@@ -70,7 +65,6 @@ class RecoveryIT {
 
   private static void awaitWhole(EmbeddedCluster cluster, String topic) {
     Awaitility.await()
-        .atMost(LIMIT)
         .untilAsserted(
             () -> {
               for (int broker : cluster.ids()) {
@@ -94,14 +88,13 @@ class RecoveryIT {
       try (MillraceClient client = connect(cluster, 1)) {
         get(client.admin().createTopic(TopicSpec.of("orders", 1, 3)));
         try (SteadyLoad load = new SteadyLoad(client, "orders")) {
-          cluster.await("records", 30_000, () -> load.acked() > 200);
+          cluster.await("records", () -> load.acked() > 200);
           load.stop(cluster);
           acked = load.acked();
           load.verify(client);
         }
         // Wait for full replication, so that losing two brokers loses no records.
         Awaitility.await()
-            .atMost(LIMIT)
             .until(
                 () ->
                     cluster.ids().stream().map(id -> highWatermark(cluster, id)).distinct().count()
@@ -111,7 +104,7 @@ class RecoveryIT {
       cluster.kill(3);
       try (MillraceClient client = connect(cluster, 1)) {
         Admin admin = client.admin();
-        Awaitility.await().atMost(LIMIT).until(() -> cluster.broker(1).metadataLeader() == 0);
+        Awaitility.await().until(() -> cluster.broker(1).metadataLeader() == 0);
         recoverMetadata(cluster, admin);
         recoverPartition(cluster, admin);
       }
@@ -148,16 +141,13 @@ class RecoveryIT {
       List.of(1, 2, 3).forEach(cluster::kill);
       try (MillraceClient client = connect(cluster, 4)) {
         Admin admin = client.admin();
-        Awaitility.await().atMost(LIMIT).until(() -> cluster.broker(4).metadataLeader() == 0);
+        Awaitility.await().until(() -> cluster.broker(4).metadataLeader() == 0);
         int chosen = get(ClusterOperations.of(admin).recoverGroup(4, of("", ""))).getChosen();
         get(ClusterOperations.of(admin).recoverGroup(chosen, of("", cluster.clusterId(), 1, 2, 3)));
         int other = 4 + 5 - chosen;
-        Awaitility.await()
-            .atMost(LIMIT)
-            .until(() -> cluster.broker(other).metadataLeader() == chosen);
+        Awaitility.await().until(() -> cluster.broker(other).metadataLeader() == chosen);
         get(admin.createTopic(TopicSpec.of("orders", 1, 1)));
         Awaitility.await()
-            .atMost(LIMIT)
             .until(() -> cluster.broker(other).metadata().state().topic("orders") != null);
       }
     }
@@ -187,9 +177,7 @@ class RecoveryIT {
 
   private static void recoverPartition(EmbeddedCluster cluster, Admin admin) throws Exception {
     get(ClusterOperations.of(admin).recoverGroup(1, of("orders", cluster.clusterId(), 2, 3)));
-    Awaitility.await()
-        .atMost(LIMIT)
-        .until(() -> partition(cluster, 1, "orders").soleSurvivor() == null);
+    Awaitility.await().until(() -> partition(cluster, 1, "orders").soleSurvivor() == null);
     assertThat(partition(cluster, 1, "orders").onBroker(2).idx()).isPositive();
   }
 
@@ -209,22 +197,19 @@ class RecoveryIT {
                         .build()));
         send(client, 200);
         Awaitility.await()
-            .atMost(LIMIT)
             .until(() -> cluster.ids().stream().allMatch(id -> highWatermark(cluster, id) == 200));
       }
       cluster.kill(2);
       cluster.kill(3);
       try (MillraceClient client = connect(cluster, 1)) {
         Admin admin = client.admin();
-        Awaitility.await().atMost(LIMIT).until(() -> cluster.broker(1).metadataLeader() == 0);
+        Awaitility.await().until(() -> cluster.broker(1).metadataLeader() == 0);
         recoverMetadata(cluster, admin);
         Path second = segments(cluster, 1, "orders").get(1);
         flip(second, 30_000);
         Awaitility.await()
-            .atMost(LIMIT)
             .until(() -> status(cluster, 1).getHealth() == ReplicaHealth.HEALTH_CORRUPT);
         Awaitility.await()
-            .atMost(LIMIT)
             .until(() -> status(cluster, 1).getResync().getStep().startsWith("waiting"));
 
         String text = get(ClusterOperations.of(admin).recoverGroup(1, of("orders", ""))).getText();
@@ -235,9 +220,7 @@ class RecoveryIT {
         assertThat(end).isBetween(60L, 130L);
 
         get(ClusterOperations.of(admin).recoverGroup(1, of("orders", cluster.clusterId(), 2, 3)));
-        Awaitility.await()
-            .atMost(LIMIT)
-            .until(() -> partition(cluster, 1, "orders").soleSurvivor() == null);
+        Awaitility.await().until(() -> partition(cluster, 1, "orders").soleSurvivor() == null);
         assertThat(send(client, 1)).as("offset of the next record").isEqualTo(end);
         assertThat(quarantinedFiles(cluster, 1, "orders")).isPositive();
       }
@@ -308,7 +291,7 @@ class RecoveryIT {
       get(client.admin().createTopic(TopicSpec.of("single", 1, 1)));
       TopicPartition orders = new TopicPartition("orders", 0);
       try (SteadyLoad load = new SteadyLoad(client, "orders")) {
-        cluster.await("records", 30_000, () -> load.acked() > 200);
+        cluster.await("records", () -> load.acked() > 200);
         for (int broker : cluster.ids()) {
           get(ClusterOperations.of(client.admin()).rebuildReplica(orders, broker));
           awaitWhole(cluster, "orders");

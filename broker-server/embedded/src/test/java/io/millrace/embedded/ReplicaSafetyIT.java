@@ -6,12 +6,10 @@ import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.replica.BrokerStorage;
-import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.protocol.message.RecoverGroupRequest;
@@ -22,42 +20,32 @@ import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
  * Checks that a replica with stale, missing or wiped files neither votes nor acknowledges entries
  * until it is repaired or replaced.
  */
-@Timeout(180)
 class ReplicaSafetyIT {
 
   private static final String TOPIC = "ledger";
-  private static final long WAIT_MILLIS = 60_000;
 
   @TempDir Path directory;
   private EmbeddedCluster cluster;
 
   @BeforeEach
   void start() throws Exception {
-    cluster =
-        EmbeddedCluster.builder()
-            .brokers(3)
-            .directory(directory.resolve("brokers"))
-            .setting("raft.election.timeout.millis", 1000)
-            .start();
+    cluster = EmbeddedCluster.builder().brokers(3).directory(directory.resolve("brokers")).start();
     try (MillraceClient client = connect()) {
-      client.admin().createTopic(TopicSpec.of(TOPIC, 1, 3)).get(30, TimeUnit.SECONDS);
+      client.admin().createTopic(TopicSpec.of(TOPIC, 1, 3)).get();
     }
   }
 
@@ -110,8 +98,7 @@ class ReplicaSafetyIT {
     assertThat(repaired.getRecovery())
         .contains("repaired after: divergence")
         .contains("is committed here in term");
-    cluster.await(
-        "the others' records", WAIT_MILLIS, () -> replicaOf(3).getLogEndOffset() == end + 1);
+    cluster.await("the others' records", () -> replicaOf(3).getLogEndOffset() == end + 1);
     try (Stream<Path> files = Files.walk(partitionDirectory(3))) {
       assertThat(files.filter(file -> file.toString().contains("aside-")).toList()).isNotEmpty();
     }
@@ -155,13 +142,12 @@ class ReplicaSafetyIT {
                 : "no segment is left");
     cluster.await(
         "resync waiting for broker 1",
-        WAIT_MILLIS,
         () -> replicaOf(2).getResync().getStep().contains("broker 1"));
     assertThat(cluster.leaderOf(TOPIC, 0)).isZero();
 
     cluster.start(1);
     awaitRepaired(2);
-    cluster.await("all records", WAIT_MILLIS, () -> replicaOf(2).getLogEndOffset() == end);
+    cluster.await("all records", () -> replicaOf(2).getLogEndOffset() == end);
     produce("goes on", 5);
   }
 
@@ -191,7 +177,6 @@ class ReplicaSafetyIT {
     startAll(2, 3);
     cluster.await(
         "report of the lost replica",
-        WAIT_MILLIS,
         () ->
             cluster.broker(2).replicaStatus().stream()
                 .anyMatch(r -> isOfTopic(r) && r.getReason().contains("its data is lost")));
@@ -202,15 +187,14 @@ class ReplicaSafetyIT {
     cluster.start(1);
     awaitReplaced(2);
     assertThat(produce("goes on", 5).offset()).isEqualTo(end + 4);
-    cluster.await("all records", WAIT_MILLIS, () -> replicaOf(2).getLogEndOffset() == end + 5);
+    cluster.await("all records", () -> replicaOf(2).getLogEndOffset() == end + 5);
   }
 
   @Test
   @Tag("faults")
   void replacesLostMajorityOnlyOnOperatorRequest() throws Exception {
     long end = produce("on all", 20).offset() + 1;
-    cluster.await(
-        "all records on broker 1", WAIT_MILLIS, () -> replicaOf(1).getLogEndOffset() == end);
+    cluster.await("all records on broker 1", () -> replicaOf(1).getLogEndOffset() == end);
     stopAll(1, 2, 3);
     loseDirectoryAndHardState(2);
     loseDirectoryAndHardState(3);
@@ -218,13 +202,12 @@ class ReplicaSafetyIT {
     for (int id : List.of(2, 3)) {
       cluster.await(
           "report of the lost replica",
-          WAIT_MILLIS,
           () ->
               cluster.broker(id).replicaStatus().stream()
                   .anyMatch(r -> isOfTopic(r) && r.getReason().contains("`partition recover`")));
     }
     assertThat(cluster.leaderOf(TOPIC, 0)).isZero();
-    cluster.await("the new address of broker 1", WAIT_MILLIS, this::everybodyKnowsBroker1);
+    cluster.await("the new address of broker 1", this::everybodyKnowsBroker1);
     try (MillraceClient client = connect()) {
       ClusterOperations.of(client.admin())
           .recoverGroup(
@@ -234,7 +217,7 @@ class ReplicaSafetyIT {
                   .setClusterId(cluster.clusterId())
                   .addAllLost(List.of(2, 3))
                   .build())
-          .get(30, TimeUnit.SECONDS);
+          .get();
     }
     awaitReplaced(2);
     awaitReplaced(3);
@@ -258,7 +241,6 @@ class ReplicaSafetyIT {
     cluster.start(2);
     cluster.await(
         "report of the missing hard state",
-        WAIT_MILLIS,
         () ->
             cluster.broker(2).replicaStatus().stream()
                 .anyMatch(
@@ -314,7 +296,7 @@ class ReplicaSafetyIT {
 
     // One intact and one wiped broker are not a majority in any group.
     assertThat(cluster.broker(3).knowsPeer(2)).isFalse();
-    cluster.await("step-down of broker 3", WAIT_MILLIS, () -> !cluster.broker(3).leadsMetadata());
+    cluster.await("step-down of broker 3", () -> !cluster.broker(3).leadsMetadata());
     assertThat(cluster.broker(2).metadataLeader()).isZero();
 
     cluster.start(1);
@@ -326,27 +308,24 @@ class ReplicaSafetyIT {
   }
 
   private MillraceClient connect() {
-    return MillraceClient.connect(
-        ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(5)).build());
+    return MillraceClient.connect(cluster.bootstrapServers());
   }
 
   private RecordMetadata produce(String text, int count) throws Exception {
     awaitLeader();
     RecordMetadata last = null;
     try (MillraceClient client = connect();
-        Producer<byte[], byte[]> producer =
-            client.producer(
-                ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(20)).build())) {
+        Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < count; i++) {
         byte[] value = (text + " " + i).getBytes(StandardCharsets.UTF_8);
-        last = producer.send(ProducerRecord.of(TOPIC, null, value)).get(20, TimeUnit.SECONDS);
+        last = producer.send(ProducerRecord.of(TOPIC, null, value)).get();
       }
     }
     return last;
   }
 
   private void awaitLeader() {
-    cluster.await("leader", WAIT_MILLIS, () -> cluster.leaderOf(TOPIC, 0) != 0);
+    cluster.await("leader", () -> cluster.leaderOf(TOPIC, 0) != 0);
   }
 
   private ReplicaStatus replicaOf(int broker) {
@@ -375,7 +354,6 @@ class ReplicaSafetyIT {
     ReplicaStatus[] found = new ReplicaStatus[1];
     cluster.await(
         health + " on broker " + broker,
-        WAIT_MILLIS,
         () -> {
           for (ReplicaStatus replica : cluster.broker(broker).replicaStatus()) {
             if (of.test(replica) && replica.getHealth() == health) {

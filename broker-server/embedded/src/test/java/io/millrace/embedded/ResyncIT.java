@@ -11,10 +11,8 @@ import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Checks that replicas restore lost entries automatically and do not vote until they have. */
-@Timeout(240)
 class ResyncIT extends DiskFaultCluster {
 
   private static final long SEED = Long.getLong("millrace.resyncSeed", System.nanoTime());
@@ -131,12 +129,11 @@ class ResyncIT extends DiskFaultCluster {
     disks.get(3).flip(first, 5000, 4);
     Path last = segments(3).get(segments(3).size() - 1);
     disks.get(3).flip(last, disks.get(3).content(last).length - 1, 2);
-    cluster.await("broker 1 to step down", WAIT_MILLIS, () -> !leads(1));
+    cluster.await("broker 1 to step down", () -> !leads(1));
     cluster.start(3);
 
     cluster.await(
         "waiting repair",
-        WAIT_MILLIS,
         () ->
             replicas(3).stream()
                 .anyMatch(
@@ -167,7 +164,6 @@ class ResyncIT extends DiskFaultCluster {
         cluster.start(3);
         cluster.await(
             "simulated crash or completed resync",
-            WAIT_MILLIS,
             () ->
                 disks.get(3).isDead()
                     || replicas(3).stream()
@@ -194,11 +190,12 @@ class ResyncIT extends DiskFaultCluster {
    */
   @Test
   void replicaThatLostItsTailDoesNotVote() throws Exception {
+    stableLeaders = false; // The isolated broker may lead the metadata group.
     start(io.millrace.client.admin.FsyncPolicy.OS);
     produce(20);
     int c = cluster.leaderOf(TOPIC, 0) == 3 ? 2 : 3;
     cluster.isolate(c);
-    cluster.await("a leader that is not " + c, WAIT_MILLIS, () -> leader() != 0 && leader() != c);
+    cluster.await("a leader that is not " + c, () -> leader() != 0 && leader() != c);
     produce(40);
     int a = leader();
     int b = 6 - a - c;
@@ -211,7 +208,6 @@ class ResyncIT extends DiskFaultCluster {
 
     cluster.await(
         "suspicion",
-        WAIT_MILLIS,
         () ->
             replicas(b).stream()
                 .anyMatch(
@@ -240,7 +236,6 @@ class ResyncIT extends DiskFaultCluster {
     // The file is rewritten once all replicas have been checked.
     cluster.await(
         "boot id in last-run",
-        WAIT_MILLIS,
         () ->
             !new String(disks.get(3).content(lastRun), StandardCharsets.UTF_8).contains("boot=\n"));
     cluster.stop(3);

@@ -25,17 +25,13 @@ class RetentionDuringResyncIT {
                 .setting("resync.bytes.per.second", 1 << 20)
                 .start();
         var client = MillraceClient.connect(cluster.bootstrapServers())) {
-      var topic =
-          client
-              .admin()
-              .createTopic(
-                  TopicSpec.builder("t").partitions(1).replicas(3).segmentBytes(65536).build())
-              .join();
+      client
+          .admin()
+          .createTopic(TopicSpec.builder("t").partitions(1).replicas(3).segmentBytes(65536).build())
+          .join();
       var producer = client.producer();
       produce(producer, 1);
-      // Wait for the preferred leader, because a later transfer would end the stall.
-      int leader = topic.partitions().get(0).replicas().get(0).broker();
-      await(cluster, leader, "the preferred leader", r -> r.getLeader() == leader);
+      int leader = cluster.leaderOf("t", 0);
       int follower = leader == 3 ? 2 : 3;
       await(cluster, follower, "the first record", r -> r.getLogEndOffset() == 1);
       cluster.kill(follower);
@@ -64,7 +60,6 @@ class RetentionDuringResyncIT {
       EmbeddedCluster cluster, int broker, String event, Predicate<ReplicaStatus> condition) {
     cluster.await(
         event,
-        30_000,
         () ->
             cluster.broker(broker).replicaStatus().stream()
                 .filter(r -> r.getTopic().equals("t"))

@@ -13,13 +13,11 @@ import java.time.Duration;
 import java.util.function.Predicate;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /**
  * Resyncs returning replicas under load. Each must end up identical to its peers and never hold
  * more than two copies of the log.
  */
-@Timeout(180)
 class ReturningReplicaIT extends DiskFaultCluster {
 
   private static final long SEED = Long.getLong("millrace.resyncSeed", System.nanoTime());
@@ -39,7 +37,7 @@ class ReturningReplicaIT extends DiskFaultCluster {
     cluster.stop(away);
     produce(200);
     try (MillraceClient client = connect()) {
-      client.admin().deleteRecords(PARTITION, 350).get(30, java.util.concurrent.TimeUnit.SECONDS);
+      client.admin().deleteRecords(PARTITION, 350).get();
     }
     for (int id : cluster.ids()) {
       if (id != away) {
@@ -76,7 +74,6 @@ class ReturningReplicaIT extends DiskFaultCluster {
   /** The wiped broker starts alone at an unknown address and must not form a new cluster. */
   @Test
   void resyncsWipedBrokerThatStartsFirst() throws Exception {
-    electionTimeoutMillis = 2000; // Avoid elections caused by a busy machine.
     start(FsyncPolicy.ALWAYS);
     produce(300);
     cluster.ids().forEach(cluster::kill);
@@ -84,15 +81,15 @@ class ReturningReplicaIT extends DiskFaultCluster {
     cluster.wipe(3);
     cluster.start(3);
     Awaitility.await()
-        .pollDelay(Duration.ofSeconds(1))
+        .during(Duration.ofSeconds(1))
         .until(() -> cluster.broker(3).metadataLeader() == 0);
     assertThat(cluster.broker(3).replicaStatus()).isEmpty();
     cluster.start(1);
     cluster.start(2);
-    cluster.await("a leader", WAIT_MILLIS, () -> leader() != 0);
+    cluster.await("a leader", () -> leader() != 0);
     try (MillraceClient client = connect();
         SteadyLoad load = new SteadyLoad(client, TOPIC)) {
-      cluster.await("a replica on broker 3", WAIT_MILLIS, () -> !replicas(3).isEmpty());
+      cluster.await("a replica on broker 3", () -> !replicas(3).isEmpty());
       long peak =
           peakUntil(
               3,
@@ -114,7 +111,6 @@ class ReturningReplicaIT extends DiskFaultCluster {
     long[] peak = new long[1];
     cluster.await(
         "healthy replica on broker " + broker,
-        WAIT_MILLIS,
         () -> {
           peak[0] = Math.max(peak[0], bytesOn(broker));
           return replicas(broker).stream().anyMatch(condition);

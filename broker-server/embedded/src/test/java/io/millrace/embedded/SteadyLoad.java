@@ -26,7 +26,6 @@ import java.util.concurrent.locks.LockSupport;
 final class SteadyLoad implements AutoCloseable {
 
   private static final long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(4);
-  private static final long END_MILLIS = 130_000;
 
   private final String topic;
   private final Producer<byte[], byte[]> producer;
@@ -103,7 +102,7 @@ final class SteadyLoad implements AutoCloseable {
   void stop(EmbeddedCluster cluster) throws InterruptedException {
     stopping = true;
     sender.join();
-    cluster.await("all sends to complete", END_MILLIS, () -> decided.get() == sent.get());
+    cluster.await("all sends to complete", () -> decided.get() == sent.get());
   }
 
   Map<Integer, Outcome> failures() {
@@ -120,7 +119,8 @@ final class SteadyLoad implements AutoCloseable {
     try (Reader<byte[], byte[]> reader = client.reader()) {
       reader.assignAll(topic);
       long end = reader.endOffsets().values().iterator().next();
-      long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(END_MILLIS);
+      long deadline =
+          System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(EmbeddedCluster.WAIT_MILLIS);
       while (log.size() < end) {
         assertThat(System.nanoTime()).as("read deadline").isLessThan(deadline);
         for (ConsumerRecord<byte[], byte[]> record : reader.poll(Duration.ofMillis(1000))) {

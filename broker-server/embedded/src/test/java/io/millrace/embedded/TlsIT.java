@@ -44,7 +44,6 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -53,7 +52,6 @@ import org.junit.jupiter.params.provider.ValueSource;
  * Tests the Java client against TLS and logins. The clients' timeouts exceed the test's, so an
  * error that is retried instead of reported fails the test.
  */
-@Timeout(120)
 class TlsIT {
 
   private static final Duration FOREVER = Duration.ofHours(1);
@@ -234,7 +232,7 @@ class TlsIT {
     createTopic("steady");
     createTopic("reconnecting");
     try (var load = new SteadyLoad(secure.admin(), "steady")) {
-      await().forever().until(() -> load.hasAcked(0));
+      await().until(() -> load.hasAcked(0));
       for (int rotation = 0; rotation < 2; rotation++) {
         Set<Certificate> previous = presentedCertificates();
         secure.ca().issue(SecureCluster.SERVER, "127.0.0.1");
@@ -245,7 +243,7 @@ class TlsIT {
         } while (!Collections.disjoint(presentedCertificates(), previous));
       }
       int next = load.next();
-      await().forever().until(() -> load.hasAcked(next));
+      await().until(() -> load.hasAcked(next));
       load.stop(secure.cluster());
       assertThat(load.failures()).isEmpty();
       load.verify(secure.admin());

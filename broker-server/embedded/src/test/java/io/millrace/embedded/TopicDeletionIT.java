@@ -10,16 +10,13 @@ import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.protocol.message.Gauge;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Stops many Raft groups with requests in flight. Their shared peer connections must stay open. */
-@Timeout(180)
 @Tag("faults")
 class TopicDeletionIT {
 
@@ -28,8 +25,6 @@ class TopicDeletionIT {
   /** Two from each broker to each other. */
   private static final int LINKS = 12;
 
-  private static final long WAIT_MILLIS = 30_000;
-
   @TempDir Path directory;
 
   private EmbeddedCluster cluster;
@@ -37,7 +32,6 @@ class TopicDeletionIT {
   @BeforeEach
   void start() throws Exception {
     cluster = EmbeddedCluster.builder().brokers(3).directory(directory).start();
-    cluster.awaitMetadataLeader(WAIT_MILLIS);
   }
 
   @AfterEach
@@ -49,19 +43,14 @@ class TopicDeletionIT {
   void keepsConnectionsWhenManyGroupsStop() throws Exception {
     try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()))) {
       cluster.await(
-          "all brokers connected",
-          WAIT_MILLIS,
-          () -> accepted(client) >= LINKS + cluster.ids().size());
+          "all brokers connected", () -> accepted(client) >= LINKS + cluster.ids().size());
       long before = accepted(client);
 
       for (int round = 0; round < 2; round++) {
         String topic = "passing-" + round;
-        client
-            .admin()
-            .createTopic(TopicSpec.of(topic, PARTITIONS, 3))
-            .get(WAIT_MILLIS, TimeUnit.MILLISECONDS);
-        client.admin().deleteTopic(topic).get(WAIT_MILLIS, TimeUnit.MILLISECONDS);
-        cluster.await("removal of all replicas of " + topic, WAIT_MILLIS, this::onlyMetadataIsLeft);
+        client.admin().createTopic(TopicSpec.of(topic, PARTITIONS, 3)).get();
+        client.admin().deleteTopic(topic).get();
+        cluster.await("removal of all replicas of " + topic, this::onlyMetadataIsLeft);
       }
 
       assertThat(accepted(client)).as("connections that brokers accepted").isEqualTo(before);

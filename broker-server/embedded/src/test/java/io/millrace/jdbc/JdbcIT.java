@@ -49,7 +49,6 @@ import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIf;
 import org.postgresql.ds.PGSimpleDataSource;
 import org.springframework.jdbc.core.ConnectionCallback;
@@ -58,13 +57,12 @@ import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.transaction.support.TransactionTemplate;
 
 /** Tests the library against a real PostgreSQL and broker. Spring manages the transactions. */
-@Timeout(180)
 @EnabledIf(value = TemporaryPostgres.INSTALLED, disabledReason = "PostgreSQL is not installed")
 @EmbeddedMillrace(brokers = 1)
 class JdbcIT {
 
   private static final Serde<String> TEXT = Serdes.string();
-  private static final ConditionFactory WAIT = await().atMost(Duration.ofMinutes(2));
+  private static final ConditionFactory WAIT = await();
 
   /** A slow machine cannot cause duplicates, because leases end only when a test says so. */
   private static final OutboxRelay.Config LONG_LEASE =

@@ -48,8 +48,7 @@ class TransfersIT {
   private static final int ENTRIES_PER_ROUND = 2 * TRANSFERS_PER_ROUND;
   private static final List<String> VICTIMS =
       List.of("relay-1", "application", "relay-2", "consumer", "broker");
-  private static final ConditionFactory WAIT =
-      await().pollInterval(Duration.ofMillis(20)).atMost(Duration.ofMinutes(3));
+  private static final ConditionFactory WAIT = await().pollInterval(Duration.ofMillis(20));
 
   @TempDir private Path home;
   @AutoClose private TemporaryPostgres postgres;

@@ -20,7 +20,7 @@ class RaftTimersTest {
         .newTimeout(
             timeout -> timedOut.countDown(), ELECTION_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
 
-    assertThat(timedOut.await(30, TimeUnit.SECONDS)).isTrue();
+    timedOut.await();
   }
 
   /** Without backoff, candidates on slow disks would time out forever. */

@@ -12,9 +12,7 @@ import java.util.concurrent.Phaser;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(60)
 class RunQueueTest {
 
   private static final long NO_MONITOR = TimeUnit.DAYS.toNanos(1);

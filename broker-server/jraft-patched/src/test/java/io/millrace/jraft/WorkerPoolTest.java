@@ -12,12 +12,10 @@ import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(60)
 class WorkerPoolTest {
 
-  private static final long LONG_IDLE = TimeUnit.MINUTES.toNanos(5);
+  private static final long LONG_IDLE = TimeUnit.HOURS.toNanos(1);
 
   @Test
   void sequentialTasksReuseOneThread() throws Exception {

@@ -34,7 +34,7 @@ public final class SoloRaft implements RaftGroup, AutoCloseable {
   public void lead(ReplicaStateMachine stateMachine) throws Exception {
     machine = stateMachine;
     leading = true;
-    fsm.submit(() -> machine.leaderStarted(TERM)).get(5, TimeUnit.SECONDS);
+    fsm.submit(() -> machine.leaderStarted(TERM)).get();
   }
 
   /** Commits nothing until {@link #release}. */
@@ -117,6 +117,6 @@ public final class SoloRaft implements RaftGroup, AutoCloseable {
   public void close() throws InterruptedException {
     release();
     fsm.shutdown();
-    fsm.awaitTermination(5, TimeUnit.SECONDS);
+    fsm.awaitTermination(3, TimeUnit.MINUTES);
   }
 }

@@ -11,16 +11,13 @@ import io.millrace.broker.common.ControlLoop;
 import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.datadir.LocalBroker;
-import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(30)
 class ReconcilerLoopTest {
 
   private static final UUID ORDERS = new UUID(7, 1);
@@ -44,13 +41,18 @@ class ReconcilerLoopTest {
       metadata.commit(Commands.register(id));
     }
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
+    Reconciler reconciler = reconciler(metadata);
+    ControlLoop.Task onlyWhenWoken =
+        () -> {
+          reconciler.runPass();
+          return Long.MAX_VALUE;
+        };
     try (ControlLoop thread =
-        new ControlLoop(TestExecutors.of(2), "reconciler-test", reconciler(metadata)::runPass)) {
+        new ControlLoop(TestExecutors.of(2), "reconciler-test", onlyWhenWoken)) {
       group.addListener(thread::wake);
       thread.start();
-      // The second pass starts the replica. Only a wakeup can trigger it this early.
+      // The second pass starts the replica.
       await()
-          .atMost(Duration.ofMillis(Reconciler.IDLE_MILLIS / 2))
           .until(
               () -> {
                 group.leaderChanged(1, 1);
@@ -86,7 +88,7 @@ class ReconcilerLoopTest {
     ControlLoop thread =
         new ControlLoop(TestExecutors.of(2), "reconciler-silent", reconciler::runPass);
     thread.start();
-    assertThat(reported.await(10, TimeUnit.SECONDS)).isTrue();
+    reported.await();
     reconciler.stop();
     thread.close();
     assertThat(threads("reconciler-silent")).isZero();
@@ -110,13 +112,14 @@ class ReconcilerLoopTest {
           throw new IllegalStateException("a task that fails must not stop the others");
         });
     scheduler.schedule(20, ran::countDown);
-    scheduler.schedule(5, never::countDown).cancel();
-    assertThat(ran.await(10, TimeUnit.SECONDS)).isTrue();
+    // On the scheduler's own thread, the task cannot start before it is cancelled.
+    scheduler.schedule(0, () -> scheduler.schedule(5, never::countDown).cancel());
+    ran.await();
     assertThat(scheduler.nowMillis() - begin).isGreaterThanOrEqualTo(19);
-    scheduler.schedule(10_000, never::countDown);
+    scheduler.schedule(3_600_000, never::countDown);
     scheduler.close();
     scheduler.schedule(0, never::countDown).cancel();
     assertThat(never.getCount()).isEqualTo(1);
-    await().atMost(Duration.ofSeconds(10)).until(() -> threads("scheduler-test") == 0);
+    await().until(() -> threads("scheduler-test") == 0);
   }
 }

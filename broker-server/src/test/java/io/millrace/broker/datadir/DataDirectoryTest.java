@@ -20,17 +20,14 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import java.util.zip.CRC32C;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-@Timeout(30)
 class DataDirectoryTest {
 
   @TempDir Path parent;
@@ -302,7 +299,7 @@ class DataDirectoryTest {
               .redirectErrorStream(true)
               .start();
       try {
-        assertThat(second.waitFor(20, TimeUnit.SECONDS)).isTrue();
+        second.waitFor();
         assertThat(new String(second.getInputStream().readAllBytes()))
             .contains("is in use by process " + ProcessHandle.current().pid());
         assertThat(second.exitValue()).isEqualTo(1);

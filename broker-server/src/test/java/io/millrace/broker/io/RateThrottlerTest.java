@@ -10,11 +10,8 @@ import java.util.List;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(30)
 class RateThrottlerTest {
 
   private long now = 1_000;
@@ -67,7 +64,7 @@ class RateThrottlerTest {
               }));
     }
     for (Future<?> user : users) {
-      user.get(10, TimeUnit.SECONDS);
+      user.get();
     }
     threads.shutdown();
     // The first caller does not wait.

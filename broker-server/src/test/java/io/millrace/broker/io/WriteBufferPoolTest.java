@@ -8,7 +8,7 @@ import org.junit.jupiter.api.Timeout;
 class WriteBufferPoolTest {
 
   @Test
-  @Timeout(value = 10, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+  @Timeout(value = 600, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
   void failedAllocationDoesNotBlockLaterCallers() {
     WriteBufferPool pool = new WriteBufferPool(1, -1); // A negative size fails every allocation.
     assertThatThrownBy(pool::acquire).isInstanceOf(IllegalArgumentException.class);

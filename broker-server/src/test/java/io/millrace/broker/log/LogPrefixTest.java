@@ -12,10 +12,8 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Tests segment rolling and deletion. */
-@Timeout(30)
 class LogPrefixTest {
 
   private static final int SEGMENT_BYTES = 1100;

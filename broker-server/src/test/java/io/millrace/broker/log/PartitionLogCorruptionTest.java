@@ -21,12 +21,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests how recovery and reads handle torn and corrupt files. */
-@Timeout(60)
 class PartitionLogCorruptionTest {
 
   private static final Path DIRECTORY = LogScript.DIRECTORY;

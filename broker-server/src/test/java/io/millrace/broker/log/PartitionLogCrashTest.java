@@ -5,10 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import java.util.Random;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Crashes fixed scenarios at every file operation. */
-@Timeout(120)
 class PartitionLogCrashTest {
 
   private static final int SEGMENT_BYTES = 1500;

@@ -18,10 +18,8 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Lookups whose cost or exactness matters. */
-@Timeout(60)
 class PartitionLogReadTest {
 
   private static final int RUN = 20_000;

@@ -15,10 +15,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-@Timeout(60)
 class PartitionLogTest {
 
   private static final LogIdentity IDENTITY = new LogIdentity("c1", new UUID(1, 2), 3);

@@ -43,11 +43,9 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests which connections a broker accepts when peer TLS is enabled. */
-@Timeout(60)
 class PeerTlsTest {
 
   private static final LocalBroker SELF = new LocalBroker("shop", 1, new UUID(1, 2));
@@ -118,7 +116,7 @@ class PeerTlsTest {
     SSLSocket socket =
         (SSLSocket)
             context.getSocketFactory().createSocket(address.getAddress(), address.getPort());
-    socket.setSoTimeout(10_000);
+    socket.setSoTimeout(RawClient.READ_TIMEOUT_MILLIS);
     try {
       socket.startHandshake();
     } catch (IOException rejected) {

@@ -34,7 +34,7 @@ import java.util.Arrays;
 /** A blocking client that sends frames or arbitrary bytes. */
 public final class RawClient implements AutoCloseable {
 
-  private static final int READ_TIMEOUT_MILLIS = 10_000;
+  static final int READ_TIMEOUT_MILLIS = 180_000;
 
   private final Socket socket;
   private final OutputStream out;

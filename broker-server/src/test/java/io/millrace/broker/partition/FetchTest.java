@@ -24,11 +24,9 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests fetches that complete on their first attempt. */
-@Timeout(30)
 class FetchTest {
 
   @TempDir private Path directory;

@@ -19,11 +19,9 @@ import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests how deletion requests and retention advance the log start offset. */
-@Timeout(30)
 class LogStartOffsetTest {
 
   @TempDir Path directory;

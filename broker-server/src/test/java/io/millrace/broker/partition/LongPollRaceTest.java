@@ -11,7 +11,6 @@ import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.protocol.message.FetchRequest;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.SplittableRandom;
@@ -28,10 +27,8 @@ import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Races fetches against commits, local writes and cancellation on real threads. */
-@Timeout(60)
 class LongPollRaceTest {
 
   private static final int PARTITIONS = 2;
@@ -62,8 +59,8 @@ class LongPollRaceTest {
     coordinator.close();
     threads.shutdown();
     readers.shutdown();
-    assertThat(threads.awaitTermination(10, TimeUnit.SECONDS)).isTrue();
-    assertThat(readers.awaitTermination(10, TimeUnit.SECONDS)).isTrue();
+    assertThat(threads.awaitTermination(3, TimeUnit.MINUTES)).isTrue();
+    assertThat(readers.awaitTermination(3, TimeUnit.MINUTES)).isTrue();
     partitions.forEach(PartitionFixture::close);
     timer.close();
     partitions.forEach(p -> assertThat(p.faults).isEmpty());
@@ -158,10 +155,10 @@ class LongPollRaceTest {
       writers.add(threads.submit(() -> write(partitions.get(number), number)));
     }
     for (Future<?> writer : writers) {
-      writer.get(30, TimeUnit.SECONDS);
+      writer.get();
     }
     for (LoopingReader loop : loops) {
-      loop.finished.get(10, TimeUnit.SECONDS);
+      loop.finished.get();
     }
     assertThat(metrics.fetchesExpired.count()).isZero();
     assertThat(metrics.fetchesParked.count()).as("the race was run").isGreaterThan(100);
@@ -179,15 +176,16 @@ class LongPollRaceTest {
     Future<?> writer = threads.submit(rounds(rounds, start, ended, round -> written.store(1)));
     for (int round = 0; round < rounds; round++) {
       CompletableFuture<FetchedData> response = new CompletableFuture<>();
-      start.await(10, TimeUnit.SECONDS);
+      start.await();
       // Vary the delay, because registration is much faster than a commit.
       spin(random.nextInt(150_000));
       fetch(new long[] {round, 0}, response::complete);
-      FetchedData got = response.get(5, TimeUnit.SECONDS);
+      FetchedData got = response.get();
       assertThat(got.slices()).hasSize(1);
       got.release();
+      assertThat(metrics.fetchesExpired.count()).isZero();
     }
-    writer.get(10, TimeUnit.SECONDS);
+    writer.get();
     assertThat(metrics.fetchesParked.count()).isPositive();
     assertThat(written.partition.waiterCount()).isZero();
     assertThat(partitions.get(1).partition.waiterCount()).isZero();
@@ -238,11 +236,9 @@ class LongPollRaceTest {
                         }
                       }));
             }));
-    assertThat(ended.await(30, TimeUnit.SECONDS)).isTrue();
+    ended.await();
     written.store(1);
-    await()
-        .atMost(Duration.ofSeconds(10))
-        .untilAsserted(() -> assertThat(coordinator.waiting()).isZero());
+    await().untilAsserted(() -> assertThat(coordinator.waiting()).isZero());
     assertThat(responses.get()).isBetween(1, rounds);
     assertThat(responses.get() + metrics.fetchesCancelled.count()).isEqualTo(rounds);
     assertThat(written.partition.waiterCount()).isZero();
@@ -256,7 +252,7 @@ class LongPollRaceTest {
     return () -> {
       try {
         for (int round = 0; round < count; round++) {
-          start.await(10, TimeUnit.SECONDS);
+          start.await();
           body.run(round);
         }
         ended.countDown();

@@ -15,11 +15,9 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests when a fetch waits and which events end the wait. */
-@Timeout(30)
 class LongPollTest {
 
   @TempDir private Path directory;

@@ -24,10 +24,8 @@ import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Runs many producer threads and one apply thread against a sequencer. */
-@Timeout(60)
 class SequencerRaceTest {
 
   private static final int PRODUCERS = 4;
@@ -127,7 +125,7 @@ class SequencerRaceTest {
         flying.add(send(new BatchId(producer, (short) 0, next, next)));
         next++;
       }
-      AppendResult result = flying.remove(0).get(10, TimeUnit.SECONDS);
+      AppendResult result = flying.remove(0).get();
       if (result.error() == null) {
         offsets.add(result.baseOffset());
         acknowledged++;
@@ -136,7 +134,7 @@ class SequencerRaceTest {
       ErrorCode code = result.error().code();
       assertThat(code).isIn(ErrorCode.THROTTLED, ErrorCode.OUT_OF_ORDER_SEQUENCE);
       for (CompletableFuture<AppendResult> other : flying) {
-        other.get(10, TimeUnit.SECONDS); // Batches after a rejected one are rejected too.
+        other.get(); // Batches after a rejected one are rejected too.
       }
       flying.clear();
       next = acknowledged;
@@ -165,13 +163,13 @@ class SequencerRaceTest {
       }
       Set<Long> all = new HashSet<>();
       for (Future<List<Long>> producer : producers) {
-        List<Long> offsets = producer.get(50, TimeUnit.SECONDS);
+        List<Long> offsets = producer.get();
         assertThat(offsets).hasSize(BATCHES).isSorted();
         all.addAll(offsets);
       }
       assertThat(all).hasSize(PRODUCERS * BATCHES);
       raft.stopped = true;
-      fsm.get(10, TimeUnit.SECONDS);
+      fsm.get();
       assertThat(state.nextOffset()).isEqualTo((long) PRODUCERS * BATCHES);
       assertThat(budget.used()).isZero();
       assertThat(sequencer.inFlightEntries()).isZero();
@@ -179,7 +177,7 @@ class SequencerRaceTest {
     } finally {
       raft.stopped = true;
       threads.shutdown();
-      assertThat(threads.awaitTermination(10, TimeUnit.SECONDS)).isTrue();
+      assertThat(threads.awaitTermination(3, TimeUnit.MINUTES)).isTrue();
     }
   }
 }

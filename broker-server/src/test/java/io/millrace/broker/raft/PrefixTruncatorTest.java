@@ -37,10 +37,8 @@ import java.util.UUID;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Tests the order of prefix truncation steps against a fake JRaft node. */
-@Timeout(30)
 class PrefixTruncatorTest {
 
   private static final Path DIRECTORY = Path.of("/data/t-0");

@@ -24,10 +24,8 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Tests a leader's non-blocking view of its followers. */
-@Timeout(60)
 class ReplicaMembersTest {
 
   private static final PeerId SELF = PeerIds.of(1, 0);

@@ -18,13 +18,11 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.UUID;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
  * Crashes at every file operation while data and replica directories are created, used and deleted.
  */
-@Timeout(120)
 class DirectoryKillPointsTest {
 
   private static final String CLUSTER = "c1";

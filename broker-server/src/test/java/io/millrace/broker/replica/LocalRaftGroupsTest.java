@@ -25,10 +25,8 @@ import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
-@Timeout(30)
 class LocalRaftGroupsTest {
 
   private static final PartitionId ID = new PartitionId(new UUID(1, 2), 0, "orders");

@@ -12,9 +12,7 @@ import java.util.Arrays;
 import java.util.UUID;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(30)
 class ReplicaDirectoriesTest {
 
   private static final Path TOPICS = Path.of("/data/topics");

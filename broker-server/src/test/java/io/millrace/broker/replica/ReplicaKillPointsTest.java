@@ -68,7 +68,6 @@ class ReplicaKillPointsTest {
           APPEND);
 
   @Test
-  @Timeout(120)
   @Tag("faults")
   void survivesEveryKillPointOfFixedScenario() {
     long points = 0;

@@ -25,10 +25,8 @@ import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Tests the startup checks on a replica's files. */
-@Timeout(60)
 class ReplicaLoaderTest {
 
   private static final Path RAFT = Path.of("/data/raft");

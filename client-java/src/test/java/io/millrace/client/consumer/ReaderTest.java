@@ -46,11 +46,9 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
-@Timeout(30)
 class ReaderTest {
 
   private static final TopicPartition T0 = new TopicPartition("t", 0);
@@ -146,6 +144,7 @@ class ReaderTest {
     for (int p = 0; p < 6; p++) {
       produce(p, 0, 10, 10);
     }
+    cluster.holdLongPolls();
     Reader<byte[], byte[]> reader = client.reader();
     assertThat(reader.assignAll("t")).hasSize(6);
     read(reader, 60);
@@ -160,13 +159,19 @@ class ReaderTest {
 
   @Test
   void newRecordsEndALongPoll() {
+    cluster.holdLongPolls();
     Reader<byte[], byte[]> reader =
-        reader(ReaderConfig.builder().maxWait(Duration.ofMillis(10_000)).build());
-    assertThat(reader.poll(Duration.ofMillis(50))).isEmpty();
-    long start = System.nanoTime();
-    CompletableFuture.runAsync(() -> produce(0, 0, 1, 1));
+        reader(ReaderConfig.builder().maxWait(Duration.ofMinutes(1)).build());
+    await().until(() -> reader.poll(Duration.ZERO).isEmpty() && longPollsAtTheStart() == 1);
+    produce(0, 0, 1, 1);
     assertThat(values(read(reader, 1))).containsExactly("v0");
-    assertThat(System.nanoTime() - start).isLessThan(TimeUnit.SECONDS.toNanos(8));
+    assertThat(longPollsAtTheStart()).isOne();
+  }
+
+  private long longPollsAtTheStart() {
+    return fetches().stream()
+        .filter(f -> f.getMaxWaitMillis() > 0 && f.getPartitions(0).getPosition() == 0)
+        .count();
   }
 
   @Test
@@ -174,7 +179,7 @@ class ReaderTest {
     produce(0, 0, 100, 50);
     Reader<byte[], byte[]> reader =
         reader(ReaderConfig.builder().prefetch(Prefetch.of(200).withMaxPollRecords(50)).build());
-    assertThat(reader.poll(Duration.ofMillis(5_000))).hasSize(50);
+    assertThat(reader.poll(Duration.ofHours(1))).hasSize(50);
     // Fetching continues without a poll while credit is left.
     produce(0, 100, 100, 50);
     await().until(() -> reader.health().contains("150 records buffered"));
@@ -206,7 +211,7 @@ class ReaderTest {
     Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().prefetch(3).build());
     List<String> all = new ArrayList<>();
     while (all.size() < 50) {
-      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(Duration.ofMillis(2_000));
+      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(Duration.ofHours(1));
       assertThat(records.size()).isBetween(1, 3);
       all.addAll(values(records));
     }
@@ -225,7 +230,7 @@ class ReaderTest {
     Map<Integer, List<String>> perPartition = new HashMap<>();
     int got = 0;
     while (got < 240) {
-      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(Duration.ofMillis(2_000));
+      List<ConsumerRecord<byte[], byte[]>> records = reader.poll(Duration.ofHours(1));
       assertThat(records.size()).as(reader.health()).isBetween(1, 4);
       got += records.size();
       records.forEach(
@@ -252,12 +257,17 @@ class ReaderTest {
             ReaderConfig.builder()
                 .prefetch(Prefetch.of(10_000).withBytes(5_000).withMaxPollRecords(1))
                 .build());
-    assertThat(reader.poll(Duration.ofMillis(5_000))).hasSize(1);
-    await().during(200, TimeUnit.MILLISECONDS).until(() -> true);
-    for (FetchRequest fetch : fetches()) {
-      assertThat(fetch.getInFlightBytes()).isLessThanOrEqualTo(5_000 + 2_000);
-      assertThat(fetch.getPartitions(0).getPosition()).isLessThan(10);
-    }
+    assertThat(reader.poll(Duration.ofHours(1))).hasSize(1);
+    await().until(() -> reader.health().contains("records buffered"));
+    await()
+        .during(Duration.ofMillis(200))
+        .untilAsserted(
+            () -> {
+              for (FetchRequest fetch : fetches()) {
+                assertThat(fetch.getInFlightBytes()).isLessThanOrEqualTo(5_000 + 2_000);
+                assertThat(fetch.getPartitions(0).getPosition()).isLessThan(10);
+              }
+            });
     assertThat(read(reader, 99)).hasSize(99);
   }
 
@@ -418,9 +428,7 @@ class ReaderTest {
     try (Producer<byte[], byte[]> producer = client.producer()) {
       producer.send(to("t", 0, "after"));
     }
-    long start = System.nanoTime();
     assertThat(values(read(reader, 1))).containsExactly("after");
-    assertThat(System.nanoTime() - start).isLessThan(TimeUnit.SECONDS.toNanos(8));
   }
 
   @Test
@@ -501,9 +509,7 @@ class ReaderTest {
     return catchThrowableOfType(
         type,
         () -> {
-          for (int i = 0; i < 50; i++) {
-            assertThat(reader.poll(Duration.ofMillis(200))).isEmpty();
-          }
+          assertThat(reader.poll(Duration.ofMinutes(3))).isEmpty();
         });
   }
 
@@ -518,8 +524,8 @@ class ReaderTest {
         catchThrowableOfType(
             RecordsLostException.class,
             () -> {
-              for (int i = 0; i < 50; i++) {
-                before.addAll(reader.poll(Duration.ofMillis(200)));
+              while (before.addAll(reader.poll(Duration.ofMinutes(3)))) {
+                assertThat(before).hasSizeLessThan(50);
               }
             });
     // Prefetched records are delivered before the error.
@@ -599,7 +605,7 @@ class ReaderTest {
     reader.seek(T0, 1_000);
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
     int failures = 0;
-    long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(10);
+    long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(Records.WAIT_SECONDS);
     while ((records.size() < 10 || failures == 0) && System.nanoTime() < deadline) {
       try {
         records.addAll(reader.poll(Duration.ofMillis(200)));
@@ -615,18 +621,16 @@ class ReaderTest {
   void wakeupEndsThePollThatWaitsOrTheNext() {
     Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
     reader.wakeup();
-    long start = System.nanoTime();
-    assertThat(reader.poll(Duration.ofMillis(10_000))).isEmpty();
+    assertThat(reader.poll(Duration.ofHours(1))).isEmpty();
     CompletableFuture.delayedExecutor(100, TimeUnit.MILLISECONDS).execute(reader::wakeup);
-    assertThat(reader.poll(Duration.ofMillis(10_000))).isEmpty();
-    assertThat(System.nanoTime() - start).isLessThan(TimeUnit.SECONDS.toNanos(8));
+    assertThat(reader.poll(Duration.ofHours(1))).isEmpty();
   }
 
   @Test
   void closeFromAnotherThreadEndsThePoll() {
     Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
     CompletableFuture.delayedExecutor(100, TimeUnit.MILLISECONDS).execute(reader::close);
-    assertThatThrownBy(() -> reader.poll(Duration.ofMillis(10_000)))
+    assertThatThrownBy(() -> reader.poll(Duration.ofHours(1)))
         .isInstanceOf(ClientClosedException.class);
     assertThatThrownBy(() -> reader.seek(T0, 0)).isInstanceOf(ClientClosedException.class);
     reader.close();

@@ -93,6 +93,15 @@ public final class FakeCluster implements AutoCloseable {
     isolated = brokerId;
   }
 
+  /**
+   * Makes long polls wait until records arrive, however short their wait time. A client that
+   * depends on the end of a long poll then stalls until its own request timeout of over five
+   * seconds.
+   */
+  public synchronized void holdLongPolls() {
+    fetches.holdLongPolls = true;
+  }
+
   public void clusterId(String id) {
     clusterId = id;
   }
@@ -193,7 +202,7 @@ public final class FakeCluster implements AutoCloseable {
 
   /** From now on this broker coordinates groups. */
   public synchronized void coordinator(int broker) {
-    groups.coordinator = broker;
+    groups.moveCoordinator(broker);
   }
 
   /** Returns a group's committed offset, or -1 if it or the topic does not exist. */

@@ -20,6 +20,7 @@ final class FakeFetches {
   private static final long RECHECK_MILLIS = 3;
 
   private final FakeCluster cluster;
+  boolean holdLongPolls;
 
   FakeFetches(FakeCluster cluster) {
     this.cluster = cluster;
@@ -111,7 +112,8 @@ final class FakeFetches {
       response.addResults(result);
     }
     boolean enough = bytes > 0 && bytes >= request.getMinBytes();
-    if (!enough && !error && System.nanoTime() - deadline < 0) {
+    boolean held = holdLongPolls && request.getMaxWaitMillis() > 0;
+    if (!enough && !error && (held || System.nanoTime() - deadline < 0)) {
       cluster.later(RECHECK_MILLIS, () -> check(broker, channel, correlation, request, deadline));
       return;
     }

@@ -32,6 +32,7 @@ final class FakeGroups {
   private static final class Member {
     GroupHeartbeatRequest last;
     long heardNanos;
+    Channel connection;
     long heartbeats;
     final Map<PartId, Long> held = new HashMap<>();
     final Map<PartId, Long> offered = new HashMap<>();
@@ -100,6 +101,7 @@ final class FakeGroups {
     }
     member.last = request;
     member.heardNanos = System.nanoTime();
+    member.connection = channel;
     member.held.clear();
     Member heard = member;
     request
@@ -130,6 +132,16 @@ final class FakeGroups {
     }
   }
 
+  /** A new coordinator has no connections yet, and starts every session afresh. */
+  void moveCoordinator(int broker) {
+    coordinator = broker;
+    groups.values().forEach(group -> group.members.values().forEach(m -> m.connection = null));
+  }
+
+  /**
+   * Removes the members that have disconnected and whose session has run out. Unlike a broker, it
+   * keeps a member that is merely late, so that a busy machine causes no rebalance.
+   */
   private void expire(Group group) {
     long now = System.nanoTime();
     boolean any =
@@ -138,8 +150,10 @@ final class FakeGroups {
             .values()
             .removeIf(
                 m ->
-                    now - m.heardNanos
-                        > TimeUnit.MILLISECONDS.toNanos(m.last.getSessionTimeoutMillis()));
+                    m.connection != null
+                        && !m.connection.isActive()
+                        && now - m.heardNanos
+                            > TimeUnit.MILLISECONDS.toNanos(m.last.getSessionTimeoutMillis()));
     if (any) {
       rebalance(group);
     }

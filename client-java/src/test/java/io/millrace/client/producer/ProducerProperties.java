@@ -92,7 +92,7 @@ class ProducerProperties {
       @ForAll @IntRange(min = 1, max = 60) int records,
       @ForAll @IntRange(min = 1, max = 4) int recordsPerBatch)
       throws Exception {
-    Run run = new Run(faults, 30_000, recordsPerBatch);
+    Run run = new Run(faults, 600_000, recordsPerBatch);
     run.send(records);
     run.check();
     assertThat(run.failures).isEmpty();
@@ -116,7 +116,7 @@ class ProducerProperties {
       @ForAll @Size(min = 1, max = 3) Set<@IntRange(max = 12) Integer> growAtRequests,
       @ForAll @IntRange(min = 1, max = 4) int recordsPerBatch)
       throws Exception {
-    Run run = new Run(faults, 30_000, recordsPerBatch);
+    Run run = new Run(faults, 600_000, recordsPerBatch);
     run.growAtRequests = growAtRequests;
     run.send(80, run::mixedRecord);
     assertThat(run.failures).isEmpty();
@@ -258,7 +258,7 @@ class ProducerProperties {
         }
         for (int i = 0; i < records; i++) {
           try {
-            futures.get(i).get(20, TimeUnit.SECONDS);
+            futures.get(i).get(Records.WAIT_SECONDS, TimeUnit.SECONDS);
           } catch (ExecutionException e) {
             failures.put(i, (MillraceException) e.getCause());
           } catch (TimeoutException e) {
@@ -269,7 +269,7 @@ class ProducerProperties {
       // Wait for delayed requests to arrive.
       CompletableFuture<Void> settled = new CompletableFuture<>();
       cluster.later(MAX_DELAY_MILLIS + 20, () -> settled.complete(null));
-      settled.get(10, TimeUnit.SECONDS);
+      settled.get();
     }
 
     void check() {

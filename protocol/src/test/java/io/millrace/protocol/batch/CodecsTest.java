@@ -14,11 +14,9 @@ import java.util.concurrent.Callable;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Uses a separate JVM, because a library is loaded only once. */
-@Timeout(60)
 class CodecsTest {
 
   private static final String CLASS_PATH = System.getProperty("java.class.path");

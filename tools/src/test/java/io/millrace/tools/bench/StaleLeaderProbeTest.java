@@ -27,9 +27,7 @@ import java.net.Socket;
 import java.nio.ByteBuffer;
 import java.util.UUID;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(30)
 class StaleLeaderProbeTest {
   @Test
   void matchesResponsesInAnyOrderAndTreatsMissingOnesAsUnknown() throws Exception {

@@ -14,11 +14,9 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Uses shell scripts in place of brokers. */
-@Timeout(30)
 class BrokerProcessTest {
   @TempDir private Path directory;
   private ClusterHome home;
@@ -42,7 +40,7 @@ class BrokerProcessTest {
   @Test
   void isReadyAfterTheReadyLine() throws IOException, InterruptedException {
 
-    start("echo starting; echo READY broker=2 listen=127.0.0.1:19999; sleep 60");
+    start("echo starting; echo READY broker=2 listen=127.0.0.1:19999; sleep 600");
 
     await().until(() -> broker.isReady());
 
@@ -59,7 +57,7 @@ class BrokerProcessTest {
     Files.writeString(
         home.logFile(2).resolveSibling("broker.out"), "READY broker=2 listen=127.0.0.1:19999\n");
 
-    start("sleep 60");
+    start("sleep 600");
 
     assertThat(broker.isReady()).isFalse();
   }
@@ -99,7 +97,7 @@ class BrokerProcessTest {
 
   @Test
   void isPausedResumedAndKilled() throws IOException, InterruptedException {
-    start("sleep 60");
+    start("sleep 600");
 
     broker.pause();
     await().until(() -> broker.state() == ProcessState.PAUSED);
@@ -144,7 +142,7 @@ class BrokerProcessTest {
 
   @Test
   void ignoresTerminalSignals() throws IOException, InterruptedException {
-    start("echo READY broker=2 x; sleep 60");
+    start("echo READY broker=2 x; sleep 600");
     await().until(() -> broker.isReady());
 
     new ProcessBuilder("kill", "-INT", Long.toString(broker.pid())).start().waitFor();

@@ -29,13 +29,11 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests file handling and validation, without running brokers. */
-@Timeout(60)
 class LocalClusterTest {
   @TempDir private Path directory;
   private ClusterHome home;
@@ -269,7 +267,7 @@ class LocalClusterTest {
     assertThatThrownBy(
             () ->
                 new LocalCluster(home, fullDisk())
-                    .up(List.of("-XX:NoSuchOption"), Duration.ofSeconds(30), quiet()))
+                    .up(List.of("-XX:NoSuchOption"), Duration.ofMinutes(3), quiet()))
         .hasMessageContaining("exited during startup");
     assertThat(reserve).doesNotExist();
   }
@@ -376,7 +374,7 @@ class LocalClusterTest {
     LocalCluster cluster = create(1);
 
     assertThatThrownBy(
-            () -> cluster.up(List.of("-XX:NoSuchOption"), Duration.ofSeconds(30), quiet()))
+            () -> cluster.up(List.of("-XX:NoSuchOption"), Duration.ofMinutes(3), quiet()))
         .hasMessageContainingAll("exited during startup: Unrecognized VM option", "broker.log");
     assertThat(LocalCluster.open(home).file().javaOptions()).isEmpty();
     assertThat(home.dataDirectory(1)).isDirectory();

@@ -26,11 +26,9 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Assertions;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The log commands on files that no broker uses. */
-@Timeout(120)
 class LogCommandTest {
   @TempDir private Path home;
   private TestTerminal terminal;

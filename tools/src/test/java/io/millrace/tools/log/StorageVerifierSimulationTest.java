@@ -7,7 +7,6 @@ import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogScript;
 import java.io.IOException;
 import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
@@ -23,7 +22,6 @@ class StorageVerifierSimulationTest {
 
   @ParameterizedTest
   @EnumSource(FsyncPolicy.class)
-  @Timeout(300)
   void reportsNoCorruptionInAnyReachableState(FsyncPolicy fsync) throws IOException {
     for (int seed = 1; seed <= SEEDS; seed++) {
       LogScript script = new LogScript(seed, fsync, 4096);

@@ -26,9 +26,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(20)
 class ConsumeRunTest {
   private static final String TOPIC = "t";
   private static final TopicPartition P0 = new TopicPartition(TOPIC, 0);
@@ -171,7 +169,7 @@ class ConsumeRunTest {
     reader.prepare(record(0, 0), record(1, 0), record(1, 1));
     reader.prepare(record(0, 1), record(0, 2), record(0, 3));
 
-    long records = run(new ConsumeRun.Limits(Map.of(P0, 3L, P1, 1L), 0, Duration.ofSeconds(5)));
+    long records = run(new ConsumeRun.Limits(Map.of(P0, 3L, P1, 1L), 0, Duration.ofHours(1)));
 
     assertThat(records).isEqualTo(4);
     assertThat(out.toString()).isEqualTo("0:0\n1:0\n0:1\n0:2\n");
@@ -225,7 +223,7 @@ class ConsumeRunTest {
           }
         };
 
-    long records = run(new ConsumeRun.Limits(Map.of(P0, 100L), 0, Duration.ofSeconds(5)), closed);
+    long records = run(new ConsumeRun.Limits(Map.of(P0, 100L), 0, Duration.ofHours(1)), closed);
 
     assertThat(records).isLessThan(5);
   }

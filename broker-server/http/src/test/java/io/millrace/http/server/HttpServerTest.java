@@ -19,9 +19,7 @@ import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(60)
 class HttpServerTest {
 
   private final CountDownLatch unblock = new CountDownLatch(1);
@@ -146,12 +144,12 @@ class HttpServerTest {
     for (int i = 0; i <= Workers.MAX_PENDING; i++) {
       send(get("/block", "localhost"));
     }
-    await().forever().until(this::anyResponded);
+    await().until(this::anyResponded);
     assertStatus(503, get("/", "localhost"));
     assertStatus(200, get("/health", "localhost"));
 
     unblock.countDown();
-    await().forever().untilAsserted(() -> assertStatus(200, get("/", "localhost")));
+    await().untilAsserted(() -> assertStatus(200, get("/", "localhost")));
   }
 
   private boolean anyResponded() throws IOException {

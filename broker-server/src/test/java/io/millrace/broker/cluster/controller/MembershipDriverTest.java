@@ -16,10 +16,8 @@ import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Edge cases. {@link MembershipSimulationTest} covers normal operation. */
-@Timeout(30)
 class MembershipDriverTest {
 
   private static final RaftGroupId KEY = new RaftGroupId(new UUID(7, 1), 0);

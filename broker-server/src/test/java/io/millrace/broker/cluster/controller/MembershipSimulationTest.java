@@ -3,12 +3,10 @@ package io.millrace.broker.cluster.controller;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Runs {@link MembershipSimulation} with many seeds, including those that once failed. */
-@Timeout(60)
 class MembershipSimulationTest {
 
   @ParameterizedTest

@@ -26,9 +26,7 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(60)
 class LogSalvageTest {
 
   private static final Path DIRECTORY = LogScript.DIRECTORY;

@@ -27,10 +27,8 @@ import java.util.Map;
 import java.util.TreeMap;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Checks that repair restores a segment byte for byte. */
-@Timeout(120)
 class SegmentRepairTest {
 
   private static final Path DIRECTORY = LogScript.DIRECTORY;

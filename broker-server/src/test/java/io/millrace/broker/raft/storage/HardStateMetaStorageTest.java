@@ -11,9 +11,7 @@ import io.millrace.broker.raft.transport.PeerIds;
 import java.io.IOException;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
-@Timeout(30)
 class HardStateMetaStorageTest {
 
   private static final Path RAFT = Path.of("/data/raft");

@@ -30,10 +30,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Tests the follower's side through {@link RaftTransport}. */
-@Timeout(60)
 class HeartbeatReceiverTest {
 
   private static final int LEADER = 1;

@@ -14,10 +14,8 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executor;
 import java.util.function.BiConsumer;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** The client has no network, so every request fails when it is sent. */
-@Timeout(60)
 class PeerRpcClientTest {
 
   private static final AppendEntriesRequest HEARTBEAT = AppendEntriesRequest.getDefaultInstance();

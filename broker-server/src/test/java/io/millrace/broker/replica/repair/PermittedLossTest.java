@@ -5,10 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.broker.raft.message.StoredHealth;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Tests the limit that an operator sets on data loss. */
-@Timeout(60)
 class PermittedLossTest {
 
   @Test

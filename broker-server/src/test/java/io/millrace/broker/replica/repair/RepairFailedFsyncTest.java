@@ -10,7 +10,6 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.slf4j.LoggerFactory;
@@ -20,7 +19,6 @@ import org.slf4j.LoggerFactory;
  * fsyncs succeed and the affected data stays readable until power is lost. The repaired replica
  * votes, so its log must survive that power loss.
  */
-@Timeout(120)
 class RepairFailedFsyncTest {
 
   private static final int MAX_FSYNCS = 200;

@@ -24,10 +24,8 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Tests a connection over an embedded channel with manually driven timers. */
-@Timeout(30)
 class BrokerConnectionTest {
 
   private static final int PART_BYTES = 1_000;

@@ -8,10 +8,8 @@ import java.io.IOException;
 import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** In every lesson, the naive variant must show the fault and the right one must not. */
-@Timeout(180)
 class LessonsIT {
 
   private static final Sandbox SHARED = Sandbox.embedded();
