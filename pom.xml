@@ -35,7 +35,7 @@
     <!-- Tests with one of these tags run only with the profile of the same name. -->
     <excludedGroups>faults,compat,browser</excludedGroups>
     <!-- Test JVMs are short-lived, so the optimizing compiler costs more than it gains. -->
-    <test.jvm>-Xmx1g -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dio.netty.leakDetection.level=paranoid -Dcom.google.protobuf.use_unsafe_pre22_gencode=true</test.jvm>
+    <test.jvm>-Xmx1g -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dcom.google.protobuf.use_unsafe_pre22_gencode=true</test.jvm>
     <netty.version>4.2.18.Final</netty.version>
     <jraft.version>1.4.1</jraft.version>
     <!-- JRaft's generated code runs on 3.25.5 or on 4.32 and later; see ProtobufCompatTest. -->
@@ -467,7 +467,8 @@
             <include>**/*Properties.java</include>
           </includes>
           <forkCount>${test.forks}</forkCount>
-          <argLine>@{argLine} ${test.jvm}</argLine>
+          <!-- Tracking every buffer costs a stack trace per access, too much for whole clusters. -->
+          <argLine>@{argLine} ${test.jvm} -Dio.netty.leakDetection.level=paranoid</argLine>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>
           <trimStackTrace>false</trimStackTrace>
         </configuration>
@@ -481,6 +482,8 @@
             <include>**/*IT.java</include>
           </includes>
           <forkCount>${it.forks}</forkCount>
+          <!-- Starts TortureIT, the longest class, early, so that it does not run alone at the end. -->
+          <runOrder>reversealphabetical</runOrder>
           <argLine>@{argLine} ${test.jvm}</argLine>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>
           <trimStackTrace>false</trimStackTrace>

@@ -11,7 +11,7 @@
 
   <properties>
     <!-- These tests mostly wait for timeouts. -->
-    <test.forks>4</test.forks>
+    <test.forks>6</test.forks>
   </properties>
 
   <dependencies>

@@ -10,8 +10,8 @@
   <description>The millrace command.</description>
 
   <properties>
-    <!-- These integration tests start broker processes, so they run one at a time. -->
-    <it.forks>1</it.forks>
+    <!-- These integration tests start broker processes, so fewer run at a time. -->
+    <it.forks>2</it.forks>
   </properties>
 
   <dependencies>

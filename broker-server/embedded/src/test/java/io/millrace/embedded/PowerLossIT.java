@@ -22,6 +22,7 @@ import java.util.Map;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -30,12 +31,12 @@ import org.junit.jupiter.api.io.TempDir;
  * Repeatedly cuts the power of all brokers at once. With {@code fsync=always}, no acknowledged
  * record may be lost and every partition must elect a leader.
  *
- * <p>{@code -Dmillrace.powerLossRounds=N} sets the number of rounds, and {@code
+ * <p>{@code -Dmillrace.powerLossRounds=N} sets the rounds of the long test, and {@code
  * -Dmillrace.powerLossSeed=N} reproduces a run.
  */
 class PowerLossIT {
 
-  private static final int ROUNDS = Integer.getInteger("millrace.powerLossRounds", 8);
+  private static final int ROUNDS = Integer.getInteger("millrace.powerLossRounds", 12);
   private static final long SEED = Long.getLong("millrace.powerLossSeed", System.nanoTime());
   private static final int PARTITIONS = 3;
   private static final String TOPIC = "ledger";
@@ -50,8 +51,18 @@ class PowerLossIT {
   private int sent;
 
   @Test
-  @Timeout(1800)
   void nothingAcknowledgedIsMissingAfterPowerLossOfAll() throws Exception {
+    losePower(3);
+  }
+
+  @Test
+  @Tag("faults")
+  @Timeout(1800)
+  void nothingAcknowledgedIsMissingAfterManyPowerLosses() throws Exception {
+    losePower(ROUNDS);
+  }
+
+  private void losePower(int rounds) throws Exception {
     System.out.println("power loss seed " + SEED);
     for (int id = 1; id <= 3; id++) {
       disks.put(id, new SimulatedDisk(SEED + id));
@@ -73,11 +84,11 @@ class PowerLossIT {
                     .build())
             .get();
       }
-      for (int round = 1; round <= ROUNDS; round++) {
+      for (int round = 1; round <= rounds; round++) {
         try {
           runUntilPowerLoss(cluster);
           verify(cluster);
-          System.out.println("power loss " + round + " of " + ROUNDS + ": intact");
+          System.out.println("power loss " + round + " of " + rounds + ": intact");
         } catch (Exception | AssertionError e) {
           throw new AssertionError("seed " + SEED + ", round " + round, e);
         }

@@ -59,9 +59,7 @@ class PrometheusIT extends MonitoredCluster {
                 "--web.listen-address=" + address)
             .redirectOutput(directory.resolve("log").toFile())
             .start();
-    await()
-        .ignoreExceptions()
-        .until(() -> query("up == 1").size() == 3);
+    await().ignoreExceptions().until(() -> query("up == 1").size() == 3);
   }
 
   @AfterEach

@@ -244,7 +244,7 @@ public final class Replica implements RaftGroup {
                 id ->
                     new CatchUpThrottle(
                         context.catchUpRate(), context.scheduler(), RaftPools.catchUp()))
-            .responseExecutor(request, () -> isAwaited(follower, lastIndex));
+            .responseExecutor(request, () -> isAwaited(follower, lastIndex) || isDown(follower));
     return handler ->
         throttled.execute(
             () -> {
@@ -252,6 +252,14 @@ public final class Replica implements RaftGroup {
               // A heartbeat commits only the entries that its recipient has acknowledged.
               announceCommitIndex();
             });
+  }
+
+  /**
+   * Returns whether requests to a follower fail without being sent. If they counted towards the
+   * catch-up limit, the follower would have to wait for those bytes when it returns.
+   */
+  private boolean isDown(int follower) {
+    return context.network().detector().isDown(follower);
   }
 
   /** Returns whether writes may be waiting for this follower to catch up. */

@@ -1,6 +1,5 @@
 package io.millrace.broker.net;
 
-
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.api.TestRoutes;
