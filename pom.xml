@@ -28,13 +28,14 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <notices.directory>${maven.multiModuleProjectDirectory}/docs/third-party</notices.directory>
+    <test.limits.directory>${maven.multiModuleProjectDirectory}/.mvn/test-limits</test.limits.directory>
     <test.forks>3</test.forks>
     <it.forks>3</it.forks>
     <skipTests>false</skipTests>
     <!-- Tests with one of these tags run only with the profile of the same name. -->
     <excludedGroups>faults,compat,browser</excludedGroups>
     <!-- Test JVMs are short-lived, so the optimizing compiler costs more than it gains. -->
-    <test.jvm>-Xmx1g -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dio.netty.leakDetection.level=paranoid -Dcom.google.protobuf.use_unsafe_pre22_gencode=true</test.jvm>
+    <test.jvm>-Xmx1g -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dcom.google.protobuf.use_unsafe_pre22_gencode=true</test.jvm>
     <netty.version>4.2.18.Final</netty.version>
     <jraft.version>1.4.1</jraft.version>
     <!-- JRaft's generated code runs on 3.25.5 or on 4.32 and later; see ProtobufCompatTest. -->
@@ -281,6 +282,11 @@
       <scope>test</scope>
     </dependency>
     <dependency>
+      <groupId>org.junit.platform</groupId>
+      <artifactId>junit-platform-launcher</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
       <groupId>net.jqwik</groupId>
       <artifactId>jqwik</artifactId>
       <scope>test</scope>
@@ -461,7 +467,8 @@
             <include>**/*Properties.java</include>
           </includes>
           <forkCount>${test.forks}</forkCount>
-          <argLine>@{argLine} ${test.jvm}</argLine>
+          <!-- Tracking every buffer costs a stack trace per access, too much for whole clusters. -->
+          <argLine>@{argLine} ${test.jvm} -Dio.netty.leakDetection.level=paranoid</argLine>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>
           <trimStackTrace>false</trimStackTrace>
         </configuration>
@@ -475,6 +482,8 @@
             <include>**/*IT.java</include>
           </includes>
           <forkCount>${it.forks}</forkCount>
+          <!-- Starts TortureIT, the longest class, early, so that it does not run alone at the end. -->
+          <runOrder>reversealphabetical</runOrder>
           <argLine>@{argLine} ${test.jvm}</argLine>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>
           <trimStackTrace>false</trimStackTrace>
@@ -514,6 +523,30 @@
       </activation>
       <build>
         <plugins>
+          <!-- Gives the tests of every module the same time limits. -->
+          <plugin>
+            <groupId>org.codehaus.mojo</groupId>
+            <artifactId>build-helper-maven-plugin</artifactId>
+            <version>3.6.0</version>
+            <executions>
+              <execution>
+                <goals>
+                  <goal>add-test-source</goal>
+                  <goal>add-test-resource</goal>
+                </goals>
+                <configuration>
+                  <sources>
+                    <source>${test.limits.directory}/java</source>
+                  </sources>
+                  <resources>
+                    <resource>
+                      <directory>${test.limits.directory}/resources</directory>
+                    </resource>
+                  </resources>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
           <plugin>
             <groupId>com.diffplug.spotless</groupId>
             <artifactId>spotless-maven-plugin</artifactId>
@@ -633,6 +666,13 @@
       <id>browser</id>
       <properties>
         <groups>browser</groups>
+        <excludedGroups/>
+      </properties>
+    </profile>
+    <!-- Runs the tests of every tier. .ci/full installs what they need and uses this profile. -->
+    <profile>
+      <id>full</id>
+      <properties>
         <excludedGroups/>
       </properties>
     </profile>

@@ -103,7 +103,7 @@ public final class Partition implements ReplicaStateMachine {
     this.log = log;
     this.state =
         new PartitionState<>(
-            new ProducerTable<>(environment.producerMemory().account(id.topicName())),
+            new ProducerTable<>(environment.producerMemory().open(id.topicName())),
             new ConsumerGroupTable(environment.offsetMemory()));
     this.sequencer =
         new Sequencer(

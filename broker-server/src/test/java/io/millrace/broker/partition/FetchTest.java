@@ -25,11 +25,9 @@ import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests fetches that complete on their first attempt. */
-@Timeout(30)
 class FetchTest {
 
   @TempDir private Path directory;

@@ -68,7 +68,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
       memory =
           nativeGroups
               .memory()
-              .account(entry(name) == null ? Quota.ANONYMOUS : entry(name).owner());
+              .open(entry(name) == null ? Quota.ANONYMOUS : entry(name).owner());
       replicated =
           new ReplicatedGroup(
               name,
