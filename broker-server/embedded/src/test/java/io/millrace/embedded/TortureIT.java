@@ -2,14 +2,18 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.tools.fault.torture.Fault;
 import io.millrace.tools.fault.torture.Report;
+import io.millrace.tools.fault.torture.Setup;
 import io.millrace.tools.fault.torture.Step;
 import io.millrace.tools.fault.torture.Step.Then;
 import io.millrace.tools.fault.torture.Torture;
+import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.stream.Stream;
 import net.jqwik.api.Arbitraries;
 import net.jqwik.api.Arbitrary;
 import net.jqwik.api.Combinators;
@@ -29,31 +33,56 @@ import net.jqwik.api.Tag;
 class TortureIT {
 
   private static final int RECORDS_PER_SECOND = 100;
+  private static final Setup PLAIN = new Setup(2, FsyncPolicy.ALWAYS, false, false);
 
   /** Takes about a minute. The seed is fixed, so that every build tests the same schedule. */
   @Property(tries = 1, seed = "1", edgeCases = EdgeCasesMode.NONE, shrinking = ShrinkingMode.OFF)
   void survivesEveryFault(@ForAll("everyFault") List<Step> schedule) throws Exception {
-    assertSurvives(3, schedule);
+    assertSurvives(3, PLAIN, schedule);
+  }
+
+  @Tag("faults")
+  @Property(tries = 1, seed = "2", edgeCases = EdgeCasesMode.NONE, shrinking = ShrinkingMode.OFF)
+  void secureClusterWithoutFsyncSurvivesEveryFault(@ForAll("everyFault") List<Step> schedule)
+      throws Exception {
+    assertSurvives(3, new Setup(2, FsyncPolicy.OS, true, false), schedule);
+  }
+
+  /** A generator that no longer gets past validation would pass every other check. */
+  @Tag("faults")
+  @Example
+  void greedyClientIsServedAndDoesNoHarm() throws Exception {
+    var step = new Step(Fault.CLIENT_DELAY, 0, 45_000, Then.RECOVER);
+    Path run = assertSurvives(3, new Setup(3, FsyncPolicy.ALWAYS, false, true), List.of(step));
+
+    try (Stream<String> history = Files.lines(run.resolve("history.tsv"))) {
+      Stream<String> accepted =
+          history
+              .filter(line -> line.contains("\tOK\tgreedy "))
+              .map(line -> line.split("\t", -1)[3]);
+      assertThat(accepted.distinct()).hasSizeGreaterThan(10);
+    }
   }
 
   @Tag("faults")
   @Property(tries = 5, edgeCases = EdgeCasesMode.NONE)
   void threeBrokersSurviveAnySchedule(@ForAll("schedules") List<Step> schedule) throws Exception {
-    assertSurvives(3, schedule);
+    assertSurvives(3, setupFor(schedule), schedule);
   }
 
   @Tag("faults")
   @Property(tries = 3, edgeCases = EdgeCasesMode.NONE)
   void fiveBrokersSurviveAnySchedule(@ForAll("schedules") List<Step> schedule) throws Exception {
-    assertSurvives(5, schedule);
+    assertSurvives(5, setupFor(schedule), schedule);
   }
 
   @Tag("faults")
   @Example
   void reportsUnexpectedExceptions() throws Exception {
     var unsupported = new Step(Fault.PAUSE, 0, 1000, Then.RECOVER);
-    try (var cluster = new SimulatedCluster(3, 1)) {
-      Report report = Torture.run(cluster, List.of(unsupported).iterator(), 1, RECORDS_PER_SECOND);
+    try (var cluster = new SimulatedCluster(3, PLAIN, newDirectory())) {
+      Report report =
+          Torture.run(cluster, List.of(unsupported).iterator(), PLAIN, RECORDS_PER_SECOND);
 
       assertThat(report.violations())
           .singleElement()
@@ -71,6 +100,7 @@ class TortureIT {
   void followerCatchesUpAfterALostInstallSnapshot() throws Exception {
     assertSurvives(
         3,
+        PLAIN,
         List.of(
             new Step(Fault.KILL, 1, 15_000, Then.HEAL),
             new Step(Fault.FULL_DISK, 1, 6000, Then.OVERLAP),
@@ -79,7 +109,7 @@ class TortureIT {
 
   @Provide
   Arbitrary<List<Step>> everyFault() {
-    return steps(3).list().uniqueElements(Step::fault).ofSize(SimulatedCluster.FAULTS.size());
+    return steps(2).list().uniqueElements(Step::fault).ofSize(SimulatedCluster.FAULTS.size());
   }
 
   @Provide
@@ -101,17 +131,27 @@ class TortureIT {
         .as(Step::new);
   }
 
-  static void assertSurvives(int brokers, List<Step> schedule) throws Exception {
-    long seed = schedule.toString().hashCode();
-    try (var cluster = new SimulatedCluster(brokers, seed)) {
-      Report report = Torture.run(cluster, schedule.iterator(), seed, RECORDS_PER_SECOND);
+  private static Setup setupFor(List<Step> schedule) {
+    return Setup.random(schedule.toString().hashCode());
+  }
 
-      Path directory =
-          Files.createTempDirectory(Files.createDirectories(Path.of("target", "torture")), "run-");
-      report.writeHtml(directory.resolve("report.html"), brokers + " brokers, " + schedule);
+  private static Path newDirectory() throws IOException {
+    Path parent = Files.createDirectories(Path.of("target", "torture").toAbsolutePath());
+    return Files.createTempDirectory(parent, "run-");
+  }
+
+  /** Returns the directory with the run's report and history. */
+  static Path assertSurvives(int brokers, Setup setup, List<Step> schedule) throws Exception {
+    Path directory = newDirectory();
+    try (var cluster = new SimulatedCluster(brokers, setup, directory)) {
+      Report report = Torture.run(cluster, schedule.iterator(), setup, RECORDS_PER_SECOND);
+
+      report.writeHtml(
+          directory.resolve("report.html"), setup + ", " + brokers + " brokers, " + schedule);
       report.writeHistory(directory.resolve("history.tsv"));
       assertThat(cluster.fatalErrors()).as("fatal errors; see %s", directory).isEmpty();
       assertThat(report.violations()).as("violations; see %s", directory).isEmpty();
     }
+    return directory;
   }
 }

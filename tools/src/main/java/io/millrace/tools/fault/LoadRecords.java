@@ -49,7 +49,7 @@ public record LoadRecords(String topic, String keyPrefix, Body body) {
   }
 
   /** Checks every byte of a record that was read back, and reports it to the verifier. */
-  void verify(ConsumerRecord<byte[], byte[]> record, LoadVerifier verifier) {
+  public void verify(ConsumerRecord<byte[], byte[]> record, LoadVerifier verifier) {
     String keyText = text(record.key());
     if (!keyText.startsWith(keyPrefix)) {
       verifier.skipped(record.partition(), record.offset());

@@ -166,7 +166,7 @@ public final class LoadVerifier {
   }
 
   /** Sets the offset at which the reading of a partition starts. */
-  synchronized void startsAt(int partition, long offset) {
+  public synchronized void startsAt(int partition, long offset) {
     nextOffsets.put(partition, offset);
   }
 
@@ -215,11 +215,12 @@ public final class LoadVerifier {
   }
 
   /** Marks a partition as read up to the high watermark that it had after the last outcome. */
-  synchronized void readToEnd(int partition) {
+  public synchronized void readToEnd(int partition) {
     readToEnd.add(partition);
   }
 
-  synchronized long nextOffset(int partition) {
+  /** Returns the offset after the last record that was read from a partition. */
+  public synchronized long nextOffset(int partition) {
     return nextOffsets.get(partition);
   }
 

@@ -23,6 +23,7 @@ public enum Violation {
   SHARED("two live leases held the same record or ordered key"),
   EARLY("a queue delivered or dead-lettered a record too soon"),
   DIVERGED("replicas hold different entries"),
+  INTERNAL_ERROR("a request caused an unexpected exception in a broker"),
   UNAVAILABLE("a broker or client failed, or did not recover in time");
 
   /** The violations that {@link LoadVerifier} detects. The others need a torture run. */

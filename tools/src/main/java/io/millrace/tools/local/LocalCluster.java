@@ -39,6 +39,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.UUID;
+import java.util.function.Function;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 
@@ -59,7 +60,7 @@ public final class LocalCluster {
   private final ClusterHome home;
   private final Disk disk;
   private ClusterFile file;
-  private String extraSettings = "";
+  private Function<Member, String> extraSettings = member -> "";
 
   /**
    * Settings from the command line. Null selects the stored value, or the default for a new
@@ -328,8 +329,9 @@ public final class LocalCluster {
   }
 
   /** Adds a setting for the brokers that this object starts. It is not saved with the cluster. */
-  public void addSetting(String name, String value) {
-    extraSettings += name + "=" + value + "\n";
+  public void addSetting(String name, Function<Member, String> value) {
+    Function<Member, String> earlier = extraSettings;
+    extraSettings = member -> earlier.apply(member) + name + "=" + value.apply(member) + "\n";
   }
 
   private Path writeConfig(int id) throws IOException {
@@ -348,7 +350,7 @@ public final class LocalCluster {
             "cluster.secret.file=" + home.secretFile(),
             "faults.allowed=" + file.allowFaults(),
             securitySettings(file.member(id)),
-            extraSettings);
+            extraSettings.apply(file.member(id)));
     Path config = home.brokerDirectory(id).resolve("broker.properties");
     return Files.writeString(config, text.replace("\\", "\\\\"));
   }

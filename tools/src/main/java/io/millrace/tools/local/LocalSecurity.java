@@ -67,7 +67,7 @@ record LocalSecurity(ClusterHome home, ClusterFile cluster) {
     String name = "broker-" + broker.id();
     TlsFiles files = ca.filesOf(name);
     if (!Files.exists(files.certificate())) {
-      ca.issue(name, name, "localhost", broker.host().replaceAll("[\\[\\]]", ""));
+      ca.issue(name, name, "localhost", "127.0.0.1", broker.host().replaceAll("[\\[\\]]", ""));
     }
     return BROKER_SETTINGS.formatted(files.certificate(), files.key(), files.trust());
   }

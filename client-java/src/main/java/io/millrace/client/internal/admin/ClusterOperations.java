@@ -9,6 +9,7 @@ import io.millrace.client.internal.metadata.PartitionCall;
 import io.millrace.client.internal.metadata.RequestDriver;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.network.Connections;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.common.ErrorCode;
@@ -59,6 +60,11 @@ public final class ClusterOperations {
   /** Returns the operations for the client that {@code admin} belongs to. */
   public static ClusterOperations of(Admin admin) {
     return new ClusterOperations(((AdminImpl) admin).context);
+  }
+
+  /** Returns the client's connections, for requests that the client itself would never send. */
+  public Connections connections() {
+    return context.connections();
   }
 
   public CompletableFuture<BrokerStatusResponse> brokerStatus(int brokerId) {

@@ -51,8 +51,7 @@ final class CompactionWorkload implements TortureWorkload {
             .replicas(3)
             .cleanupPolicy(CleanupPolicy.COMPACT)
             .tombstoneRetention(Duration.ofSeconds(3))
-            .maxCompactionLag(Duration.ofSeconds(3))
-            .build());
+            .maxCompactionLag(Duration.ofSeconds(3)));
     var config =
         ProducerConfig.builder()
             .requestTimeout(Duration.ofSeconds(2))

@@ -36,6 +36,15 @@ public enum Fault {
   FAILED_FSYNC,
   /** Leaves no free byte on the disk. */
   FULL_DISK,
-  /** Crashes all brokers at once. Unsynced writes are kept, lost or torn at random. */
-  POWER_LOSS
+  /**
+   * Crashes all brokers at once, or only one unless the topics have {@code fsync=always}. Unsynced
+   * writes are kept, lost or torn at random.
+   */
+  POWER_LOSS,
+  /** Delays the bytes between the broker and its clients. */
+  CLIENT_DELAY,
+  /** Resets the broker's client connections in the middle of some responses. */
+  CLIENT_RESET,
+  /** Silently drops all responses to the broker's clients, and some of their requests. */
+  CLIENT_BLACK_HOLE
 }

@@ -61,10 +61,15 @@ final class History {
     if (error != null) {
       status = Outcomes.outcomeOf(error) == Outcome.NOT_DONE ? Status.FAIL : Status.UNKNOWN;
     }
-    String text = error == null ? details : details + " -> " + error.getMessage();
+    String text = error == null ? details : details + " -> " + abbreviate(error.getMessage());
     double invoked = (invokedNanos - clock.startNanos()) / 1e9;
     operations.add(new Operation(name, text, invoked, seconds(), status));
     return status;
+  }
+
+  /** An error may quote a huge field of the request. */
+  private static String abbreviate(String message) {
+    return String.format("%.1000s", message);
   }
 
   synchronized void faultStarted(Fault fault, int broker) {

@@ -13,6 +13,7 @@ import io.millrace.tools.fault.Violation;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
@@ -43,7 +44,7 @@ final class KafkaWorkload implements TortureWorkload {
 
   private final Context context;
   private final Checker checker;
-  private final String bootstrap;
+  private final Map<String, Object> connection = new HashMap<>();
   private final LoadRecords records = LoadRecords.ofSize(TOPIC, 100);
   private final LoadVerifier verifier = new LoadVerifier();
   private final ReadBack reader;
@@ -56,16 +57,20 @@ final class KafkaWorkload implements TortureWorkload {
 
   private volatile boolean stopped;
 
-  KafkaWorkload(Context context, String bootstrap) throws InterruptedException {
+  KafkaWorkload(Context context, List<String> addresses, Login loginOrNull)
+      throws InterruptedException {
     this.context = context;
     this.checker = context.checker();
-    this.bootstrap = bootstrap;
+    connection.put("bootstrap.servers", addresses);
+    if (loginOrNull != null) {
+      connection.putAll(loginOrNull.kafkaSettings());
+    }
     var spec =
         TopicSpec.builder(TOPIC)
             .partitions(PARTITIONS)
             .replicas(3)
             .segmentBytes(RecordWorkload.SEGMENT_BYTES);
-    reader = ReadBack.open(context.client(), context.createTopic(spec.build()), records, verifier);
+    reader = ReadBack.open(context.client(), context.createTopic(spec), records, verifier);
     producers = List.of(newProducer("none"), newProducer("gzip"));
     sender = Threads.start("millrace-kafka-sender", this::sendAll);
     members.add(new Member());
@@ -75,8 +80,6 @@ final class KafkaWorkload implements TortureWorkload {
   private KafkaProducer<byte[], byte[]> newProducer(String compression) {
     Map<String, Object> config =
         Map.of(
-            "bootstrap.servers",
-            bootstrap,
             "compression.type",
             compression,
             "request.timeout.ms",
@@ -85,7 +88,14 @@ final class KafkaWorkload implements TortureWorkload {
             300_000,
             "max.block.ms",
             300_000);
-    return new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer());
+    return new KafkaProducer<>(
+        connected(config), new ByteArraySerializer(), new ByteArraySerializer());
+  }
+
+  private Map<String, Object> connected(Map<String, Object> config) {
+    var all = new HashMap<>(connection);
+    all.putAll(config);
+    return all;
   }
 
   private Void sendAll() throws InterruptedException {
@@ -176,8 +186,6 @@ final class KafkaWorkload implements TortureWorkload {
     Member() {
       Map<String, Object> config =
           Map.of(
-              "bootstrap.servers",
-              bootstrap,
               "group.id",
               TOPIC,
               "auto.offset.reset",
@@ -193,7 +201,8 @@ final class KafkaWorkload implements TortureWorkload {
               "max.poll.interval.ms",
               10_000);
       consumer =
-          new KafkaConsumer<>(config, new ByteArrayDeserializer(), new ByteArrayDeserializer());
+          new KafkaConsumer<>(
+              connected(config), new ByteArrayDeserializer(), new ByteArrayDeserializer());
       consumer.subscribe(List.of(TOPIC), this);
     }
 

@@ -42,6 +42,8 @@ final class Nemesis {
       FlowFaults.newBuilder().setLatencyMillis(150).setJitterMillis(100).setLossPercent(1).build();
 
   private final TestCluster cluster;
+  private final ClientProxy proxy;
+  private final Setup setup;
   private final ClusterOperations operations;
   private final History history;
   private final List<Integer> brokers;
@@ -52,7 +54,9 @@ final class Nemesis {
   /** The network and clock faults of each broker. A broker forgets them when it stops. */
   private final Map<Integer, NetworkFaultsRequest.Builder> requested = new TreeMap<>();
 
-  Nemesis(TestCluster cluster, Admin admin, History history) {
+  Nemesis(TestCluster cluster, ClientProxy proxy, Setup setup, Admin admin, History history) {
+    this.proxy = proxy;
+    this.setup = setup;
     this.cluster = cluster;
     this.operations = ClusterOperations.of(admin);
     this.history = history;
@@ -106,9 +110,11 @@ final class Nemesis {
         paused.add(broker);
       }
       case POWER_LOSS -> {
-        undos.add(cluster.inject(step.fault(), broker));
-        down.addAll(brokers);
+        List<Integer> affected = setup.losesData(step.fault()) ? List.of(broker) : brokers;
+        cluster.losePower(affected);
+        down.addAll(affected);
       }
+      case CLIENT_DELAY, CLIENT_RESET, CLIENT_BLACK_HOLE -> proxy.inject(step.fault(), broker);
       case SLOW_FSYNC, FAILED_FSYNC, FULL_DISK -> undos.add(cluster.inject(step.fault(), broker));
     }
   }
@@ -119,6 +125,7 @@ final class Nemesis {
       undo.run();
     }
     undos.clear();
+    proxy.heal();
     paused.clear();
     requested.keySet().removeAll(down);
     for (int broker : requested.keySet()) {

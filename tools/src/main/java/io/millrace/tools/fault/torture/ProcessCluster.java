@@ -1,16 +1,26 @@
 package io.millrace.tools.fault.torture;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
+import io.millrace.client.internal.inspect.ProcessState;
+import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.ClusterHome;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.local.LocalCluster;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.EnumSet;
 import java.util.List;
+import java.util.Properties;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /** Broker processes on real disks. Closing the cluster kills them. */
 record ProcessCluster(ClusterHome home, LocalCluster local, Progress progress, boolean kafka)
@@ -26,8 +36,39 @@ record ProcessCluster(ClusterHome home, LocalCluster local, Progress progress, b
   }
 
   @Override
-  public String kafkaBootstrap() {
-    return kafka ? local.file().kafkaBootstrap() : null;
+  public List<String> kafkaAddresses() {
+    return kafka ? local.file().brokers().stream().map(Member::kafkaAddress).toList() : List.of();
+  }
+
+  @Override
+  public Login adminOrNull() {
+    if (!local.file().secure()) {
+      return null;
+    }
+    Properties admin = ConnectOptions.readCredentials(home.adminCredentials());
+    return new Login(
+        Path.of(admin.getProperty("tls.trust")),
+        admin.getProperty("auth.user"),
+        admin.getProperty("auth.password"));
+  }
+
+  @Override
+  public void requireAlive(int broker) throws IOException {
+    if (local.broker(broker).state() == ProcessState.DOWN) {
+      throw new CommandException(
+          "broker %d has exited; see %s", broker, home.brokerDirectory(broker));
+    }
+  }
+
+  @Override
+  public List<String> loggedErrors() throws IOException {
+    var errors = new ArrayList<String>();
+    for (int broker : local.file().ids()) {
+      try (Stream<String> lines = Files.lines(home.logFile(broker), ISO_8859_1)) {
+        lines.filter(line -> line.contains(" ERROR [")).forEach(errors::add);
+      }
+    }
+    return errors;
   }
 
   @Override

@@ -57,8 +57,7 @@ final class QueueWorkload implements TortureWorkload {
         TopicSpec.builder(TOPIC)
             .partitions(PARTITIONS.size())
             .replicas(3)
-            .segmentBytes(RecordWorkload.SEGMENT_BYTES)
-            .build());
+            .segmentBytes(RecordWorkload.SEGMENT_BYTES));
     producer =
         context
             .client()

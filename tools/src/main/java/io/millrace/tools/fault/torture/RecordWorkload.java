@@ -54,8 +54,7 @@ final class RecordWorkload implements TortureWorkload, Workload.AckListener {
                 .partitions(PARTITIONS.size())
                 .replicas(3)
                 .segmentBytes(SEGMENT_BYTES)
-                .retention(Duration.ofDays(7))
-                .build());
+                .retention(Duration.ofDays(7)));
     highWatermarks(); // Waits for the first leaders.
     start(topic, Duration.ofMinutes(5));
     start(topic, Duration.ofSeconds(3));

@@ -43,8 +43,7 @@ final class RetentionWorkload implements TortureWorkload {
             .partitions(1)
             .replicas(context.brokers())
             .segmentBytes(RecordWorkload.SEGMENT_BYTES)
-            .retentionBytes(RETAINED_RECORDS * VALUE_BYTES)
-            .build());
+            .retentionBytes(RETAINED_RECORDS * VALUE_BYTES));
     producer =
         context
             .client()

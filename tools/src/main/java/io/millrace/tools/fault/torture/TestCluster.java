@@ -24,10 +24,17 @@ public interface TestCluster {
   /** Returns the addresses of brokers 1 to n. */
   List<String> addresses();
 
-  /** Returns the addresses for the Kafka workload, or null to run without it. */
-  default String kafkaBootstrap() {
-    return null;
-  }
+  /** Returns the Kafka addresses of brokers 1 to n, or none to run without Kafka clients. */
+  List<String> kafkaAddresses();
+
+  /** Returns an administrator's login, or null if the cluster is not secure. */
+  Login adminOrNull();
+
+  /** Throws if a broker that should be running has halted. */
+  void requireAlive(int broker) throws IOException;
+
+  /** Returns the lines that the brokers have logged at the level ERROR. */
+  List<String> loggedErrors() throws IOException;
 
   /** Starts stopped brokers, without waiting for them to join the cluster. */
   void start(List<Integer> brokers) throws IOException, InterruptedException;
@@ -44,10 +51,14 @@ public interface TestCluster {
   Path dataDirectory(int broker);
 
   /**
-   * Injects a fault that depends on how the brokers run: a pause, a disk fault or a power loss. A
-   * power loss leaves all brokers stopped.
+   * Injects a fault that depends on how the brokers run: a pause or a disk fault.
    *
    * @throws IllegalArgumentException if this kind of cluster does not support the fault
    */
   Undo inject(Fault fault, int broker) throws IOException, InterruptedException;
+
+  /** Cuts the power of these brokers at once, which leaves them stopped. */
+  default void losePower(List<Integer> brokers) throws InterruptedException {
+    throw new IllegalArgumentException("a power loss needs a simulated disk");
+  }
 }

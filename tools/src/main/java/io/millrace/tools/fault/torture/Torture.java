@@ -41,6 +41,9 @@ public final class Torture {
    */
   private static final Duration CHURN_LIMIT = Duration.ofSeconds(15);
 
+  /** How a broker logs an exception from a request handler. Faults cause other errors too. */
+  private static final String UNEXPECTED_EXCEPTION = "failed (repetitions are not logged)";
+
   /** Created and finished in this order. The first one owns the main topic. */
   private static final List<TortureWorkload.Factory> WORKLOADS =
       List.of(
@@ -51,9 +54,14 @@ public final class Torture {
           TopicWorkload::new,
           QueueWorkload::new,
           CompactionWorkload::new,
-          RetentionWorkload::new);
+          RetentionWorkload::new,
+          GrowthWorkload::new);
 
   private final TestCluster cluster;
+  private final Setup setup;
+  private final double rate;
+  private final Random seeds;
+  private final ClientProxy proxy = new ClientProxy();
   private final History history = new History();
   private final Checker checker = new Checker();
   private final List<MillraceClient> clients = new ArrayList<>();
@@ -69,24 +77,26 @@ public final class Torture {
   /** Times the current recovery. Null between recoveries. */
   private volatile Stopwatch recovery;
 
-  private Torture(TestCluster cluster) {
+  private Torture(TestCluster cluster, Setup setup, double rate) {
     this.cluster = cluster;
-    this.client = connect();
-    this.nemesis = new Nemesis(cluster, client.admin(), history);
+    this.setup = setup;
+    this.rate = rate;
+    this.seeds = new Random(setup.seed());
+    this.client = connect(cluster.addresses(), cluster.adminOrNull());
+    this.nemesis = new Nemesis(cluster, proxy, setup, client.admin(), history);
   }
 
   /**
    * Tests a new, running cluster of at least three brokers. An exception during the run is reported
    * as a violation, so that the history is kept.
    *
-   * @param seed seeds the choices of the workloads
    * @param rate records per second for the main topic
    */
-  public static Report run(TestCluster cluster, Iterator<Step> schedule, long seed, double rate)
+  public static Report run(TestCluster cluster, Iterator<Step> schedule, Setup setup, double rate)
       throws InterruptedException {
-    var torture = new Torture(cluster);
+    var torture = new Torture(cluster, setup, rate);
     try {
-      torture.startWorkloads(new Random(seed), rate);
+      torture.startWorkloads();
       torture.apply(schedule);
     } catch (CommandException | MillraceException e) {
       torture.checker.report(Violation.UNAVAILABLE, e.getMessage());
@@ -98,30 +108,56 @@ public final class Torture {
     return torture.history.report(torture.checker.violations());
   }
 
-  private MillraceClient connect() {
-    var config = ClientConfig.builder(cluster.addresses()).requestTimeout(REQUEST_TIMEOUT).build();
-    MillraceClient connected = MillraceClient.connect(config);
+  private MillraceClient connect(List<String> addresses, Login loginOrNull) {
+    var config = ClientConfig.builder(addresses).requestTimeout(REQUEST_TIMEOUT);
+    if (loginOrNull != null) {
+      loginOrNull.configure(config);
+    }
+    MillraceClient connected = MillraceClient.connect(config.build());
     clients.add(connected);
     return connected;
   }
 
-  private void startWorkloads(Random seeds, double rate) throws InterruptedException {
-    int brokers = cluster.addresses().size();
+  private void startWorkloads() throws IOException, InterruptedException {
+    List<String> addresses = throughProxy(cluster.addresses());
+    List<String> kafka = throughProxy(cluster.kafkaAddresses());
     List<TortureWorkload.Factory> factories = new ArrayList<>(WORKLOADS);
-    if (cluster.kafkaBootstrap() != null) {
-      factories.add(context -> new KafkaWorkload(context, cluster.kafkaBootstrap()));
+    if (!kafka.isEmpty()) {
+      factories.add(context -> new KafkaWorkload(context, kafka, cluster.adminOrNull()));
     }
     for (TortureWorkload.Factory factory : factories) {
-      var random = new Random(seeds.nextLong());
-      TortureWorkload workload =
-          factory.create(
-              new TortureWorkload.Context(connect(), history, checker, random, brokers, rate));
-      workloads.add(workload);
+      workloads.add(factory.create(newContext(addresses)));
     }
     // Setup is much faster on a cluster that is not busy yet.
-    for (TortureWorkload workload : workloads) {
-      threads.add(Threads.start("millrace-torture", () -> repeat(workload)));
+    workloads.forEach(this::start);
+    recover();
+    if (setup.greedy()) {
+      // It may fill the limits that all clients share, so it starts last and cleans up first.
+      var context = newContext(cluster.addresses());
+      var greedy =
+          new GreedyWorkload(context, cluster, login -> connect(cluster.addresses(), login));
+      workloads.add(0, greedy);
+      start(greedy);
     }
+  }
+
+  private List<String> throughProxy(List<String> addresses) throws IOException {
+    var proxied = new ArrayList<String>();
+    for (String address : addresses) {
+      proxied.add(proxy.serve(proxied.size() + 1, address));
+    }
+    return proxied;
+  }
+
+  private TortureWorkload.Context newContext(List<String> addresses) {
+    MillraceClient own = connect(addresses, cluster.adminOrNull());
+    var random = new Random(seeds.nextLong());
+    return new TortureWorkload.Context(
+        own, history, checker, random, addresses.size(), rate, setup.fsync());
+  }
+
+  private void start(TortureWorkload workload) {
+    threads.add(Threads.start("millrace-torture", () -> repeat(workload)));
   }
 
   private Void repeat(TortureWorkload workload) throws InterruptedException {
@@ -139,7 +175,6 @@ public final class Torture {
   }
 
   private void apply(Iterator<Step> schedule) throws IOException, InterruptedException {
-    recover();
     while (!hasFailed() && schedule.hasNext()) {
       apply(schedule.next());
     }
@@ -156,7 +191,7 @@ public final class Torture {
   }
 
   private void apply(Step step) throws IOException, InterruptedException {
-    if (step.fault() == Fault.WIPE || step.fault() == Fault.CORRUPT) {
+    if (setup.losesData(step.fault())) {
       // The guarantees cover data loss on a minority, which is one of three replicas.
       if (repairPending) {
         recover();
@@ -165,10 +200,17 @@ public final class Torture {
     }
     nemesis.inject(step);
     Waits.until(Duration.ofMillis(step.millis()), this::hasFailed);
+    requireAlive();
     switch (step.then()) {
       case RECOVER -> recover();
       case HEAL -> nemesis.heal();
       case OVERLAP -> {}
+    }
+  }
+
+  private void requireAlive() throws IOException {
+    for (int broker : nemesis.running()) {
+      cluster.requireAlive(broker);
     }
   }
 
@@ -187,6 +229,7 @@ public final class Torture {
             RECOVERY_TIMEOUT,
             200,
             () -> {
+              requireAlive();
               problems.clear();
               problems.addAll(
                   ClusterProbe.awaitHealthy(client, cluster.addresses(), REQUEST_TIMEOUT));
@@ -217,6 +260,7 @@ public final class Torture {
     try {
       var topics = new ArrayList<>(Calls.await(client.admin().listTopics(), RECOVERY_TIMEOUT));
       topics.removeIf(topic -> topic.startsWith(TopicWorkload.PREFIX) || verified.contains(topic));
+      topics.removeIf(topic -> topic.startsWith(RequestShape.PREFIX));
       for (String topic : topics) {
         int known = problems.size();
         var verifier = new ReplicaVerifier(client.admin(), topic, REQUEST_TIMEOUT, problems::add);
@@ -256,5 +300,12 @@ public final class Torture {
       }
     }
     clients.forEach(each -> each.close(Duration.ZERO));
+    try (proxy) {
+      for (String line : cluster.loggedErrors()) {
+        checker.check(!line.contains(UNEXPECTED_EXCEPTION), Violation.INTERNAL_ERROR, "%s", line);
+      }
+    } catch (IOException e) {
+      reportUnexpected(e);
+    }
   }
 }

@@ -1,5 +1,6 @@
 package io.millrace.tools.fault.torture;
 
+import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.internal.inspect.Formats;
 import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.CommandContext;
@@ -14,6 +15,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.EnumSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -76,6 +78,22 @@ public final class TortureCommand implements Callable<Integer> {
   @Option(names = "--kafka", description = "Also run producers and a group of Kafka's Java client.")
   private boolean kafka;
 
+  @Option(
+      names = "--fsync",
+      paramLabel = "POLICY",
+      description = "always, interval or os. Default: chosen by the seed")
+  private FsyncPolicy fsync;
+
+  @Option(
+      names = "--secure",
+      description = "Require TLS and logins, or not with =false. Default: chosen by the seed")
+  private Boolean secure;
+
+  @Option(
+      names = "--greedy",
+      description = "Send extreme requests, or not with =false. Default: chosen by the seed")
+  private Boolean greedy;
+
   private final CommandContext context;
   private volatile boolean signalled;
   private Stopwatch elapsed;
@@ -87,21 +105,28 @@ public final class TortureCommand implements Callable<Integer> {
   @Override
   public Integer call() throws IOException, InterruptedException {
     validate();
+    Setup chosen = Setup.random(seed);
+    var setup =
+        new Setup(
+            seed,
+            Objects.requireNonNullElse(fsync, chosen.fsync()),
+            Objects.requireNonNullElse(secure, chosen.secure()),
+            Objects.requireNonNullElse(greedy, chosen.greedy()));
     Path parent = Files.createDirectories(context.home().directory());
     Path directory = Files.createTempDirectory(parent, "torture-" + seed + "-");
     Path html = Objects.requireNonNullElse(reportFile, directory.resolve("report.html"));
     Files.writeString(html, ""); // Fails now rather than after the run.
-    context.progress().step("seed %d, %d brokers, files in %s", seed, brokers, directory);
+    context.progress().step("%s, %d brokers, files in %s", setup, brokers, directory);
 
-    Report report = run(new ClusterHome(directory));
+    Report report = run(new ClusterHome(directory), setup);
     report.writeHistory(directory.resolve("history.tsv"));
-    report.writeHtml(
-        html, "seed " + seed + ", " + brokers + " brokers, faults drawn from " + faults);
+    report.writeHtml(html, setup + ", " + brokers + " brokers, faults drawn from " + faults);
 
     Output.Rows violations = Output.Rows.of("violation");
     report.violations().forEach(violations::add);
     var fields = new LinkedHashMap<String, Object>();
     fields.put("seed", String.valueOf(seed));
+    fields.put("setup", setup.toString());
     fields.put("verdict", report.verdict());
     fields.put("report", html.toString());
     fields.put("violations", violations);
@@ -122,20 +147,36 @@ public final class TortureCommand implements Callable<Integer> {
               "skipping %s, which need the simulated disk of: mvn verify -Pfaults",
               ProcessCluster.UNSUPPORTED);
     }
+    if (fsync == FsyncPolicy.UNKNOWN) {
+      throw new UsageException("--fsync must be always, interval or os");
+    }
+    if (!ClientProxy.isSupported() && faults.removeAll(ClientProxy.FAULTS)) {
+      context
+          .progress()
+          .step("skipping %s, which need 127.0.0.2 and 127.0.0.3", ClientProxy.FAULTS);
+    }
     if (faults.isEmpty()) {
       throw new UsageException("--faults names no fault that works on broker processes");
     }
   }
 
-  private Report run(ClusterHome home) throws IOException, InterruptedException {
+  private Report run(ClusterHome home, Setup setup) throws IOException, InterruptedException {
     Progress progress = context.progress();
-    var settings = new LocalCluster.Settings(brokers, basePort, null, "256m", true);
+    boolean proxied = !Collections.disjoint(faults, ClientProxy.FAULTS);
+    String host = proxied ? ClientProxy.BROKER_HOST : null;
+    var settings = new LocalCluster.Settings(brokers, basePort, host, "256m", true, setup.secure());
     context.onSignal(() -> signalled = true, Torture.RECOVERY_TIMEOUT.multipliedBy(5));
     try (var cluster =
         new ProcessCluster(home, LocalCluster.openOrCreate(home, settings), progress, kafka)) {
-      TestCluster.SETTINGS.forEach(cluster.local()::addSetting);
+      LocalCluster local = cluster.local();
+      TestCluster.SETTINGS.forEach((name, value) -> local.addSetting(name, broker -> value));
+      if (proxied) {
+        local.addSetting("forwarded.listen", broker -> ClientProxy.forwarded(broker.address()));
+        local.addSetting(
+            "kafka.forwarded.listen", broker -> ClientProxy.forwarded(broker.kafkaAddress()));
+      }
       // The brokers restart too often to benefit from the optimizing compiler.
-      cluster.local().up(List.of("-XX:TieredStopAtLevel=1"), Torture.RECOVERY_TIMEOUT, progress);
+      local.up(List.of("-XX:TieredStopAtLevel=1"), Torture.RECOVERY_TIMEOUT, progress);
       Stream<Step> schedule =
           Step.random(seed, faults)
               .takeWhile(step -> hasTimeLeft())
@@ -147,7 +188,7 @@ public final class TortureCommand implements Callable<Integer> {
                           Formats.of(step.fault()),
                           Formats.millis(step.millis()),
                           Formats.of(step.then())));
-      return Torture.run(cluster, schedule.iterator(), seed, rate);
+      return Torture.run(cluster, schedule.iterator(), setup, rate);
     }
   }
 

@@ -1,6 +1,7 @@
 package io.millrace.tools.fault.torture;
 
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.tools.cli.CommandException;
@@ -30,9 +31,12 @@ interface TortureWorkload {
       Checker checker,
       Random random,
       int brokers,
-      double rate) {
+      double rate,
+      FsyncPolicy fsync) {
 
-    TopicDescription createTopic(TopicSpec spec) throws InterruptedException {
+    /** Creates a topic with the run's fsync policy. */
+    TopicDescription createTopic(TopicSpec.Builder builder) throws InterruptedException {
+      TopicSpec spec = builder.fsync(fsync).build();
       return Topics.ensure(client.admin(), spec.name(), count -> spec, Torture.RECOVERY_TIMEOUT);
     }
 
