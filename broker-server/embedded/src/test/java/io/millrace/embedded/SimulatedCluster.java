@@ -77,6 +77,7 @@ final class SimulatedCluster implements TestCluster, AutoCloseable {
     cluster =
         builder
             .brokers(brokers)
+            .stableLeaders(false)
             .disks(this::disk)
             .perBrokerSetting("listen", id -> addresses.get(id - 1))
             .perBrokerSetting("kafka.listen", id -> kafkaAddresses.get(id - 1))

@@ -30,6 +30,8 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -50,10 +52,10 @@ import java.util.stream.Stream;
  */
 final class GreedyWorkload implements TortureWorkload {
 
-  static final Duration TIMEOUT = Duration.ofMillis(1500);
+  static final Duration TIMEOUT = Duration.ofSeconds(3);
 
-  private static final Duration LONG_PHASE = Duration.ofSeconds(1);
-  private static final Duration SHORT_PHASE = Duration.ofMillis(100);
+  private static final Duration LONG_PHASE = Duration.ofSeconds(3);
+  private static final Duration SHORT_PHASE = Duration.ofMillis(200);
   private static final int FIRST_PEER_CODE = 100;
   private static final int MAX_SHAPES = 20;
   private static final int MAX_TRIES = 8;
@@ -111,7 +113,10 @@ final class GreedyWorkload implements TortureWorkload {
   private final Map<String, Sender> senders = new TreeMap<>();
   private final List<String> deck = new ArrayList<>();
   private final KafkaRequests kafkaOrNull;
-  private long serial;
+  private final AtomicLong serial = new AtomicLong();
+
+  /** The last shape of each type. It is usually enlarged further, so its extremes add up. */
+  private final Map<String, RequestShape> shapes = new ConcurrentHashMap<>();
 
   /**
    * Creates the client's user, topic and queue.
@@ -157,26 +162,39 @@ final class GreedyWorkload implements TortureWorkload {
   }
 
   @Override
+  public int threads() {
+    return 4;
+  }
+
+  @Override
   public Duration step() throws InterruptedException {
-    if (deck.isEmpty()) {
-      // Limits that stayed full would reject everything from here on.
-      if (serial > 0 && random.nextBoolean()) {
-        removeFlood();
-      }
-      deck.addAll(senders.keySet());
-      deck.addAll(senders.keySet().stream().filter(STORING.asPredicate()).toList());
-      Collections.shuffle(deck, random);
-    }
-    String type = deck.remove(deck.size() - 1);
+    String type = nextType();
     Duration limit = STORING.matcher(type).find() ? LONG_PHASE : SHORT_PHASE;
-    RequestShape shape = findShape(type);
+    RequestShape shape = shapes.remove(type);
+    if (shape == null || random.nextInt(3) == 0 || !send(type, shape)) {
+      shape = findShape(type);
+    }
     enlargeFields(type, shape, limit);
     var elapsed = Stopwatch.start();
     long bytes = 0;
     while (bytes < MAX_FLOOD_BYTES && !elapsed.hasElapsed(limit) && send(type, shape)) {
       bytes += shape.requestBytes();
     }
+    shapes.put(type, shape);
     return Duration.ofMillis(10);
+  }
+
+  private synchronized String nextType() throws InterruptedException {
+    if (deck.isEmpty()) {
+      // Limits that stayed full would reject everything from here on.
+      if (serial.get() > 0 && random.nextInt(3) == 0) {
+        removeFlood();
+      }
+      deck.addAll(senders.keySet());
+      deck.addAll(senders.keySet().stream().filter(STORING.asPredicate()).toList());
+      Collections.shuffle(deck, random);
+    }
+    return deck.remove(deck.size() - 1);
   }
 
   private RequestShape findShape(String type) throws InterruptedException {
@@ -246,7 +264,7 @@ final class GreedyWorkload implements TortureWorkload {
 
   /** Sends a request with new names, and returns whether all of it was accepted. */
   private boolean send(String type, RequestShape shape) throws InterruptedException {
-    shape.useNames(++serial);
+    shape.useNames(serial.incrementAndGet());
     return sendAfterPrerequisite(type, shape);
   }
 

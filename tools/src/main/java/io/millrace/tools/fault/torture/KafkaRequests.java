@@ -34,12 +34,14 @@ import org.apache.kafka.common.requests.ResponseHeader;
 import org.apache.kafka.common.security.scram.internals.ScramSaslClient;
 import org.apache.kafka.common.utils.Utils;
 
-/** Generates Kafka requests from their schemas, and sends them on plain blocking sockets. */
+/** Generates Kafka requests from their schemas. Each thread sends them on its own sockets. */
 final class KafkaRequests {
+
+  private record Link(Thread thread, String address) {}
 
   private final List<String> addresses;
   private final Login loginOrNull;
-  private final Map<String, Socket> sockets = new ConcurrentHashMap<>();
+  private final Map<Link, Socket> sockets = new ConcurrentHashMap<>();
 
   /** The broker's entry for each API in its ApiVersions response. */
   private final Map<ApiKeys, Struct> versions = new TreeMap<>();
@@ -132,9 +134,10 @@ final class KafkaRequests {
   }
 
   private Struct call(String address, ApiKeys api, int version, String clientId, Struct body) {
+    var link = new Link(Thread.currentThread(), address);
     try {
-      if (!sockets.containsKey(address)) {
-        connect(address);
+      if (!sockets.containsKey(link)) {
+        connect(link);
       }
       var header = new RequestHeader(api, (short) version, clientId, 0);
       ByteBuffer head =
@@ -142,21 +145,21 @@ final class KafkaRequests {
       int size = head.remaining() + body.sizeOf();
       ByteBuffer frame = ByteBuffer.allocate(Integer.BYTES + size).putInt(size).put(head);
       body.writeTo(frame);
-      sockets.get(address).getOutputStream().write(frame.array());
-      var in = new DataInputStream(sockets.get(address).getInputStream());
+      sockets.get(link).getOutputStream().write(frame.array());
+      var in = new DataInputStream(sockets.get(link).getInputStream());
       byte[] bytes = new byte[in.readInt()];
       in.readFully(bytes);
       ByteBuffer response = ByteBuffer.wrap(bytes);
       ResponseHeader.parse(response, api.responseHeaderVersion((short) version));
       return api.messageType.responseSchemas()[version].read(response);
     } catch (IOException e) {
-      Utils.closeQuietly(sockets.remove(address), address);
+      Utils.closeQuietly(sockets.remove(link), address);
       throw new MillraceException(ErrorCode.DISCONNECTED, e.toString(), e);
     }
   }
 
-  private void connect(String address) throws IOException {
-    var target = BrokerAddress.parse(address);
+  private void connect(Link link) throws IOException {
+    var target = BrokerAddress.parse(link.address());
     Socket socket;
     if (loginOrNull == null) {
       socket = new Socket(target.host(), target.port());
@@ -165,11 +168,11 @@ final class KafkaRequests {
       var context = (JdkSslContext) tls.trustManager(loginOrNull.trust().toFile()).build();
       socket = context.context().getSocketFactory().createSocket(target.host(), target.port());
     }
-    sockets.put(address, socket);
+    sockets.put(link, socket);
     socket.setSoTimeout((int) GreedyWorkload.TIMEOUT.toMillis());
     socket.setTcpNoDelay(true);
     if (loginOrNull != null) {
-      logIn(address);
+      logIn(link.address());
     }
   }
 
@@ -205,6 +208,6 @@ final class KafkaRequests {
   }
 
   void close() {
-    sockets.forEach((address, socket) -> Utils.closeQuietly(socket, address));
+    sockets.forEach((link, socket) -> Utils.closeQuietly(socket, link.address()));
   }
 }

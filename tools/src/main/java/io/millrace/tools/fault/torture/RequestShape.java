@@ -58,7 +58,7 @@ final class RequestShape {
         1, ".settings.partitions num_partitions epoch claim_epoch .fence_epoch endpoint_type");
     plausible(2, ".changes.partitions count resource_type");
     plausible(100, "max_records prefetch_records entries_each next_index rebalance_timeout_ms");
-    plausible(1000, "deadline_millis timeout_ms");
+    plausible(2500, "deadline_millis timeout_ms");
     plausible(1_000_000, "max_bytes partition_max_bytes prefetch_bytes");
     plausible(1_000_000, "session_timeout_millis session_timeout_ms");
   }

@@ -157,7 +157,9 @@ public final class Torture {
   }
 
   private void start(TortureWorkload workload) {
-    threads.add(Threads.start("millrace-torture", () -> repeat(workload)));
+    for (int i = 0; i < workload.threads(); i++) {
+      threads.add(Threads.start("millrace-torture", () -> repeat(workload)));
+    }
   }
 
   private Void repeat(TortureWorkload workload) throws InterruptedException {

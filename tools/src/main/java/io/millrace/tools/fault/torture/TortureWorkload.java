@@ -15,7 +15,7 @@ import java.util.function.Supplier;
 
 /**
  * Client activity that runs throughout a torture test. The constructor runs on a healthy cluster.
- * The methods are never called concurrently, and an exception from them fails the run.
+ * An exception from a method fails the run.
  */
 interface TortureWorkload {
 
@@ -61,6 +61,11 @@ interface TortureWorkload {
   /** Creates a workload and its topics. */
   interface Factory {
     TortureWorkload create(Context context) throws InterruptedException;
+  }
+
+  /** Returns the number of threads that call {@link #step}. No other calls are concurrent. */
+  default int threads() {
+    return 1;
   }
 
   /** Performs a few operations, and returns the time to wait before the next call. */
