@@ -109,7 +109,6 @@ final class GreedyWorkload implements TortureWorkload {
   private final Context context;
   private final Random random;
   private final Admin admin;
-  private final boolean secure;
   private final Map<String, Sender> senders = new TreeMap<>();
   private final List<String> deck = new ArrayList<>();
   private final KafkaRequests kafkaOrNull;
@@ -129,9 +128,11 @@ final class GreedyWorkload implements TortureWorkload {
     this.context = context;
     this.random = context.random();
     this.admin = context.client().admin();
-    this.secure = cluster.adminOrNull() != null;
+    boolean secure = cluster.adminOrNull() != null;
     var topic = TopicSpec.builder(TOPIC).partitions(1).replicas(3);
-    UUID id = context.createTopic(topic.segmentBytes(1 << 20).maxPartitionBytes(32 << 20)).id();
+    // Filling the disk is no bug, because there are no quotas.
+    topic.segmentBytes(1 << 20).retentionBytes(1 << 20).maxPartitionBytes(32 << 20);
+    UUID id = context.createTopic(topic).id();
     await(admin.queues().create(QueueSpec.builder(QUEUE, TOPIC).build()));
     Login login = secure ? createUser(cluster.adminOrNull()) : null;
 
@@ -306,10 +307,8 @@ final class GreedyWorkload implements TortureWorkload {
       found += delete("topic", await(admin.listTopics()).stream(), admin::deleteTopic);
       var groups = await(admin.groups().list()).groups().stream().map(GroupAdmin.Group::name);
       found += delete("group", groups, group -> admin.groups().delete(group, true));
-      if (secure) {
-        var users = await(admin.security().listUsers()).stream().map(SecurityAdmin.User::name);
-        found += delete("user", users, admin.security()::deleteUser);
-      }
+      var users = await(admin.security().listUsers()).stream().map(SecurityAdmin.User::name);
+      found += delete("user", users, admin.security()::deleteUser);
       return found == 0;
     } catch (MillraceException e) {
       context.history().completed("list-flood", "", System.nanoTime(), e);
