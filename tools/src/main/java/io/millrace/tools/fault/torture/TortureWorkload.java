@@ -1,6 +1,7 @@
 package io.millrace.tools.fault.torture;
 
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.tools.cli.CommandException;
@@ -14,7 +15,7 @@ import java.util.function.Supplier;
 
 /**
  * Client activity that runs throughout a torture test. The constructor runs on a healthy cluster.
- * The methods are never called concurrently, and an exception from them fails the run.
+ * An exception from a method fails the run.
  */
 interface TortureWorkload {
 
@@ -30,9 +31,12 @@ interface TortureWorkload {
       Checker checker,
       Random random,
       int brokers,
-      double rate) {
+      double rate,
+      FsyncPolicy fsync) {
 
-    TopicDescription createTopic(TopicSpec spec) throws InterruptedException {
+    /** Creates a topic with the run's fsync policy. */
+    TopicDescription createTopic(TopicSpec.Builder builder) throws InterruptedException {
+      TopicSpec spec = builder.fsync(fsync).build();
       return Topics.ensure(client.admin(), spec.name(), count -> spec, Torture.RECOVERY_TIMEOUT);
     }
 
@@ -57,6 +61,11 @@ interface TortureWorkload {
   /** Creates a workload and its topics. */
   interface Factory {
     TortureWorkload create(Context context) throws InterruptedException;
+  }
+
+  /** Returns the number of threads that call {@link #step}. No other calls are concurrent. */
+  default int threads() {
+    return 1;
   }
 
   /** Performs a few operations, and returns the time to wait before the next call. */
