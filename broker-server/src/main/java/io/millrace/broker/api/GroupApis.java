@@ -245,7 +245,7 @@ public record GroupApis(
     if (!header.getGroup().isEmpty()) {
       check(header.getGroup(), header.getPartitionsCount());
       RequestLimits.checkDistinct(header.getPartitionsList(), item -> item);
-responder.respondWhenDone(fetchOffsets(header));
+      responder.respondWhenDone(fetchOffsets(header));
     } else if (header.getPartitionsCount() == 1) {
       checkFeatureLevel();
       Scope scope = request.scope();

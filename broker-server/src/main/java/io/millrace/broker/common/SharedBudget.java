@@ -32,7 +32,7 @@ public final class SharedBudget {
 
   private final ByteBudget total;
   private final long reserve;
-private final double share;
+  private final double share;
 
   /** Has no entry for an account that holds nothing. */
   private final Map<Account, Long> held = new HashMap<>();
@@ -101,7 +101,12 @@ private final double share;
   /** Describes the current use, for the message that tells an account why it got nothing. */
   public synchronized String describeUse(Account account) {
     return "%d of %d are in use, %d of them by %s, who may take %d more"
-        .formatted(total.used(), total.limit(), heldBy(account), account.name(), Math.max(0, room(account)));
+        .formatted(
+            total.used(),
+            total.limit(),
+            heldBy(account),
+            account.name(),
+            Math.max(0, room(account)));
   }
 
   public long used() {

@@ -158,7 +158,8 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
       throw new RequestRejectedException(
           ErrorCode.MALFORMED_REQUEST,
           "The request needs %d bytes of heap, and half of network.request.bytes is %d. Split it",
-bytes, requestBudget.maxShare());
+          bytes,
+          requestBudget.maxShare());
     }
     if (!requestBudget.tryAcquire(account, bytes)) {
       throw new RequestRejectedException(

@@ -40,9 +40,7 @@ public final class ProducerTable<H> {
   private long expiredBefore;
   private boolean discarded;
 
-  /**
-   * Creates a table that throttles new producers while they do not fit into the quota.
-   */
+  /** Creates a table that throttles new producers while they do not fit into the quota. */
   public ProducerTable(Quota.Charge memory) {
     this.memory = memory;
   }

@@ -119,7 +119,9 @@ class NettyServerTest {
         inBytes,
         outBytes,
         outPerConnection,
-        requests, 600_000, 600_000,
+        requests,
+        600_000,
+        600_000,
         MAX_PENDING,
         REQUEST_BYTES);
   }
@@ -814,7 +816,12 @@ class NettyServerTest {
                 FetchResponse.getDefaultInstance(), Unpooled.directBuffer().writeZero(8 << 20)));
     handle(ApiKind.METADATA, NettyServerTest::respondEmpty);
     start(
-        new NetworkConfig(1, 1, FRAME_BYTES, FRAME_BYTES, 10,
+        new NetworkConfig(
+            1,
+            1,
+            FRAME_BYTES,
+            FRAME_BYTES,
+            10,
             64 << 20,
             64 << 20,
             4 << 20,
@@ -863,7 +870,12 @@ class NettyServerTest {
   @Test
   void slowFrameLosesItsReservation() throws IOException {
     start(
-        new NetworkConfig(1, 1, FRAME_BYTES, FRAME_BYTES, 10,
+        new NetworkConfig(
+            1,
+            1,
+            FRAME_BYTES,
+            FRAME_BYTES,
+            10,
             FRAME_BYTES,
             64 << 20,
             4 << 20,

@@ -66,9 +66,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     private Group(String name) {
       this.name = name;
       memory =
-          nativeGroups
-              .memory()
-              .open(entry(name) == null ? Quota.ANONYMOUS : entry(name).owner());
+          nativeGroups.memory().open(entry(name) == null ? Quota.ANONYMOUS : entry(name).owner());
       replicated =
           new ReplicatedGroup(
               name,
