@@ -25,15 +25,20 @@ import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.CommitRequest;
 import io.millrace.protocol.message.Gauge;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
+import io.millrace.protocol.message.GroupListRequest;
 import io.millrace.protocol.message.HeartbeatKind;
+import io.millrace.protocol.message.OffsetFetchRequest;
 import io.millrace.protocol.message.ProduceRequest;
 import io.millrace.protocol.message.QueueReceiveRequest;
+import io.millrace.tools.cli.Threads;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
@@ -76,7 +81,7 @@ class LimitsIT {
       fillProducers();
       fillOffsets();
       fillGroups();
-
+      floodWithListings();
       assertServes(producer);
 
       CLUSTER.succeed("cluster", "down");
@@ -173,6 +178,13 @@ class LimitsIT {
   }
 
   private void fillOffsets() throws Exception {
+    for (String topic : TOPICS) {
+      for (int partition = 0; partition < PARTITIONS; partition++) {
+        admin
+            .markProcessed("flood-everywhere", new TopicPartition(topic, partition), 0, List.of())
+            .get();
+      }
+    }
     ByteString topicId = idOf(1);
     IntFunction<Message> commit =
         number -> {
@@ -211,6 +223,21 @@ class LimitsIT {
     assertThat(CLUSTER.fail("consume", "flood-a", "--group", "new", "--timeout", "5m"))
         .contains("bytes of consumer groups", "group.memory.bytes");
     CLUSTER.succeed("group", "delete", "placeholder", "--force");
+  }
+
+  /** These requests are tiny, but each makes the broker collect much of the state. */
+  private static void floodWithListings() throws Exception {
+    var offsets = OffsetFetchRequest.newBuilder().setGroup("flood-everywhere").build();
+    List<Future<Void>> floods = new ArrayList<>();
+    for (int i = 0; i < 16; i++) {
+      ApiKind kind = i % 4 == 0 ? ApiKind.GROUP_LIST : ApiKind.OFFSET_FETCH;
+      Message request = i % 4 == 0 ? GroupListRequest.getDefaultInstance() : offsets;
+      var requests = Collections.nCopies(256, request);
+      floods.add(Threads.start("flood", () -> sendToAll(kind, requests, new byte[0])));
+    }
+    for (Future<Void> flood : floods) {
+      flood.get();
+    }
   }
 
   private void removeTheFlood() throws Exception {

@@ -155,11 +155,12 @@ final class Dispatcher {
   }
 
   /**
-   * Charges the deliveries, and lets them grow by an eighth of the broker's free memory. The rest
-   * covers the engine's views of them, the replicated copy, and the queues on other threads.
+   * Charges what the replicated state does not count yet, and lets the deliveries grow by an eighth
+   * of the broker's free memory. The rest is left for their copies and for the other queues.
    */
   private void limitDeliveries() {
-    charge(bitmapBytes + engine.deliveryBytes());
+    long uncommitted = Math.max(0, state.deliveryBytes() - owner.deliveryBytes(queue.getId()));
+    charge(bitmapBytes + engine.leaseBytes() + PartitionQueues.COPIES * uncommitted);
     long allowance = state.deliveryBytes() + service.memory.available() / 8;
     engine.setMaxDeliveryBytes(Math.max(SCARCE_MEMORY_BYTES, Math.min(MEMORY_BYTES, allowance)));
   }

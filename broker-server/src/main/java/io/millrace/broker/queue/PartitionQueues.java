@@ -34,6 +34,12 @@ final class PartitionQueues implements PartitionExtension {
   /** Measuring a bitmap compresses it, which is too slow to do for every entry. */
   private static final int ENTRIES_PER_MEASUREMENT = 16;
 
+  /**
+   * A leader has each delivery twice, in the replicated state and in its dispatcher. A follower is
+   * charged the same, because it can become the leader at any time.
+   */
+  static final int COPIES = 2;
+
   final Partition partition;
   final QueueThread thread;
   final QueueLog log;
@@ -85,7 +91,7 @@ final class PartitionQueues implements PartitionExtension {
       bitmapBytes = states.values().stream().mapToLong(QueueState::compressFinished).sum();
     }
     long deliveryBytes = states.values().stream().mapToLong(QueueState::deliveryBytes).sum();
-    long bytes = stopped ? 0 : bitmapBytes + deliveryBytes;
+    long bytes = stopped ? 0 : bitmapBytes + COPIES * deliveryBytes;
     service.memory.charge(bytes - chargedBytes);
     chargedBytes = bytes;
   }
@@ -115,6 +121,11 @@ final class PartitionQueues implements PartitionExtension {
 
   synchronized QueueState copyOfState(long queueId) {
     return new QueueState(states.get(queueId).toImage());
+  }
+
+  /** Returns the heap usage of one copy of a queue's committed deliveries. */
+  synchronized long deliveryBytes(long queueId) {
+    return states.containsKey(queueId) ? states.get(queueId).deliveryBytes() : 0;
   }
 
   private synchronized Set<Long> queueIds() {

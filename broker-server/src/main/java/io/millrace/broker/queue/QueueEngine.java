@@ -55,9 +55,7 @@ final class QueueEngine implements AutoCloseable {
   private static final int SHORT_REASON_CHARS = 64;
   private static final int MAX_EXPIRED_LEASES = 1000;
 
-  /** The heap usage of an entry in {@link #deadlines} and in {@link #leases}. */
-  private static final long DEADLINE_BYTES = 72;
-
+  /** The heap usage of an entry in {@link #leases}. */
   private static final long LEASE_BYTES = 400;
 
   private static final double JITTER = 0.2;
@@ -266,9 +264,9 @@ final class QueueEngine implements AutoCloseable {
     return (int) Math.min(wanted, Math.max(1, fitting));
   }
 
-  /** Returns the approximate heap usage of the deliveries and of this engine's views of them. */
-  long deliveryBytes() {
-    return state.deliveryBytes() + DEADLINE_BYTES * deadlines.size() + LEASE_BYTES * leases.size();
+  /** Returns the approximate heap usage of the leases, without their deliveries. */
+  long leaseBytes() {
+    return LEASE_BYTES * leases.size();
   }
 
   // Settling

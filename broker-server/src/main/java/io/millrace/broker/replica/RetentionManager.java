@@ -7,6 +7,7 @@ import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.RetentionPolicy;
 import io.millrace.broker.raft.DeleteDelay;
@@ -15,6 +16,7 @@ import io.millrace.broker.replica.compaction.CompactionManager;
 import io.millrace.protocol.message.TopicSettings;
 import java.io.IOException;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
@@ -44,6 +46,9 @@ public final class RetentionManager implements AutoCloseable {
 
   private static final long METADATA_BYTES_WHEN_LOW = 1;
 
+  /** A broker may have this many segments for each partition of {@code max.partitions}. */
+  private static final int SEGMENTS_PER_PARTITION = 32;
+
   private static final long CLOSE_MILLIS = 10_000;
 
   private final LocalPartitions partitions;
@@ -51,6 +56,7 @@ public final class RetentionManager implements AutoCloseable {
   private final MetadataService metadata;
   private final CompactionManager compaction;
   private final int checkMillis;
+  private final long maxSegments;
   private final int deleteDelayMillis;
   private final Supplier<DiskSpace.Level> diskLevel;
   private final ScheduledThreadPoolExecutor thread;
@@ -62,6 +68,8 @@ public final class RetentionManager implements AutoCloseable {
 
   /** The last error per replica, to avoid logging it repeatedly. */
   private final Map<String, String> failures = new ConcurrentHashMap<>();
+
+  private boolean tooManySegments;
 
   public RetentionManager(
       BrokerExecutors executors,
@@ -78,6 +86,7 @@ public final class RetentionManager implements AutoCloseable {
     this.checkMillis = config.get(BrokerConfig.RETENTION_CHECK_INTERVAL_MILLIS);
     this.deleteDelayMillis = config.get(BrokerConfig.SEGMENT_DELETE_DELAY_MILLIS);
     this.diskLevel = diskLevel;
+    this.maxSegments = (long) SEGMENTS_PER_PARTITION * config.get(BrokerConfig.MAX_PARTITIONS);
     this.thread = executors.newScheduler("retention", 1);
     thread.setRejectedExecutionHandler(new ThreadPoolExecutor.DiscardPolicy());
   }
@@ -88,6 +97,21 @@ public final class RetentionManager implements AutoCloseable {
   }
 
   private void checkAll() {
+    int segments =
+        replicas.views().stream()
+            .map(view -> replicas.running(view.spec().name()))
+            .filter(Objects::nonNull)
+            .mapToInt(replica -> replica.log().segmentCount())
+            .sum();
+    if (segments > maxSegments && !tooManySegments) {
+      LOG.warn(
+          "The broker has {} segments, and the limit is {}. Partitions with over {} now roll only at"
+              + " 1 GiB. Use larger segments or a shorter retention, or raise max.partitions",
+          segments,
+          maxSegments,
+          SEGMENTS_PER_PARTITION);
+    }
+    tooManySegments = segments > maxSegments;
     replicas.views().forEach(view -> check(view.spec().name()));
   }
 
@@ -153,10 +177,7 @@ public final class RetentionManager implements AutoCloseable {
       partition.replicateLocalLogStart();
     }
     TopicSettings settings = topic.settings();
-    replica
-        .log()
-        .prefix()
-        .segmentLimits(settings.getSegmentBytes(), TopicSettingsRules.rollMillis(settings));
+    setSegmentLimits(replica.log(), settings);
     partition.setMaxBytes(settings.getMaxPartitionBytes());
     partition.reclaimProducerMemory();
     partition.applyRetention(
@@ -169,6 +190,20 @@ public final class RetentionManager implements AutoCloseable {
             () -> wake(group));
     if (dueMillis < checkMillis) {
       scheduleCheck(due, group, dueMillis);
+    }
+  }
+
+  /**
+   * Applies the topic's segment size and age, unless the log has more than its share of too many
+   * segments. Each takes about a kilobyte of heap, so 500 partitions that roll every second would
+   * fill a small heap within minutes. Larger segments only make retention delete later.
+   */
+  private void setSegmentLimits(PartitionLog log, TopicSettings settings) {
+    if (tooManySegments && log.segmentCount() > SEGMENTS_PER_PARTITION) {
+      log.prefix().segmentLimits(TopicSettingsRules.MAX_SEGMENT_BYTES, 0);
+    } else {
+      log.prefix()
+          .segmentLimits(settings.getSegmentBytes(), TopicSettingsRules.rollMillis(settings));
     }
   }
 
