@@ -54,7 +54,7 @@ final class Admission {
   }
 
   /**
-   * Counts a client's connection until it closes.
+   * Counts a client's connection until it is closed and holds no request.
    *
    * @throws RequestRejectedException if the account may not have another connection
    */
@@ -66,6 +66,6 @@ final class Admission {
       metrics.errors.recordEvent("max.connections", text);
       throw new RequestRejectedException(ErrorCode.REJECTED, "%s", text);
     }
-    connection.onClose(() -> clients.release(account, 1));
+    connection.onFinished(() -> clients.release(account, 1));
   }
 }

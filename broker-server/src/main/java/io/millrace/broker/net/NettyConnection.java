@@ -18,6 +18,7 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.util.HashSet;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
@@ -76,6 +77,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private long throttleMillis;
   private boolean requiresLogin;
   private Runnable onResume = () -> {};
+  private CompletableFuture<Void> lastRequest = CompletableFuture.completedFuture(null);
 
   NettyConnection(
       Channel channel,
@@ -245,6 +247,20 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     }
     action.run();
     return () -> {};
+  }
+
+  /** Makes {@link #onFinished} wait for the newest request of an {@link OrderedProtocol}. */
+  void setLastRequest(CompletableFuture<?> response) {
+    lastRequest = response.handle((result, failure) -> null); // Does not retain the response.
+  }
+
+  /**
+   * Runs an action, on any thread, once the connection is closed and its last request is done. An
+   * ordered protocol may exceed its budget with that request, so only the connection limit bounds
+   * such requests. Otherwise a client could start a long poll and disconnect, again and again.
+   */
+  void onFinished(Runnable action) {
+    onClose(() -> FatalErrorHandler.watch(lastRequest.thenRun(action)));
   }
 
   private synchronized void removeCloseAction(Runnable action) {

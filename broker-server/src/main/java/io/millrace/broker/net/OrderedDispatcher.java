@@ -58,6 +58,7 @@ final class OrderedDispatcher extends ChannelInboundHandlerAdapter {
 
   private void add(Slot slot) {
     slots.add(slot);
+    connection.setLastRequest(slot.exchange.response());
     pipelineBytes += slot.requestBytes;
     if (isFull()) {
       connection.pause(NettyConnection.ORDER);

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
 import io.millrace.broker.api.RequestRejectedException;
@@ -775,6 +776,30 @@ class NettyServerTest {
     assertThat(budget("network_request")).isGreaterThan(4 << 20);
     waiting.forEach(Responder::noResponse);
     assertThat(budget("network_request")).isZero();
+  }
+
+  @Test
+  void closedConnectionCountsUntilItsOrderedRequestIsDone() throws IOException {
+    start(config(1, 64 << 20, 64 << 20, 4 << 20, 100));
+    var sender = new CompletableFuture<Connection>();
+    var response = new CompletableFuture<OrderedProtocol.Response>();
+    OrderedProtocol longPoll =
+        (connection, request) -> {
+          sender.complete(connection);
+          return new OrderedProtocol.Exchange(response, false);
+        };
+    try (RawClient client = new RawClient(server.listen(ANY_PORT, false, longPoll))) {
+      client.write(new byte[] {0, 0, 0, 1, 7});
+      sender.join().disconnect();
+      await().until(() -> server.connectionCount() == 0);
+    }
+    try (RawClient next = new RawClient(address)) {
+      assertThat(next.hello().error().getText()).contains("max.connections");
+    }
+    response.complete(OrderedProtocol.Response.NONE);
+    try (RawClient next = new RawClient(address)) {
+      assertThat(next.hello().error().getCode()).isZero();
+    }
   }
 
   private static FetchRequest fetchOf(int partitions) {
