@@ -84,6 +84,7 @@ final class GreedyWorkload implements TortureWorkload {
       Map.ofEntries(
           Map.entry("ALTER_TOPIC", "CREATE_TOPIC"),
           Map.entry("DELETE_TOPIC", "CREATE_TOPIC"),
+          Map.entry("PRODUCE", "INIT_PRODUCER_ID"),
           Map.entry("FETCH", "CLAIM"),
           Map.entry("COMMIT", "CLAIM"),
           Map.entry("GROUP_DESCRIBE", "GROUP_HEARTBEAT"),
@@ -91,6 +92,7 @@ final class GreedyWorkload implements TortureWorkload {
           Map.entry("QUEUE_RECEIVE", "PRODUCE"),
           Map.entry("QUEUE_SETTLE", "QUEUE_RECEIVE"),
           Map.entry("QUEUE_RESOLVE", "QUEUE_SETTLE"),
+          Map.entry("kafka PRODUCE", "kafka INIT_PRODUCER_ID"),
           Map.entry("kafka ALTER_CONFIGS", "kafka CREATE_TOPICS"),
           Map.entry("kafka INCREMENTAL_ALTER_CONFIGS", "kafka CREATE_TOPICS"),
           Map.entry("kafka CREATE_PARTITIONS", "kafka CREATE_TOPICS"),

@@ -27,6 +27,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.GroupMaxSizeReachedException;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
@@ -213,6 +214,9 @@ final class KafkaWorkload implements TortureWorkload {
         if (!polled.isEmpty()) {
           commit();
         }
+      } catch (GroupMaxSizeReachedException e) {
+        // The greedy client has filled the memory for groups. The next poll joins again.
+        context.history().completed("kafka-join", "", System.nanoTime(), e);
       } catch (KafkaException e) {
         checker.report(Violation.UNREADABLE, "a Kafka consumer failed: " + e);
       }

@@ -72,7 +72,7 @@ final class RequestShape {
       words("processed configs forgotten_topics_data filters held rejected notes scram");
 
   /** The values that a request takes from the response to its prerequisite. */
-  private static final Set<String> ECHOED = words("member_id generation_id first end");
+  private static final Set<String> ECHOED = words("member_id generation_id producer_id first end");
 
   /** The lengths of strings, bytes and lists, and the values of numbers, by path. */
   final Map<String, Long> extremes = new TreeMap<>();
@@ -237,8 +237,9 @@ final class RequestShape {
     if (list(".batch", record).isEmpty()) {
       writer.tryAppend(timestamp, null, null, List.of());
     }
-    return flag("no producer id")
+    long producerId = (Long) echoed.getOrDefault("producer_id", -1L);
+    return producerId < 0 || flag("no producer id")
         ? writer.build(-1, (short) -1, -1)
-        : writer.build(serial * MAX_ELEMENTS + index, (short) 0, 0);
+        : writer.build(producerId + index, (short) 0, 0);
   }
 }
