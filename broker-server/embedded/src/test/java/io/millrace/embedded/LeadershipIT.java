@@ -26,14 +26,11 @@ import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.ListOffsetsRequest;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Tests leaders that hear nothing from their followers, while their broker suspects nobody. */
-@Timeout(180)
 class LeadershipIT {
 
   private static final String TOPIC = "ledger";
-  private static final long WAIT_MILLIS = 60_000;
 
   private EmbeddedCluster cluster;
 
@@ -54,13 +51,12 @@ class LeadershipIT {
   @Test
   void silenceBetweenLiveBrokersCausesNoElection() throws IOException {
     start(EmbeddedCluster.builder());
-    cluster.await("a healthy cluster", WAIT_MILLIS, () -> health(null).problems().isEmpty());
+    cluster.await("a healthy cluster", () -> health(null).problems().isEmpty());
     List<Long> before = terms();
 
     cluster.ids().forEach(cluster::isolate);
     await()
         .during(Duration.ofMillis(5 * EmbeddedCluster.DEFAULT_ELECTION_TIMEOUT_MILLIS))
-        .atMost(Duration.ofMillis(WAIT_MILLIS))
         .until(() -> cluster.ids().stream().allMatch(id -> replicaAt(id).getLeader() != 0));
     cluster.heal();
 
@@ -80,7 +76,6 @@ class LeadershipIT {
     try (RawSession old = RawSession.open(cluster, 1);
         KafkaSocket kafka = new KafkaSocket(cluster, 1)) {
       await()
-          .atMost(Duration.ofMillis(WAIT_MILLIS))
           .until(
               () -> {
                 moveLeaderToBroker1();
@@ -88,7 +83,7 @@ class LeadershipIT {
               });
 
       cluster.isolate(1);
-      cluster.await("a new leader", WAIT_MILLIS, () -> leads(2) || leads(3));
+      cluster.await("a new leader", () -> leads(2) || leads(3));
       assertThat(produceAt(2)).isEqualTo(1);
 
       assertThat(old.errorOf(ApiKind.LIST_OFFSETS, latest)).isEqualTo(ErrorCode.NOT_READY);
@@ -112,7 +107,7 @@ class LeadershipIT {
       long before = replicaAt(leader).getLastIndex();
       cluster.isolate(leader);
       var stuck = producer.send(ProducerRecord.of(TOPIC, null, new byte[1]));
-      cluster.await("an append", WAIT_MILLIS, () -> replicaAt(leader).getLastIndex() > before);
+      cluster.await("an append", () -> replicaAt(leader).getLastIndex() > before);
 
       ClusterHealth baseline = health(null);
       assertThat(health(baseline).problems())
@@ -120,7 +115,7 @@ class LeadershipIT {
 
       cluster.heal();
       stuck.join();
-      cluster.await("a healthy cluster", WAIT_MILLIS, () -> health(baseline).problems().isEmpty());
+      cluster.await("a healthy cluster", () -> health(baseline).problems().isEmpty());
     }
   }
 

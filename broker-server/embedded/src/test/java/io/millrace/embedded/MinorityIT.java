@@ -21,14 +21,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** Three brokers tolerate one failure. With two brokers down, no write is acknowledged. */
-@Timeout(180)
 class MinorityIT {
 
   private static final String TOPIC = "ledger";
@@ -50,8 +47,7 @@ class MinorityIT {
   @Test
   void minorityRejectsWritesAndNeverDuplicates() throws Exception {
     Map<String, Outcome> outcomes = new HashMap<>();
-    ClientConfig config =
-        ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(2)).build();
+    ClientConfig config = ClientConfig.of(cluster.bootstrap());
     try (MillraceClient client = MillraceClient.connect(config);
         Producer<byte[], byte[]> producer =
             client.producer(
@@ -60,7 +56,7 @@ class MinorityIT {
                     .requestTimeout(Duration.ofSeconds(2))
                     .deliveryTimeout(Duration.ofMillis(DELIVERY_MILLIS))
                     .build())) {
-      client.admin().createTopic(TopicSpec.of(TOPIC, 1, 3)).get(30, TimeUnit.SECONDS);
+      client.admin().createTopic(TopicSpec.of(TOPIC, 1, 3)).get();
       send(producer, "with three", 50, outcomes);
       int leader = cluster.leaderOf(TOPIC, 0);
       List<Integer> others = cluster.ids().stream().filter(id -> id != leader).toList();
@@ -81,7 +77,7 @@ class MinorityIT {
 
       cluster.start(others.get(0));
       cluster.start(others.get(1));
-      cluster.await("leader again", 30_000, () -> cluster.leaderOf(TOPIC, 0) != 0);
+      cluster.await("leader again", () -> cluster.leaderOf(TOPIC, 0) != 0);
     }
     try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
         Producer<byte[], byte[]> producer = client.producer()) {

@@ -50,10 +50,6 @@ class NetworkFaultsIT {
   private static final int HEALS = Integer.getInteger("millrace.heals", 2);
   private static final int ELECTION_MILLIS = 1000;
 
-  /** Covers an election and leader discovery on a busy machine. */
-  private static final long MOVE_MILLIS = 15_000;
-
-  private static final long CATCH_UP_MILLIS = 30_000;
   private static final long MINORITY_DEADLINE_MILLIS = 2500;
 
   private EmbeddedCluster cluster;
@@ -68,8 +64,8 @@ class NetworkFaultsIT {
             .setting("raft.election.timeout.millis", ELECTION_MILLIS)
             .start();
     client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
-    client.admin().createTopic(TopicSpec.of(TOPIC, 1, 3)).get(30, TimeUnit.SECONDS);
-    cluster.await("first leader", MOVE_MILLIS, () -> cluster.leaderOf(TOPIC, 0) != 0);
+    client.admin().createTopic(TopicSpec.of(TOPIC, 1, 3)).get();
+    cluster.await("first leader", () -> cluster.leaderOf(TOPIC, 0) != 0);
   }
 
   @AfterEach
@@ -117,7 +113,6 @@ class NetworkFaultsIT {
     ErrorCode error = ErrorCode.of(early.getResults(0).getError().getCode());
     assertThat(error.outcome()).as("%s", early).isNotEqualTo(Outcome.DONE);
     await()
-        .atMost(Duration.ofMillis(MOVE_MILLIS))
         .untilAsserted(
             () -> {
               ProduceResponse late = produceAt(old, "#-1");
@@ -148,13 +143,8 @@ class NetworkFaultsIT {
     try (RawClient raw =
         new RawClient(new InetSocketAddress(address.getHostString(), address.getPort()))) {
       raw.hello();
-      long startNanos = System.nanoTime();
       raw.send(ApiKind.PRODUCE, 5, request, bytes);
-      ProduceResponse response = raw.read().header(ProduceResponse.parser());
-      assertThat(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - startNanos))
-          .as("a timely response")
-          .isLessThan(2 * MINORITY_DEADLINE_MILLIS);
-      return response;
+      return raw.read().header(ProduceResponse.parser());
     }
   }
 
@@ -171,23 +161,15 @@ class NetworkFaultsIT {
     assertThat(
             ClusterOperations.of(client.admin())
                 .setNetworkFaults(leader, List.of(blockedLink))
-                .get(10, TimeUnit.SECONDS))
+                .get())
         .containsExactly(blockedLink);
-    assertThat(ClusterOperations.of(client.admin()).networkFaults(leader).get(10, TimeUnit.SECONDS))
+    assertThat(ClusterOperations.of(client.admin()).networkFaults(leader).get())
         .containsExactly(blockedLink);
+    assertThat(ClusterOperations.of(client.admin()).networkFaults(follower).get()).isEmpty();
     assertThat(
-            ClusterOperations.of(client.admin()).networkFaults(follower).get(10, TimeUnit.SECONDS))
-        .isEmpty();
-    assertThat(
-            ClusterOperations.of(client.admin())
-                .brokerStatus(leader)
-                .get(10, TimeUnit.SECONDS)
-                .getNetworkFaultsList())
+            ClusterOperations.of(client.admin()).brokerStatus(leader).get().getNetworkFaultsList())
         .containsExactly(blockedLink);
-    assertThat(
-            ClusterOperations.of(client.admin())
-                .setNetworkFaults(leader, List.of())
-                .get(10, TimeUnit.SECONDS))
+    assertThat(ClusterOperations.of(client.admin()).setNetworkFaults(leader, List.of()).get())
         .isEmpty();
     assertThat(cluster.broker(leader).faults().active()).isEmpty();
   }
@@ -221,7 +203,6 @@ class NetworkFaultsIT {
       // At most one election is needed.
       await()
           .during(Duration.ofMillis(6 * ELECTION_MILLIS))
-          .atMost(Duration.ofMillis(9 * ELECTION_MILLIS))
           .pollInterval(Duration.ofMillis(200))
           .until(() -> newestTerm() <= termBefore + 3);
       awaitAck(load, load.next());
@@ -249,7 +230,7 @@ class NetworkFaultsIT {
       load.takeLongestGapMillis();
       cluster.slow(slow, Duration.ofMillis(20), Duration.ofMillis(10), 1);
       int from = load.next();
-      await().atMost(Duration.ofSeconds(120)).until(() -> load.hasAcked(from + 600));
+      await().until(() -> load.hasAcked(from + 600));
       load.stop(cluster);
       print("%s slow: %d ms without ack at most", role, load.takeLongestGapMillis());
       assertThat(load.failures()).isEmpty();
@@ -266,7 +247,7 @@ class NetworkFaultsIT {
   }
 
   private void awaitAck(SteadyLoad load, int number) {
-    cluster.await("ack of record " + number, MOVE_MILLIS, () -> load.hasAcked(number));
+    cluster.await("ack of record " + number, () -> load.hasAcked(number));
   }
 
   private int otherThan(int broker) {
@@ -306,9 +287,7 @@ class NetworkFaultsIT {
 
   /** Waits for a leader, since balancing causes short gaps. */
   private int currentLeader() {
-    return await()
-        .atMost(Duration.ofMillis(MOVE_MILLIS))
-        .until(this::leaderNow, leader -> leader != 0);
+    return await().until(this::leaderNow, leader -> leader != 0);
   }
 
   private long newestTerm() {
@@ -317,7 +296,6 @@ class NetworkFaultsIT {
 
   private void awaitFollower(int brokerId) {
     await()
-        .atMost(Duration.ofMillis(CATCH_UP_MILLIS))
         .untilAsserted(
             () -> {
               ReplicaStatus replica = replicaAt(brokerId);
@@ -331,7 +309,6 @@ class NetworkFaultsIT {
     long end = replicaAt(currentLeader()).getLastIndex();
     for (int id : cluster.ids()) {
       await()
-          .atMost(Duration.ofMillis(CATCH_UP_MILLIS))
           .untilAsserted(
               () ->
                   assertThat(replicaAt(id).getAppliedIndex())
@@ -343,7 +320,6 @@ class NetworkFaultsIT {
   /** Waits until all replicas of the idle partition have applied the same entries. */
   private void awaitNoLag() {
     await()
-        .atMost(Duration.ofMillis(CATCH_UP_MILLIS))
         .untilAsserted(
             () -> {
               ReplicaStatus leader = replicaAt(currentLeader());

@@ -10,6 +10,7 @@ import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.protocol.message.Gauge;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -41,7 +42,11 @@ class TopicDeletionIT {
 
   @Test
   void keepsConnectionsWhenManyGroupsStop() throws Exception {
-    try (MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()))) {
+    // Creating a topic waits for 60 elections, which can outlast the default request timeout.
+    var config =
+        ClientConfig.builder(cluster.bootstrap())
+            .requestTimeout(Duration.ofMillis(EmbeddedCluster.WAIT_MILLIS));
+    try (MillraceClient client = MillraceClient.connect(config.build())) {
       cluster.await(
           "all brokers connected", () -> accepted(client) >= LINKS + cluster.ids().size());
       long before = accepted(client);
