@@ -8,6 +8,7 @@ import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.local.LocalCluster;
 import java.io.IOException;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -16,6 +17,7 @@ class InitialVoterIT {
 
   /** A broker that never registered is missing from the broker list that status starts from. */
   @Test
+  @Tag("faults")
   void statusFailsUntilEveryInitialVoterHasJoined() throws IOException {
     int port = FreePorts.find(3);
     LocalCluster.openOrCreate(

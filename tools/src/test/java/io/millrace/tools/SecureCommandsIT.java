@@ -13,6 +13,7 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
@@ -84,6 +85,7 @@ class SecureCommandsIT {
 
   /** The new broker uses peer TLS on the port that also serves client TLS. */
   @Test
+  @Tag("faults")
   void addsABrokerAndResetsAnAdministrator() throws IOException {
     run("", "cluster stop 1");
     run(
