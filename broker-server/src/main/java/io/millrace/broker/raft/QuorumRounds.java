@@ -11,13 +11,13 @@ import java.util.function.LongConsumer;
  * <p>A read may not join a round that has already started, because the responses may be older than
  * the read:
  *
- * <pre>
+ * <pre>{@code
  * old leader                  follower                    client
  * sends heartbeat, term 4 ->  responds, term 4 (delayed)
  *                             leads in term 5        <-   writes offset 9, gets the ack
  * is asked for latest    <---------------------------     asks the old leader
  * gets the response, which says nothing about the present
- * </pre>
+ * }</pre>
  *
  * <p>It waits for the next round instead, together with all other reads that arrive meanwhile. So a
  * group has at most one round in flight and one waiting, however many reads there are.
