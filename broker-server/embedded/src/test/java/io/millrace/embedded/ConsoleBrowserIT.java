@@ -46,8 +46,8 @@ class ConsoleBrowserIT {
   void showsFailoverRecoveryAndLossOfQuorumWithoutReloading() throws Exception {
     try (var cluster = EmbeddedCluster.builder().brokers(3).http().start();
         var client = MillraceClient.connect(cluster.bootstrapServers())) {
-      var topic = client.admin().createTopic(TopicSpec.of("orders", 1, 3)).join();
-      int leader = topic.partitions().get(0).replicas().get(0).broker(); // The preferred one.
+      client.admin().createTopic(TopicSpec.of("orders", 1, 3)).join();
+      int leader = cluster.leaderOf("orders", 0);
       int server = leader % 3 + 1;
       try (var load = new SteadyLoad(client, "orders")) {
         browser.open(cluster.httpUrl(server));
