@@ -36,7 +36,6 @@ import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -57,7 +56,6 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 class LimitsIT {
   private static final int PARTITIONS = 100;
   private static final List<String> TOPICS = List.of("flood-a", "flood-b", "flood-c", "flood-d");
-  private static final Duration PATIENCE = Duration.ofMinutes(5);
   private static final byte[] VALUE = "value".getBytes(UTF_8);
 
   @RegisterExtension static final RunningCluster CLUSTER = new RunningCluster(3);
@@ -93,7 +91,7 @@ class LimitsIT {
       CLUSTER.succeed("cluster", "wipe", "3");
       CLUSTER.succeed("cluster", "start", "3", "--timeout", "5m");
       awaitHealthy();
-      await().atMost(PATIENCE).until(() -> usage(3, "offsets") > 0.9);
+      await().until(() -> usage(3, "offsets") > 0.9);
       assertServes(producer);
 
       removeTheFlood();
@@ -248,7 +246,7 @@ class LimitsIT {
       CLUSTER.succeed("topic", "expire-producers", topic, "--idle", "0s");
     }
     for (String budget : List.of("groups", "offsets", "producers", "queues")) {
-      await(budget).atMost(PATIENCE).until(() -> highestUsage(budget) < 0.01);
+      await(budget).until(() -> highestUsage(budget) < 0.01);
     }
     CLUSTER.succeed("topic", "delete", "--prefix", "flood-");
 
@@ -270,7 +268,6 @@ class LimitsIT {
   /** Repeats a burst of requests until a budget is nearly full, and checks that it holds. */
   private void fill(String budget, Callable<?> burst) throws Exception {
     await(budget)
-        .atMost(PATIENCE)
         .pollInSameThread()
         .until(
             () -> {
@@ -320,6 +317,6 @@ class LimitsIT {
   }
 
   private static void awaitHealthy() {
-    await().atMost(PATIENCE).until(() -> CLUSTER.run("cluster", "status").exitCode() == 0);
+    await().until(() -> CLUSTER.run("cluster", "status").exitCode() == 0);
   }
 }

@@ -40,11 +40,9 @@ import org.apache.kafka.common.record.internal.SimpleRecord;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Users who stay within their ACLs cannot lock out the administrator or void another's ack. */
-@Timeout(180)
 class HostileUsersIT {
 
   private static final int MAX_CONNECTIONS = 16;
@@ -92,7 +90,7 @@ class HostileUsersIT {
     }
     kafkaLogin(ADMIN);
     nativeLogin(ADMIN).alter("mallory", "delete: true");
-    await().atMost(TIMEOUT).until(() -> takeAllConnections("alice") > 0);
+    await().until(() -> takeAllConnections("alice") > 0);
   }
 
   private int takeAllConnections(String user) throws Exception {
@@ -112,9 +110,9 @@ class HostileUsersIT {
     mallory.send(
         ApiKind.FETCH,
         "max_wait_millis: 60000 " + "partitions { %s }".formatted(topic()).repeat(4000));
-    await().atMost(TIMEOUT).until(() -> requestBytes() > 1_000_000);
+    await().until(() -> requestBytes() > 1_000_000);
     mallory.close();
-    await().atMost(TIMEOUT).until(() -> requestBytes() == 0);
+    await().until(() -> requestBytes() == 0);
   }
 
   private long requestBytes() {
@@ -135,9 +133,7 @@ class HostileUsersIT {
     alice.send(ApiKind.INIT_PRODUCER_ID, "producer_id: -1");
     long nativeId = alice.client().read().header(InitProducerIdResponse.parser()).getProducerId();
     long kafkaId = initProducerId(kafkaAlice, -1);
-    await()
-        .atMost(TIMEOUT)
-        .until(() -> produce(alice, batch(nativeId, 0, 0, "a0")) == ErrorCode.NONE);
+    await().until(() -> produce(alice, batch(nativeId, 0, 0, "a0")) == ErrorCode.NONE);
     assertThat(produce(kafkaAlice, batch(kafkaId, 0, 0, "b0"))).containsExactly(Errors.NONE);
 
     // Mallory can read both ids from the log. She takes the next sequence, or a higher epoch.

@@ -165,7 +165,7 @@ class HttpServerTest {
     for (int i = 1; i <= Workers.MAX_PENDING / 2; i++) {
       send(get("/block?user=greedy", "localhost"));
       int sent = i;
-      await().forever().until(() -> blocked.get() == sent);
+      await().until(() -> blocked.get() == sent);
     }
     assertThat(read(send(get("/?user=greedy", "localhost"))))
         .startsWith("HTTP/1.1 503")

@@ -12,11 +12,9 @@ import java.net.SocketException;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIf;
 
 /** A proxy that injected nothing would let every torture run pass. */
-@Timeout(60)
 @EnabledIf("io.millrace.tools.fault.torture.ClientProxy#isSupported")
 class ClientProxyTest {
 
