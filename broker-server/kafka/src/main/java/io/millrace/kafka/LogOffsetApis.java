@@ -184,14 +184,26 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
               .setLowWatermark(-1));
       return;
     }
-    long before =
-        offset == DeleteRecordsRequest.HIGH_WATERMARK ? partition.highWatermark() : offset;
-    if (before < 0) {
+    if (offset == DeleteRecordsRequest.HIGH_WATERMARK) {
+      // The high watermark of a deposed leader could leave acknowledged records undeleted.
+      partition
+          .latestOffset()
+          .thenAccept(
+              latest -> {
+                if (latest.error() == null) {
+                  delete(topic, partition, latest.offset(), done);
+                } else {
+                  done.accept(deletion(latest.error().code(), -1));
+                }
+              });
+      return;
+    }
+    if (offset < 0) {
       done.accept(deletion(ErrorCode.OFFSET_OUT_OF_RANGE, -1));
       return;
     }
     partition.deleteRecords(
-        before,
+        offset,
         error ->
             done.accept(
                 deletion(

@@ -1,7 +1,9 @@
 package io.millrace.kafka.group;
 
 import com.google.protobuf.ByteString;
+import java.nio.BufferUnderflowException;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -11,25 +13,58 @@ import org.apache.kafka.clients.consumer.ConsumerPartitionAssignor.Assignment;
 import org.apache.kafka.clients.consumer.internals.ConsumerProtocol;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.protocol.types.SchemaException;
+import org.apache.kafka.common.protocol.types.Type;
 import org.apache.kafka.common.utils.Utils;
 
 /**
  * Reads the subscriptions and assignments of groups with the protocol type "consumer". Members may
  * send any bytes, so an unreadable payload is not an error.
+ *
+ * <p>Every version of both payloads starts with a version number and a list of topics, which is all
+ * that is read here. Kafka's own parser puts such lists into hash tables, and takes minutes for a
+ * payload that repeats one topic 8,000 times.
  */
 final class ConsumerPayloads {
+
+  /** A payload with more topics and partitions is unreadable, because it could fill the heap. */
+  static final int MAX_ELEMENTS = 50_000;
 
   private ConsumerPayloads() {}
 
   static Optional<Set<String>> topics(String protocolType, ByteString subscription) {
-    return read(protocolType, subscription, ConsumerProtocol::deserializeSubscription)
-        .map(parsed -> new TreeSet<>(parsed.topics()));
+    return read(
+        protocolType,
+        subscription,
+        payload -> {
+          Set<String> topics = new TreeSet<>();
+          for (int left = readCount(payload, MAX_ELEMENTS); left > 0; left--) {
+            topics.add((String) Type.STRING.read(payload));
+          }
+          return topics;
+        });
   }
 
   static List<TopicPartition> partitions(String protocolType, ByteString assignment) {
-    return read(protocolType, assignment, ConsumerProtocol::deserializeAssignment)
-        .map(Assignment::partitions)
-        .orElse(List.of());
+    return read(protocolType, assignment, ConsumerPayloads::readPartitions).orElse(List.of());
+  }
+
+  private static List<TopicPartition> readPartitions(ByteBuffer payload) {
+    List<TopicPartition> partitions = new ArrayList<>();
+    for (int topics = readCount(payload, MAX_ELEMENTS); topics > 0; topics--) {
+      String topic = (String) Type.STRING.read(payload);
+      for (int left = readCount(payload, MAX_ELEMENTS - partitions.size()); left > 0; left--) {
+        partitions.add(new TopicPartition(topic, payload.getInt()));
+      }
+    }
+    return partitions;
+  }
+
+  private static int readCount(ByteBuffer payload, int max) {
+    int count = payload.getInt();
+    if (count < 0 || count > max) {
+      throw new SchemaException("A list has " + count + " elements, the limit is " + max);
+    }
+    return count;
   }
 
   static byte[] assignment(List<TopicPartition> partitions) {
@@ -43,8 +78,10 @@ final class ConsumerPayloads {
       return Optional.empty();
     }
     try {
-      return Optional.of(parser.apply(payload.asReadOnlyByteBuffer()));
-    } catch (SchemaException e) {
+      ByteBuffer buffer = payload.asReadOnlyByteBuffer();
+      short version = buffer.getShort();
+      return version < 0 ? Optional.empty() : Optional.of(parser.apply(buffer));
+    } catch (SchemaException | BufferUnderflowException e) {
       return Optional.empty();
     }
   }

@@ -73,8 +73,13 @@ final class GroupDescriptions {
           default -> GroupPhase.PHASE_REBALANCING;
         });
     Set<String> subscribed = new TreeSet<>();
+    int elements = 0;
     for (ClassicMember member : group.members()) {
-      Set<String> topics = group.topics(member).orElse(Set.of());
+      // Parsed payloads are thirty times larger than stored ones, so later members may lack them.
+      boolean detailed = elements < ConsumerPayloads.MAX_ELEMENTS;
+      Set<String> topics = detailed ? group.topics(member).orElse(Set.of()) : Set.of();
+      List<AssignedPartition> assigned = detailed ? assigned(group, member, metadata) : List.of();
+      elements += topics.size() + assigned.size();
       subscribed.addAll(topics);
       result
           .addMembersBuilder()
@@ -85,7 +90,7 @@ final class GroupDescriptions {
           .setSessionTimeoutMillis(member.image.getSessionTimeoutMillis())
           .setHeartbeatAgeMillis(nowMillis - member.lastSeenMillis)
           .addAllTopics(topics)
-          .addAllAssigned(assigned(group, member, metadata));
+          .addAllAssigned(assigned);
     }
     for (TopicEntry topic :
         subscribed.stream().map(metadata::topic).filter(Objects::nonNull).toList()) {

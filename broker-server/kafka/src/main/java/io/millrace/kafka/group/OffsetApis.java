@@ -182,8 +182,9 @@ record OffsetApis(KafkaCoordinator coordinator) {
     var group = coordinator.acquire(name, request.caller().user(), Errors.NON_EMPTY_GROUP);
     Set<String> subscribed = new HashSet<>();
     for (ClassicMember member : group.membership.members()) {
-      subscribed.addAll(
-          group.membership.topics(member).orElseThrow(Errors.NON_EMPTY_GROUP::exception));
+      group.membership.topics(member).orElseThrow(Errors.NON_EMPTY_GROUP::exception).stream()
+          .filter(topic -> coordinator.state().topic(topic) != null)
+          .forEach(subscribed::add);
     }
     request.caller().audit("delete offsets of group " + request.data().groupId());
     var response = new OffsetDeleteResponseData();

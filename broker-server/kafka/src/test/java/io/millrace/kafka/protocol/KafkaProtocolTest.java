@@ -51,7 +51,7 @@ class KafkaProtocolTest {
 
   private final ByteBuffer frame = ByteBuffer.allocate(20 << 20);
   private final ApiTable apis = new ApiTable();
-  private final SharedBudget budget = new SharedBudget(2 << 20, 0);
+  private final SharedBudget budget = new SharedBudget(4 << 20, 0);
   private final KafkaProtocol protocol =
       new KafkaProtocol(
           apis,
