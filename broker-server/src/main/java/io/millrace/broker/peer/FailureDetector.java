@@ -132,6 +132,9 @@ public final class FailureDetector implements AutoCloseable {
     heard(brokerId);
     Peer peer = peers.get(brokerId);
     synchronized (peer) {
+      if (peer.seenEpoch != 0 && peerEpoch != peer.seenEpoch) {
+        peer.upNanos = peer.heardNanos; // It restarted so fast that it was never reported as down.
+      }
       if (peerEpoch != peer.seenEpoch || sentNanos - peer.seenNanos > 0) {
         peer.seenEpoch = peerEpoch;
         peer.seenNanos = sentNanos;

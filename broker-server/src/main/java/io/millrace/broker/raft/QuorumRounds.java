@@ -32,7 +32,7 @@ final class QuorumRounds {
     void send(LongConsumer done);
   }
 
-  /** A round fails after this time, so that it delays a request for other partitions no longer. */
+  /** A round fails after this time. A read that waits for the next round can take twice as long. */
   static final long TIMEOUT_MILLIS = 1000;
 
   private final Sender sender;

@@ -76,7 +76,7 @@ public final class Replica implements RaftGroup {
   private PrefixTruncator truncator;
   private volatile int leader;
   private volatile long leaderTerm;
-  private volatile long lastLedTerm = -1;
+  private volatile boolean hasLed;
   private volatile long copiedUntilNanos = System.nanoTime();
 
   private Replica(
@@ -230,8 +230,9 @@ public final class Replica implements RaftGroup {
 
   /** A leader that campaigns for the next term has stepped down or restarted. */
   private void preVoteRequested(int candidate, long nextTerm) {
-    if (candidate == leader) {
-      patience.leaderResigned(nextTerm - 1);
+    // After a failed transfer, its term may be several ahead of this follower's.
+    if (candidate == leader && nextTerm > term()) {
+      patience.leaderResigned(term());
     }
   }
 
@@ -440,7 +441,7 @@ public final class Replica implements RaftGroup {
   /** Stops the node, which writes a final checkpoint if it is healthy, and closes the log. */
   public void stop() {
     context.requests().remove(spec.groupId());
-    if (isLeader() || lastLedTerm == term()) {
+    if (isLeader() || hasLed) {
       members.announceResignation();
     }
     node.shutdown();
@@ -486,7 +487,7 @@ public final class Replica implements RaftGroup {
     } catch (IOException e) {
       storageFailed(e);
     }
-    lastLedTerm = term;
+    hasLed = true;
     leaderTerm = failed.get() ? 0 : term;
     return leaderTerm != 0;
   }
