@@ -25,12 +25,17 @@ public final class ClusterProbe {
   /** Time for a leadership transfer to finish. */
   private static final Duration SETTLE_TIME = Duration.ofSeconds(1);
 
+  /** Ends a diagnosis during which leaders keep changing. */
+  private static final Duration MAX_DIAGNOSIS_TIME = ClusterHealth.PROGRESS_TIME.multipliedBy(3);
+
   private final MillraceClient client;
   private final List<ClusterHealth.Broker> brokers;
   private ClusterHealth latest;
 
   /** The view from which progress is measured. It changes only when a group gains a leader. */
   private ClusterHealth baseline;
+
+  private Stopwatch baselineAge;
 
   ClusterProbe(MillraceClient client, List<ClusterHealth.Broker> brokers) {
     this.client = client;
@@ -94,8 +99,10 @@ public final class ClusterProbe {
             && !latest.problems().isEmpty()
             && !sinceFirst.hasElapsed(SETTLE_TIME)) {
       Thread.sleep(POLL_MILLIS);
-      overdue = sinceFirst.hasElapsed(ClusterHealth.PROGRESS_TIME);
+      boolean baselineIsOld = baselineAge.hasElapsed(ClusterHealth.PROGRESS_TIME);
       poll();
+      // A new leader resets the baseline, and the new goals need their full time.
+      overdue = baselineIsOld && baseline != latest || sinceFirst.hasElapsed(MAX_DIAGNOSIS_TIME);
     }
     return latest;
   }
@@ -111,6 +118,7 @@ public final class ClusterProbe {
     latest = Calls.await(ClusterHealth.probe(client.admin(), brokers, baseline), REQUEST_TIMEOUT);
     if (baseline == null || latest.needsNewBaseline()) {
       baseline = latest;
+      baselineAge = Stopwatch.start();
     }
     return latest;
   }

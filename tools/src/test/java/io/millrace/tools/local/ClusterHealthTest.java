@@ -179,11 +179,21 @@ class ClusterHealthTest {
     replica(1).setLastIndex(96);
     baseline = view();
     replica(2).setLastIndex(140).setCommitIndex(137);
-    replica(1).setLastIndex(131);
-    replica(3).setLastIndex(137);
+    replica(1).setLastIndex(131).setCommitIndex(128);
+    replica(3).setLastIndex(137).setCommitIndex(131);
 
     assertThat(view().awaitsProgress()).isFalse();
     assertThat(view().problems()).isEmpty();
+  }
+
+  @Test
+  void followerThatAppendsButDoesNotApplyIsCatchingUp() {
+    replica(1).setCommitIndex(4);
+    assertThat(view().problems()).containsExactly("orders-0: broker 1 is catching up");
+
+    replica(1).clearCommitIndex();
+    replica(2).clearCommitIndex();
+    assertThat(view().problems()).as("brokers of an older version").isEmpty();
   }
 
   @Test
