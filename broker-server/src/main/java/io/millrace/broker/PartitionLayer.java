@@ -8,6 +8,7 @@ import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.ControlLoop;
 import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.datadir.LocalBroker;
@@ -60,6 +61,7 @@ final class PartitionLayer {
             scheduler,
             context.diskSpace,
             new ByteBudget(config.get(BrokerConfig.APPEND_INFLIGHT_BYTES)),
+            new SharedBudget(config.get(BrokerConfig.APPEND_INFLIGHT_BYTES) / 2, 0),
             new Quota(Limit.OFFSET_MEMORY, config),
             new Quota(Limit.PRODUCER_MEMORY, config),
             new PartitionMetrics(context.meters),

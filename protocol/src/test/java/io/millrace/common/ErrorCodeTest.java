@@ -55,6 +55,7 @@ class ErrorCodeTest {
       34 SHUTTING_DOWN NOT_DONE retriable
       35 UNAUTHENTICATED NOT_DONE
       36 REJECTED NOT_DONE
+      37 LIMIT_EXCEEDED NOT_DONE
       44 STALE_PARTITION_COUNT NOT_DONE retriable
       45 CLAIM_FENCED NOT_DONE
       46 NOT_CLAIMED NOT_DONE
@@ -111,7 +112,7 @@ class ErrorCodeTest {
   }
 
   @ParameterizedTest
-  @ValueSource(ints = {-1, 37, 63, 64, 999, 1009, Integer.MAX_VALUE, Integer.MIN_VALUE})
+  @ValueSource(ints = {-1, 38, 63, 64, 999, 1009, Integer.MAX_VALUE, Integer.MIN_VALUE})
   void unknownNumberHasUnknownOutcome(int number) {
     assertThat(ErrorCode.of(number)).isSameAs(ErrorCode.SERVER_ERROR);
     assertThat(ErrorCode.of(number).outcome()).isEqualTo(Outcome.UNKNOWN);

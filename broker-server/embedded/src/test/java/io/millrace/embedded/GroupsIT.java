@@ -127,6 +127,33 @@ class GroupsIT {
   }
 
   @Test
+  void forcedDeletionRemovesAClaimWithAnInventedEpoch() throws Exception {
+    create(TopicSpec.of(TOPIC, 1, 3));
+    var claim = ClaimPartition.newBuilder().setEpoch(Long.MAX_VALUE);
+    cluster.await("the claim", () -> isAccepted(wire.claim(TOPIC, GROUP, "mallory", claim)));
+
+    assertThat(client.admin().groups().delete(GROUP, true).get()).isOne();
+
+    assertThat(client.admin().groups().list().get().groups()).isEmpty();
+  }
+
+  @Test
+  void groupIsDeletedWhileABrokerIsDown() throws Exception {
+    create(TopicSpec.of(TOPIC, 1, 3));
+    var claim = ClaimPartition.newBuilder().setEpoch(1);
+    cluster.await("the claim", () -> isAccepted(wire.claim(TOPIC, GROUP, "member", claim)));
+    cluster.stop(cluster.leaderOf(TOPIC, 0));
+
+    client.admin().groups().delete(GROUP, true).get();
+
+    assertThat(client.admin().groups().list().get().groups()).isEmpty();
+  }
+
+  private static boolean isAccepted(ClaimResult result) {
+    return result != null && !result.hasError();
+  }
+
+  @Test
   void committedOffsetsNeverGoBackWhileLeadersAndCoordinatorsChange() throws Exception {
     create(TopicSpec.of(TOPIC, PARTITIONS, 3));
     for (int i = 0; i < 3; i++) {

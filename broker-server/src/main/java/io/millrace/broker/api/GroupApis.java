@@ -46,6 +46,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 
 /**
  * Handles consumer group requests. Membership requests go to the coordinator. Claims and offsets go
@@ -163,7 +164,9 @@ public record GroupApis(
     RequestLimits.checkDistinct(
         header.getPartitionsList(), item -> List.of(item.getTopicId(), item.getPartition()));
     String user = request.scope().user();
-    var writes = new PartitionWrites<ClaimResult>(partitions, timer, header.getContext());
+    // A result can have 1,000 ranges. Built early, those of a few pipelined requests would fill
+    // the heap while each waits for its slowest partition.
+    var writes = new PartitionWrites<Supplier<ClaimResult>>(partitions, timer, header.getContext());
     for (ClaimPartition item : header.getPartitionsList()) {
       writes.start(
           item.getTopicId(),
@@ -172,13 +175,19 @@ public record GroupApis(
               PartitionMessages.claim(
                   partition, header.getGroup(), header.getMember(), user, item, done),
           error ->
-              ClaimResult.newBuilder()
-                  .setTopicId(item.getTopicId())
-                  .setPartition(item.getPartition())
-                  .setError(error)
-                  .build());
+              () ->
+                  ClaimResult.newBuilder()
+                      .setTopicId(item.getTopicId())
+                      .setPartition(item.getPartition())
+                      .setError(error)
+                      .build());
     }
-    writes.respond(responder, results -> ClaimResponse.newBuilder().addAllResults(results).build());
+    writes.respond(
+        responder,
+        results ->
+            ClaimResponse.newBuilder()
+                .addAllResults(results.stream().map(Supplier::get).toList())
+                .build());
   }
 
   private void commit(RequestContext request, Responder responder) {

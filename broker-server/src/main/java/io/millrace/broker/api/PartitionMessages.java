@@ -29,6 +29,7 @@ import io.millrace.protocol.message.OffsetRange;
 import java.util.List;
 import java.util.UUID;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import java.util.stream.IntStream;
 
 /** Translates between protocol messages and the offset operations of a {@link Partition}. */
@@ -89,7 +90,7 @@ public final class PartitionMessages {
       String member,
       String user,
       ClaimPartition request,
-      Consumer<ClaimResult> done) {
+      Consumer<Supplier<ClaimResult>> done) {
     if (member.length() > GroupNames.MAX_CHARS) {
       String message =
           "the member name has "
@@ -97,7 +98,7 @@ public final class PartitionMessages {
               + " characters; the limit is "
               + GroupNames.MAX_CHARS;
       PartitionError error = new PartitionError(ErrorCode.MALFORMED_REQUEST, message);
-      done.accept(claimResult(partition, new GroupReply(error, null)));
+      done.accept(() -> claimResult(partition, 0, new GroupReply(error, null)));
       return;
     }
     ClaimCommand claim =
@@ -109,11 +110,18 @@ public final class PartitionMessages {
             .build();
     partition
         .groups()
-        .claim(group, user, claim, reply -> done.accept(claimResult(partition, reply)));
+        .claim(
+            group,
+            user,
+            claim,
+            reply -> {
+              long term = partition.leaderTerm();
+              done.accept(() -> claimResult(partition, term, reply));
+            });
   }
 
-  private static ClaimResult claimResult(Partition partition, GroupReply reply) {
-    ClaimResult.Builder result = ClaimResult.newBuilder().setTerm(partition.leaderTerm());
+  private static ClaimResult claimResult(Partition partition, long term, GroupReply reply) {
+    ClaimResult.Builder result = ClaimResult.newBuilder().setTerm(term);
     result.setTopicId(partition.id().topicIdBytes()).setPartition(partition.id().partition());
     GroupOutcome outcome = reply.outcome();
     if (outcome != null) {
@@ -184,6 +192,9 @@ public final class PartitionMessages {
 
   private static GroupEraseResult eraseResult(Partition partition, GroupReply reply) {
     GroupEraseResult.Builder result = GroupEraseResult.newBuilder();
+    if (reply.outcome() != null && reply.error() != null) {
+      result.setFenceEpoch(reply.outcome().after().fenceEpoch());
+    }
     result.setTopicId(partition.id().topicIdBytes()).setPartition(partition.id().partition());
     return reply.error() == null ? result.build() : result.setError(toInfo(reply.error())).build();
   }

@@ -183,7 +183,7 @@ final class ConsumerGroup {
       if (heartbeat.kind() == HeartbeatKind.HEARTBEAT_LEAVE) {
         leave(member, handle, effects);
       } else if (joining.contains(member)) {
-        chargeMember(heartbeat, joining.heartbeatOf(member));
+        chargeMember(heartbeat, footprint(joining.heartbeatOf(member)));
         joining.replace(heartbeat, handle, effects);
       } else if (memberOrNull(member) != null && !isLeaving(member)) {
         onMemberHeartbeat(heartbeat, handle, nowMillis, effects);
@@ -198,12 +198,17 @@ final class ConsumerGroup {
     advance(nowMillis, effects);
   }
 
-  /** Charges what a heartbeat adds to the member's previous one, which is null for a new member. */
-  private void chargeMember(Heartbeat heartbeat, Heartbeat previous) {
-    long added = GroupFootprint.of(heartbeat.clientId(), heartbeat.subscription());
-    if (previous != null) {
-      added -= GroupFootprint.of(previous.clientId(), previous.subscription());
-    }
+  private static long footprint(Heartbeat heartbeat) {
+    return GroupFootprint.of(heartbeat.clientId(), heartbeat.subscription());
+  }
+
+  private static long footprint(MemberEntry member) {
+    return GroupFootprint.of(member.clientId(), member.subscription());
+  }
+
+  /** Charges what a heartbeat adds to the member state that it replaces. */
+  private void chargeMember(Heartbeat heartbeat, long replacedBytes) {
+    long added = footprint(heartbeat) - replacedBytes;
     memory.adopt(heartbeat.user());
     resize(Math.max(memory.bytes(), GroupFootprint.GROUP_BYTES) + Math.max(0, added));
   }
@@ -256,8 +261,12 @@ final class ConsumerGroup {
               handle,
               GroupResponses.error(ErrorCode.NOT_READY, "a reset or deletion is in progress")));
     } else {
-      Limit.GROUP_MEMBERS.check(members + 1);
-      chargeMember(heartbeat, null);
+      // A static member that restarts replaces its predecessor, so it may join at the limit.
+      MemberEntry replaced = entry == null ? null : entry.byInstance(heartbeat.instance());
+      if (replaced == null) {
+        Limit.GROUP_MEMBERS.check(members + 1);
+      }
+      chargeMember(heartbeat, replaced == null ? 0 : footprint(replaced));
       joining.add(heartbeat, handle, effects);
       dirty = true;
     }
@@ -269,7 +278,8 @@ final class ConsumerGroup {
     MemberSession session = sessions.get(member.id());
     MemberEntry reported = heartbeat.toMember(member.target(), member.releasing());
     if (!reported.equals(member)) {
-      chargeMember(heartbeat, session.last());
+      chargeMember(
+          heartbeat, session.last() == null ? footprint(member) : footprint(session.last()));
     }
     expired.remove(member.id());
     session.onHeartbeat(heartbeat, member, nowMillis);
@@ -467,16 +477,27 @@ final class ConsumerGroup {
   /**
    * Shrinks a group whose next assignment does not fit, by rejecting the joins.
    *
-   * <p>If there are none, the subscriptions match more partitions than before, and all members are
-   * removed. They report the error until they can rejoin. Keeping the old assignment instead would
-   * leave the new partitions unread, and no consumer would know.
+   * <p>If there are none, the members that have changed their subscription are removed. If there
+   * are none of those either, the subscriptions match more partitions than before, and all members
+   * are removed. They report the error until they can rejoin. Keeping the old assignment instead
+   * would leave the new partitions unread, and no consumer would know.
    */
   private void shedMembers(LimitExceededException cause, List<Effect> effects) {
-    if (joining.isEmpty()) {
-      entry.members().keySet().forEach(member -> leaving.putIfAbsent(member, new ArrayList<>()));
-    } else {
+    if (!joining.isEmpty()) {
       joining.respondToAll(waiting -> GroupResponses.overLimit(name, cause), effects);
+      return;
     }
+    List<MemberEntry> staying =
+        entry.members().values().stream().filter(member -> !isLeaving(member.id())).toList();
+    List<MemberEntry> changed = staying.stream().filter(this::changedSubscription).toList();
+    for (MemberEntry member : changed.isEmpty() ? staying : changed) {
+      leaving.put(member.id(), new ArrayList<>());
+    }
+  }
+
+  private boolean changedSubscription(MemberEntry member) {
+    Heartbeat last = sessions.get(member.id()).last();
+    return last != null && !last.subscription().equals(member.subscription());
   }
 
   /**

@@ -102,7 +102,9 @@ final class InboundGate extends ChannelDuplexHandler {
 
   private void reserve(ChannelHandlerContext ctx, int bytes) {
     FrameBudget budget = connection.role() == Role.PEER ? peerBudget : clientBudget;
-    grant = budget.reserve(bytes, () -> connection.runOnEventLoop(() -> granted(ctx)));
+    grant =
+        budget.reserve(
+            connection.account(), bytes, () -> connection.runOnEventLoop(() -> granted(ctx)));
     if (!grant.isGranted()) {
       connection.pause(NettyConnection.FRAME_BUDGET);
     }

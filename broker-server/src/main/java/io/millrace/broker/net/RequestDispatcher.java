@@ -32,6 +32,9 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
   /** Covers the responder, callbacks and timer of a waiting request. */
   private static final int REQUEST_OVERHEAD_BYTES = 2048;
 
+  private static final int LISTINGS_PER_USER = 8;
+  private static final int GROUP_SCANS_PER_USER = 256;
+
   private final NettyConnection connection;
   private final SharedBudget requestBudget;
   private final Routes routes;
@@ -153,7 +156,8 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
    */
   private void reserveHeap(Frame frame, NettyResponder responder) {
     Account account = connection.account();
-    long bytes = REQUEST_OVERHEAD_BYTES + frame.headerHeapBytes();
+    long bytes =
+        Math.max(REQUEST_OVERHEAD_BYTES + frame.headerHeapBytes(), scanBytes(frame.kind()));
     if (bytes > requestBudget.maxShare()) {
       throw new RequestRejectedException(
           ErrorCode.MALFORMED_REQUEST,
@@ -169,6 +173,20 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
           requestBudget.describeUse(account));
     }
     responder.onResponse(() -> requestBudget.release(account, bytes));
+  }
+
+  /**
+   * Returns the minimum charge of a request that collects stored state. It is a few bytes long, but
+   * thousands of them would fill the heap and occupy the threads that serve fetches. The limits of
+   * that state grow with the heap, like the budget, so the charge is a fraction of the budget.
+   */
+  private long scanBytes(ApiKind kind) {
+    return switch (kind) {
+      case GROUP_LIST -> requestBudget.maxShare() / LISTINGS_PER_USER;
+      case GROUP_DESCRIBE, OFFSET_FETCH, GROUP_ERASE ->
+          requestBudget.maxShare() / GROUP_SCANS_PER_USER;
+      default -> 0;
+    };
   }
 
   private void sendError(Frame frame, ErrorCode code, String text) {

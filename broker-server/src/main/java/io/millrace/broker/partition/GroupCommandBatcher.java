@@ -1,6 +1,8 @@
 package io.millrace.broker.partition;
 
-import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Account;
+import io.millrace.broker.common.SharedBudget;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.broker.state.message.GroupCommandsEntry;
@@ -59,18 +61,20 @@ final class GroupCommandBatcher {
   void submit(GroupCommand command, Consumer<GroupReply> done) {
     // A command keeps waiting after its request has timed out, so the request's budget is not
     // enough.
-    ByteBudget budget = environment.appendBudget();
+    SharedBudget budget = environment.commandBudget();
+    // Erase commands have no user, so a user's flood leaves room for its removal.
+    var account = new Account(command.getUser(), command.getUser().equals(Quota.ANONYMOUS));
     long bytes = COMMAND_BYTES + (long) Long.BYTES * command.getSerializedSize();
     long delay;
     synchronized (waiting) {
-      if (waiting.size() >= MAX_WAITING || !budget.tryAcquire(bytes)) {
+      if (waiting.size() >= MAX_WAITING || !budget.tryAcquire(account, bytes)) {
         delay = -1;
       } else {
         waiting.add(
             new Waiting(
                 command,
                 reply -> {
-                  budget.release(bytes);
+                  budget.release(account, bytes);
                   done.accept(reply);
                 }));
         if (busy) {
@@ -81,7 +85,7 @@ final class GroupCommandBatcher {
       }
     }
     if (delay < 0) {
-      String message = "too many commits or records are waiting for replication; retry later";
+      String message = "too many commits are waiting for replication; retry later";
       Callbacks.run(done, GroupReply.failed(id.error(ErrorCode.THROTTLED, message)));
     } else if (delay == 0) {
       send();

@@ -4,6 +4,7 @@ import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.peer.ClusterClock;
@@ -14,6 +15,7 @@ import java.util.function.Function;
  *
  * @param clock used for the leader's decisions, never when applying entries
  * @param appendBudget heap for batches that are not yet both applied and written locally
+ * @param commandBudget heap for claims and commits that wait for replication, shared among users
  * @param offsetMemory heap for the offsets of consumer groups, shared among users
  * @param producerMemory heap for the state of producers, shared among topics
  */
@@ -22,6 +24,7 @@ public record PartitionEnvironment(
     Scheduler scheduler,
     DiskSpace diskSpace,
     ByteBudget appendBudget,
+    SharedBudget commandBudget,
     Quota offsetMemory,
     Quota producerMemory,
     PartitionMetrics metrics,

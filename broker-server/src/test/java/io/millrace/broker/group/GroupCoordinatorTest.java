@@ -761,6 +761,33 @@ class GroupCoordinatorTest {
   }
 
   @Test
+  void staticMemberRestartsAtTheLimit() {
+    send(join("a").setInstance("host-1"));
+    commit();
+    leaveMemory(0);
+
+    Call restarted = send(join("b").setInstance("host-1"));
+    commit();
+
+    assertThat(restarted.error()).isEqualTo(ErrorCode.NONE);
+    assertThat(entries.get(GROUP).members()).containsOnlyKeys("b");
+  }
+
+  @Test
+  void subscriptionThatDoesNotFitRemovesOnlyItsMember() {
+    topics.add(new ClusterTopics.Topic(new UUID(2, 2), "wide", 1000));
+    changed();
+    joined("a");
+    Call b = joined("b");
+    leaveMemory(100_000);
+
+    send(after("b", b).addTopics("wide"));
+    pass(100);
+
+    assertThat(entries.get(GROUP).members()).containsOnlyKeys("a");
+  }
+
+  @Test
   void joinWhosePartitionsDoNotFitStoresNothing() {
     topics.add(new ClusterTopics.Topic(new UUID(2, 2), "wide", 1000));
     changed();

@@ -2,6 +2,7 @@ package io.millrace.broker.net;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.common.Account;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -12,7 +13,7 @@ class FrameBudgetTest {
   private final List<String> granted = new ArrayList<>();
 
   private FrameBudget.Grant reserve(String name, long bytes) {
-    return budget.reserve(bytes, () -> granted.add(name));
+    return budget.reserve(new Account(name, false), bytes, () -> granted.add(name));
   }
 
   @Test
@@ -64,5 +65,16 @@ class FrameBudgetTest {
     next.release();
     assertThat(budget.used()).isZero();
     assertThat(granted).containsExactly("next");
+  }
+
+  @Test
+  void userWhoHoldsHalfDoesNotDelayTheOthers() {
+    FrameBudget.Grant first = reserve("mallory", 50);
+    FrameBudget.Grant second = reserve("mallory", 50);
+
+    assertThat(second.isGranted()).isFalse();
+    assertThat(reserve("alice", 50).isGranted()).isTrue();
+    first.release();
+    assertThat(second.isGranted()).isTrue();
   }
 }

@@ -81,7 +81,7 @@ class NettyServerTest {
   private static final LocalBroker IDENTITY = new LocalBroker("shop", 1, new UUID(1, 2));
   private static final int FRAME_BYTES = 4 << 20;
   private static final int MAX_PENDING = 20;
-  private static final int REQUEST_BYTES = 8 << 20;
+  private static final int REQUEST_BYTES = 9 << 20;
   private static final ClusterSecret SECRET = ClusterSecret.random();
 
   private final Map<ApiKind, RequestHandler> handlers = new EnumMap<>(ApiKind.class);

@@ -55,7 +55,7 @@ class GroupOffsetManagerTest {
         member,
         "",
         ClaimPartition.newBuilder().setEpoch(epoch).setStart(start).build(),
-        result::complete);
+        built -> result.complete(built.get()));
     return result;
   }
 
@@ -419,7 +419,7 @@ class GroupOffsetManagerTest {
           "m",
           "",
           ClaimPartition.newBuilder().setEpoch(1).build(),
-          new CompletableFuture<ClaimResult>()::complete);
+          ignored -> {});
       fixture.clock.millis += 1_000;
       fixture.raft.commitAll();
     }

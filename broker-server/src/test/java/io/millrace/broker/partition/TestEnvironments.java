@@ -4,6 +4,7 @@ import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.limit.Limit;
@@ -53,6 +54,7 @@ public final class TestEnvironments {
         scheduler,
         space,
         appendBudget,
+        new SharedBudget(64 << 20, 0),
         new Quota(Limit.OFFSET_MEMORY, 64 << 20),
         new Quota(Limit.PRODUCER_MEMORY, 64 << 20),
         metrics,

@@ -275,7 +275,8 @@ public final class GroupCommand {
     }
 
     private static List<String> names(GroupAdmin.Listing listing) {
-      failIfIncomplete(listing.brokerErrors());
+      // New leaders list the groups of a broker that is down. If a partition has none, the
+      // deletions fail.
       return listing.groups().stream()
           .map(GroupAdmin.Group::name)
           .filter(name -> !name.equals(DeadLetterTopics.PROGRESS_GROUP))

@@ -36,6 +36,7 @@ import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.GroupResetRequest;
 import io.millrace.protocol.message.GroupResetResponse;
 import io.millrace.protocol.message.MetadataRequest;
+import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.OffsetFetchPartition;
 import io.millrace.protocol.message.OffsetFetchRequest;
 import io.millrace.protocol.message.OffsetFetchResponse;
@@ -52,8 +53,10 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -75,12 +78,16 @@ final class GroupAdminImpl implements GroupAdmin {
           .thenComparingInt(OffsetFetchResult::getPartition);
 
   /** The results from all brokers that responded, and a message for each that did not. */
-  private record Responses<T>(List<T> results, List<String> errors) {
+  private record Responses<T>(List<T> results, Map<Integer, String> errorsByBroker) {
+    List<String> errors() {
+      return List.copyOf(errorsByBroker.values());
+    }
 
-    /** Returns the results, or throws if any broker or partition failed. */
-    List<T> requireAll(Function<T, ErrorInfo> errorOf) {
-      if (!errors.isEmpty()) {
-        throw new MillraceException(ErrorCode.NOT_READY, "some brokers did not respond: " + errors);
+    /** Returns the results, or throws if a partition failed, or a broker that is not optional. */
+    List<T> requireAll(Function<T, ErrorInfo> errorOf, Set<Integer> optionalBrokers) {
+      if (!optionalBrokers.containsAll(errorsByBroker.keySet())) {
+        throw new MillraceException(
+            ErrorCode.NOT_READY, "some brokers did not respond: " + errors());
       }
       for (T result : results) {
         ErrorInfo error = errorOf.apply(result);
@@ -218,36 +225,103 @@ final class GroupAdminImpl implements GroupAdmin {
   @Override
   public CompletableFuture<Integer> delete(String group, boolean force) {
     var request = GroupDeleteRequest.newBuilder().setGroup(Checks.groupName(group));
-    Set<GroupEraseResult> erased = ConcurrentHashMap.newKeySet();
+
     return whileHeld(
         Api.GROUP_DELETE,
         ctx -> request.clone().setContext(ctx).setForce(force).setHoldMillis(HOLD_MILLIS).build(),
         GroupDeleteResponse::getFenceEpoch,
-        (fence, deadline) ->
-            requests.repeat(
-                "deleting group " + group, deadline, () -> erase(group, fence, deadline, erased)),
+        (fence, deadline) -> new Erasure(group, fence, force, deadline).run(),
         (fence, ctx) -> request.clone().setContext(ctx).setFinished(fence).build());
   }
 
-  /** Erases the group on every broker, then checks that no partition escaped by changing leader. */
-  private CompletableFuture<Integer> erase(
-      String group, long fence, Deadline deadline, Set<GroupEraseResult> erased) {
-    var request = GroupEraseRequest.newBuilder().setGroup(group).setFenceEpoch(fence);
-    return toAllBrokers(
-            Api.GROUP_ERASE,
-            deadline,
-            ctx -> request.setContext(ctx).build(),
-            GroupEraseResponse::getResultsList)
-        .thenAccept(responses -> erased.addAll(responses.requireAll(GroupEraseResult::getError)))
-        .thenCompose(done -> allOffsets(group, deadline))
-        .thenApply(
-            responses -> {
-              List<OffsetFetchResult> left = responses.requireAll(OffsetFetchResult::getError);
-              if (left.stream().anyMatch(GroupAdminImpl::hasState)) {
-                throw new MillraceException(ErrorCode.NOT_READY, "some offsets still exist");
-              }
-              return erased.size();
+  /** Erases a group's offsets on every broker, and retries until none is left. */
+  private final class Erasure {
+    private final String group;
+    private final boolean force;
+    private final Deadline deadline;
+    private final AtomicLong fence;
+    private final Set<GroupEraseResult> erased = ConcurrentHashMap.newKeySet();
+
+    Erasure(String group, long fence, boolean force, Deadline deadline) {
+      this.group = group;
+      this.fence = new AtomicLong(fence);
+      this.force = force;
+      this.deadline = deadline;
+    }
+
+    /** Returns the number of partitions that had state. */
+    CompletableFuture<Integer> run() {
+      return requests.repeat(
+          "deleting group " + group,
+          deadline,
+          () -> replacedBrokers(deadline).thenCompose(this::attempt));
+    }
+
+    /** Erases once, then checks that no partition escaped by changing its leader. */
+    private CompletableFuture<Integer> attempt(Set<Integer> optionalBrokers) {
+      var request = GroupEraseRequest.newBuilder().setGroup(group).setFenceEpoch(fence.get());
+      return toAllBrokers(
+              Api.GROUP_ERASE,
+              deadline,
+              ctx -> request.setContext(ctx).build(),
+              GroupEraseResponse::getResultsList)
+          .thenAccept(
+              responses -> {
+                raiseFence(responses.results());
+                erased.addAll(responses.requireAll(GroupEraseResult::getError, optionalBrokers));
+              })
+          .thenCompose(done -> allOffsets(group, deadline))
+          .thenApply(
+              responses -> {
+                var left = responses.requireAll(OffsetFetchResult::getError, optionalBrokers);
+                if (left.stream().anyMatch(GroupAdminImpl::hasState)) {
+                  throw new MillraceException(ErrorCode.NOT_READY, "some offsets still exist");
+                }
+                return erased.size();
+              });
+    }
+
+    /**
+     * A client can invent a claim epoch above any that the coordinator hands out. Its offsets could
+     * never be deleted, unless a forced deletion adopts that epoch for the next attempt.
+     */
+    private void raiseFence(List<GroupEraseResult> results) {
+      long highest = results.stream().mapToLong(GroupEraseResult::getFenceEpoch).max().orElse(0);
+      if (force && highest > fence.get()) {
+        fence.set(highest);
+        throw new MillraceException(ErrorCode.NOT_READY, "a claim has epoch " + highest);
+      }
+    }
+  }
+
+  /**
+   * Returns the brokers that are down, provided that every partition is led by another one. Offsets
+   * can then be erased without them.
+   */
+  private CompletableFuture<Set<Integer>> replacedBrokers(Deadline deadline) {
+    return describeCluster(deadline)
+        .thenCompose(
+            cluster -> {
+              Set<Integer> down =
+                  cluster.brokers().stream()
+                      .filter(broker -> !broker.reachable())
+                      .map(ClusterDescription.Broker::id)
+                      .collect(Collectors.toSet());
+              return down.isEmpty()
+                  ? CompletableFuture.completedFuture(down)
+                  : requests.toAnyBroker(
+                      Api.METADATA,
+                      deadline,
+                      ctx -> MetadataRequest.newBuilder().setContext(ctx).build(),
+                      metadata -> isLedWithout(metadata, down) ? down : Set.of());
             });
+  }
+
+  private static boolean isLedWithout(MetadataResponse metadata, Set<Integer> brokers) {
+    return metadata.getTopicsList().stream()
+        .flatMap(topic -> topic.getPartitionsList().stream())
+        .allMatch(
+            partition -> partition.getLeader() != 0 && !brokers.contains(partition.getLeader()));
   }
 
   /**
@@ -394,7 +468,7 @@ final class GroupAdminImpl implements GroupAdmin {
 
   private static <T> Responses<T> collect(Map<Integer, CompletableFuture<List<T>>> completed) {
     List<T> results = new ArrayList<>();
-    List<String> errors = new ArrayList<>();
+    Map<Integer, String> errors = new TreeMap<>();
     for (var call : completed.entrySet()) {
       try {
         results.addAll(call.getValue().join());
@@ -403,11 +477,11 @@ final class GroupAdminImpl implements GroupAdmin {
           throw error;
         }
 
-        errors.add("broker " + call.getKey() + ": " + e.getCause().getMessage());
+        errors.put(call.getKey(), "broker " + call.getKey() + ": " + e.getCause().getMessage());
       }
     }
     if (!errors.isEmpty() && errors.size() == completed.size()) {
-      throw new MillraceException(ErrorCode.UNREACHABLE, String.join("; ", errors));
+      throw new MillraceException(ErrorCode.UNREACHABLE, String.join("; ", errors.values()));
     }
     return new Responses<>(results, errors);
   }
