@@ -4,7 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.PartitionMessages;
+import io.millrace.broker.common.Account;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.common.ErrorCode;
@@ -541,10 +543,12 @@ class GroupOffsetManagerTest {
   }
 
   @Test
-  void waitingCommandsCountAgainstTheAppendBudget() {
-    fixture.budget.charge(fixture.budget.limit() - 10_000);
+  void waitingCommandsOfOneUserLeaveRoomForOthers() {
+    SharedBudget budget = fixture.environment.commandBudget();
+    budget.charge(new Account("others", false), budget.limit() - 10_000);
 
-    assertThat(flood("billing")).isBetween(1, 20);
-    assertThat(fixture.budget.available()).isEqualTo(10_000);
+    assertThat(flood("billing")).isBetween(1, 10);
+    assertThat(flood("shipping")).isBetween(1, 10);
+    assertThat(budget.available()).isEqualTo(10_000);
   }
 }
