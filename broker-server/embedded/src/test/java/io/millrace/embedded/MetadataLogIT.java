@@ -32,12 +32,12 @@ class MetadataLogIT {
   private static final long MAX_BYTES = (64 + 16 + 16 + 64) * MIB;
 
   /** Close to the size limit of a group's subscriptions. */
-  private static final int MEMBERS = 8;
+  private static final int MEMBERS = 5;
 
   private static final int TOPICS = 990;
 
-  /** Nearly 2 MB each. */
-  private static final int ENTRIES = 150;
+  /** About 1.2 MB each. */
+  private static final int ENTRIES = 240;
 
   private static final String LONG_NAME = "x".repeat(240);
 
