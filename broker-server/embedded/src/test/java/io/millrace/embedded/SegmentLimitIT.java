@@ -38,7 +38,8 @@ class SegmentLimitIT {
         after = writeFiveSegments(client, producer, "greedy");
       } while (after > before && after < 5000);
 
-      assertThat(after).isBetween(64, 4999);
+      // The other topic and the metadata log have one segment each, so 63 exceed the limit of 64.
+      assertThat(after).isBetween(63, 4999);
       assertThat(writeFiveSegments(client, producer, "modest")).isGreaterThanOrEqualTo(5);
     }
   }
