@@ -206,6 +206,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
 
   @Override
   public void acceptPeer(int brokerId) {
+    account = new Account("broker " + brokerId, true); // No per-user share limits replication.
     peerBrokerId = brokerId;
     role = Role.PEER;
     writer.hold();
