@@ -85,6 +85,8 @@ class ConsumerPoisonTest extends ConsumerFixture {
               others.countDown();
             });
     others.await();
+    // A record is acknowledged only after its handler has returned.
+    await().until(() -> consumer.stats().handled() == OTHERS);
     assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(Prefetch.DEFAULT_RECORDS);
     assertOutcome(policy, consumer, poison);
   }
@@ -93,7 +95,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
     switch (policy) {
       case IN_PLACE, CIRCUIT_BREAKER -> {
         // The key's first record is retried indefinitely while its later records wait.
-        assertThat(consumer.stats().retriedInPlace()).isPositive();
+        await().until(() -> consumer.stats().retriedInPlace() > 0);
         assertThat(consumer.stats().dropped()).isZero();
         consumer.commit(Duration.ofMinutes(3));
         assertThat(committed("one", 0)).isZero();

@@ -114,6 +114,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
                 .build(),
             this::see);
     await().until(() -> committed("one", 0) == 25);
+    await().until(() -> !reported.isEmpty()); // The listener runs on the callback thread.
     assertThat(reported).containsExactly(10L);
     assertThat(next.stats().recordsLost()).isEqualTo(10);
     assertThat(seen.subList(10, seen.size())).isEqualTo(numbers(20, 5));
@@ -124,7 +125,9 @@ class ConsumerPositionsTest extends ConsumerFixture {
     produce("one", 0, 0, 20);
     Consumer<byte[], byte[]> first = client.consumer(config("one").ackMode(AckMode.MANUAL).build());
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
-    await().until(() -> records.addAll(first.poll(Duration.ofMillis(100))) | records.size() == 20);
+    while (records.size() < 20) {
+      records.addAll(poll(first));
+    }
     records.subList(5, 20).forEach(first::ack);
     first.close();
     AtomicBoolean claimedOnly = new AtomicBoolean(true);
@@ -186,7 +189,7 @@ class ConsumerPositionsTest extends ConsumerFixture {
         cluster.moveLeader("t", round % 6, 1 + round % 3);
       }
     }
-    await().until(() -> seen.size() == 120);
+    await().until(() -> consumer.stats().handled() >= 120);
     consumer.commit(Duration.ofMinutes(3));
     assertThat(seen).doesNotHaveDuplicates();
     for (int p = 0; p < 6; p++) {

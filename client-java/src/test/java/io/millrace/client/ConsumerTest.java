@@ -198,8 +198,9 @@ class ConsumerTest extends ConsumerFixture {
     Consumer<byte[], byte[]> consumer =
         client.consumer(config("one").ackMode(AckMode.MANUAL).build());
     List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
-    await()
-        .until(() -> records.addAll(consumer.poll(Duration.ofMillis(100))) | records.size() == 6);
+    while (records.size() < 6) {
+      records.addAll(poll(consumer));
+    }
     assertThat(consumer.ack(records.get(4))).isTrue();
     assertThat(consumer.ack(records.get(4))).isFalse();
     assertThat(consumer.ack(records.get(0))).isTrue();
@@ -210,7 +211,7 @@ class ConsumerTest extends ConsumerFixture {
     consumer.close(Duration.ZERO);
 
     Subscription next = client.subscribe(config("one").build(), this::see);
-    await().until(() -> seen.size() == 3);
+    await().until(() -> next.stats().handled() == 3);
     assertThat(seen).containsExactly("v1", "v3", "v5");
     next.commit(Duration.ofMinutes(3));
     assertThat(committed("one", 0)).isEqualTo(6);
@@ -307,7 +308,7 @@ class ConsumerTest extends ConsumerFixture {
         });
     await().until(() -> seen.size() == 50);
     assertThat(seen).allMatch(v -> Integer.parseInt(v.substring(1)) >= 100);
-    assertThat(inside.get(0).get()).isEqualTo(3);
+    await().until(() -> inside.containsKey(0) && inside.get(0).get() == 3);
     // A partition at its limit must not be fetched in a loop.
     int fetches = cluster.seen(ApiKind.FETCH).size();
     produce("t", 3, 200, 1); // It has the same leader as partition 0.

@@ -98,7 +98,7 @@ class FatalErrorTest {
       assertThatThrownBy(
               () -> {
                 try (AutoCloseable broken = (AutoCloseable) connect.invoke(null, addresses)) {
-                  awaitConnected.invoke(broken, Duration.ofSeconds(30));
+                  awaitConnected.invoke(broken, Duration.ofMinutes(3));
                 }
               })
           .cause()

@@ -38,6 +38,9 @@ import org.junit.jupiter.params.provider.EnumSource;
 /** The producer against brokers that reject, drop or delay requests and responses. */
 class ProducerFaultTest {
 
+  /** A delivery timeout that a test can wait for, but that outlasts a stall of a busy machine. */
+  private static final Duration OUTLASTS_A_STALL = Duration.ofSeconds(5);
+
   private FakeCluster cluster;
   private MillraceClient client;
 
@@ -62,18 +65,38 @@ class ProducerFaultTest {
             kind == ApiKind.PRODUCE ? faults.apply(count.getAndIncrement()) : Fault.NONE);
   }
 
+  /** Holds back every request whose batch has a sequence from 1 to {@code last}. */
+  private CompletableFuture<Void> holdSequencesUpTo(int last) {
+    CompletableFuture<Void> release = new CompletableFuture<>();
+    onProduce(
+        n -> {
+          List<Integer> sequences = cluster.sequences();
+          int sequence = sequences.get(sequences.size() - 1);
+          return sequence >= 1 && sequence <= last ? new Fault.Hold(release) : Fault.NONE;
+        });
+    return release;
+  }
+
+  /** Releases the held requests and waits until the broker has handled them. */
+  private void deliverHeld(CompletableFuture<Void> release) {
+    release.complete(null);
+    CompletableFuture<Void> handled = new CompletableFuture<>();
+    cluster.later(0, () -> handled.complete(null));
+    get(handled);
+  }
+
   private Producer<byte[], byte[]> singleBatches() {
     return client.producer(oneBatchPerRecord().build());
   }
 
   /**
-   * Returns a producer with one batch per record and a delivery timeout of one second. It is
-   * already connected and has its id, so that none of that counts against the timeout.
+   * Returns a producer with one batch per record and a short delivery timeout. It is already
+   * connected and has its id, so that none of that counts against the timeout.
    */
-  private Producer<byte[], byte[]> impatient() {
+  private Producer<byte[], byte[]> impatient(Duration deliveryTimeout) {
     cluster.createTopic("warm-up", 1);
     Producer<byte[], byte[]> producer =
-        client.producer(oneBatchPerRecord().deliveryTimeout(Duration.ofSeconds(1)).build());
+        client.producer(oneBatchPerRecord().deliveryTimeout(deliveryTimeout).build());
     await().ignoreExceptions().untilAsserted(() -> get(producer.send(to("warm-up", 0, "a"))));
     return producer;
   }
@@ -300,9 +323,15 @@ class ProducerFaultTest {
 
   @Test
   void outcomeIsNotDoneWhenEveryAttemptWasRejected() {
-    Producer<byte[], byte[]> producer = impatient();
+    Producer<byte[], byte[]> producer = impatient(Duration.ofSeconds(1));
     onProduce(n -> Fault.rejectEach(ErrorCode.NOT_READY));
-    MillraceException failure = failure(send(producer, 0, 1).get(0));
+    // An attempt that is still in flight at the deadline rightly makes the outcome unknown.
+    MillraceException failure =
+        await()
+            .until(
+                () -> failure(send(producer, 0, 1).get(0)),
+                error -> error.outcome() != Outcome.UNKNOWN && error.getMessage().contains("last"));
+
     assertThat(failure).isInstanceOf(DeliveryTimeoutException.class);
     assertThat(failure.code()).isEqualTo(ErrorCode.NOT_SENT_IN_TIME);
     assertThat(failure.outcome()).isEqualTo(Outcome.NOT_DONE);
@@ -315,12 +344,12 @@ class ProducerFaultTest {
   @Test
   void timeoutReportsMissingLeader() {
     cluster.moveLeader("t", 0, 0);
-    Producer<byte[], byte[]> producer = impatient();
+    Producer<byte[], byte[]> producer = impatient(OUTLASTS_A_STALL);
     MillraceException failure = failure(send(producer, 0, 1).get(0));
     assertThat(failure.code()).isEqualTo(ErrorCode.NOT_SENT_IN_TIME);
     assertThat(failure.getMessage())
         .isEqualTo(
-            "NOT_SENT_IN_TIME: no leader for t-0 within 1000 ms; 1 record not stored; last"
+            "NOT_SENT_IN_TIME: no leader for t-0 within 5000 ms; 1 record not stored; last"
                 + " error: no leader is known for t-0");
   }
 
@@ -329,7 +358,7 @@ class ProducerFaultTest {
       value = ErrorCode.class,
       names = {"REQUEST_TIMEOUT", "OUTCOME_UNKNOWN"})
   void outcomeIsUnknownWhenAttemptMayHaveBeenApplied(ErrorCode code) {
-    Producer<byte[], byte[]> producer = impatient();
+    Producer<byte[], byte[]> producer = impatient(OUTLASTS_A_STALL);
     onProduce(n -> Fault.rejectEach(n == 0 ? code : ErrorCode.NOT_READY));
     MillraceException failure = failure(send(producer, 0, 1).get(0));
     assertThat(failure.code()).isEqualTo(ErrorCode.DELIVERY_TIMEOUT);
@@ -338,7 +367,7 @@ class ProducerFaultTest {
 
   @Test
   void silentBrokerEndsAsUnknownAtTheDeliveryTimeout() {
-    Producer<byte[], byte[]> producer = impatient();
+    Producer<byte[], byte[]> producer = impatient(OUTLASTS_A_STALL);
     onProduce(n -> new Fault.Silence(false));
     MillraceException failure = failure(send(producer, 0, 1).get(0));
     assertThat(failure.code()).isEqualTo(ErrorCode.DELIVERY_TIMEOUT);
@@ -381,20 +410,20 @@ class ProducerFaultTest {
   /** The first batch times out and reaches the broker after its successors. */
   @Test
   void lateCopyOfTimedOutBatchIsNotStoredAfterLaterOnes() {
-    Producer<byte[], byte[]> producer = impatient();
+    Producer<byte[], byte[]> producer = impatient(OUTLASTS_A_STALL);
     get(send(producer, 0, 1).get(0));
-    onProduce(n -> n == 0 ? new Fault.Delay(1_800, true) : Fault.NONE);
+    CompletableFuture<Void> release = holdSequencesUpTo(1);
     MillraceException unknown = failure(send(producer, 1, 1).get(0));
     assertThat(unknown.outcome()).isEqualTo(Outcome.UNKNOWN);
     List<CompletableFuture<RecordMetadata>> later = send(producer, 2, 5);
     later.forEach(Records::get);
-    await().during(1_200, TimeUnit.MILLISECONDS).until(() -> stored().size() == 6);
+    deliverHeld(release);
     assertThat(stored()).containsExactly("000", "002", "003", "004", "005", "006");
   }
 
   @Test
   void unknownBatchThatWasStoredIsFollowedByTheNext() {
-    Producer<byte[], byte[]> producer = impatient();
+    Producer<byte[], byte[]> producer = impatient(OUTLASTS_A_STALL);
     get(send(producer, 0, 1).get(0));
     onProduce(n -> n == 0 ? new Fault.Silence(true) : Fault.NONE);
     assertThat(failure(send(producer, 1, 1).get(0)).outcome()).isEqualTo(Outcome.UNKNOWN);
@@ -405,14 +434,14 @@ class ProducerFaultTest {
   /** Five in-flight batches time out. Later ones must still be stored once and in order. */
   @Test
   void severalUnknownBatchesDoNotDisturbLaterOnes() {
-    Producer<byte[], byte[]> producer = impatient();
+    Producer<byte[], byte[]> producer = impatient(OUTLASTS_A_STALL);
     get(send(producer, 0, 1).get(0));
-    onProduce(n -> n < 5 ? new Fault.Delay(1_800, true) : Fault.NONE);
+    CompletableFuture<Void> release = holdSequencesUpTo(5);
     List<CompletableFuture<RecordMetadata>> unknown = send(producer, 1, 5);
     unknown.forEach(f -> assertThat(failure(f).outcome()).isEqualTo(Outcome.UNKNOWN));
     List<CompletableFuture<RecordMetadata>> later = send(producer, 6, 8);
     later.forEach(Records::get);
-    await().during(1_200, TimeUnit.MILLISECONDS).until(() -> stored().size() == 9);
+    deliverHeld(release);
     List<String> expected = new ArrayList<>(List.of("000"));
     expected.addAll(numbers(6, 8));
     assertThat(stored()).isEqualTo(expected);

@@ -29,7 +29,7 @@ import org.junit.jupiter.api.Test;
 class MinorityIT {
 
   private static final String TOPIC = "ledger";
-  private static final int DELIVERY_MILLIS = 6000;
+  private static final int DELIVERY_MILLIS = 10_000;
 
   private EmbeddedCluster cluster;
 
@@ -53,7 +53,7 @@ class MinorityIT {
             client.producer(
                 ProducerConfig.builder()
                     .linger(Duration.ofMillis(1))
-                    .requestTimeout(Duration.ofSeconds(2))
+                    .requestTimeout(Duration.ofSeconds(4))
                     .deliveryTimeout(Duration.ofMillis(DELIVERY_MILLIS))
                     .build())) {
       client.admin().createTopic(TopicSpec.of(TOPIC, 1, 3)).get();
@@ -65,10 +65,14 @@ class MinorityIT {
       send(producer, "with two", 50, outcomes);
       assertThat(outcomes.values()).containsOnly(Outcome.DONE);
 
-      cluster.kill(others.get(1));
+      // A leader soon steps down if its last follower is dead, but waits for one that is silent.
+      cluster.blockOneWay(leader, others.get(1));
       // The leader has not stepped down yet, so these are proposed but cannot commit.
       List<CompletableFuture<RecordMetadata>> first = sendAsync(producer, "proposed", 3);
       collect(first, "proposed", outcomes);
+      cluster.kill(others.get(1));
+      cluster.heal();
+      cluster.await("the leader to step down", () -> !leads(leader));
       // The leader has stepped down, so these are never proposed.
       List<CompletableFuture<RecordMetadata>> later = sendAsync(producer, "never proposed", 3);
       collect(later, "never proposed", outcomes);
@@ -84,6 +88,11 @@ class MinorityIT {
       send(producer, "again with three", 20, outcomes);
       verify(client, outcomes);
     }
+  }
+
+  private boolean leads(int broker) {
+    return cluster.broker(broker).replicaStatus().stream()
+        .anyMatch(replica -> replica.getTopic().equals(TOPIC) && replica.getLeader() == broker);
   }
 
   private static List<Outcome> outcome(Map<String, Outcome> outcomes, String text) {

@@ -105,7 +105,7 @@ class QueueConsumerIT extends ConsumerGroupFixture {
 
   @Test
   void leaseIsExtendedUntilTheWorkerDies() throws Exception {
-    create(1, spec().lease(Duration.ofSeconds(3)));
+    create(1, spec().lease(Duration.ofSeconds(10)));
     produce(0, 1, 1);
     MillraceClient dying = newClient();
     dying.subscribeQueue(

@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
@@ -71,8 +72,12 @@ class TickTimerTest {
   @Test
   void cancelsOnlyBeforeStart() throws Exception {
     AtomicInteger ran = new AtomicInteger();
+    // This timer hands its due task to the test, so the task cannot start before it is cancelled.
+    CompletableFuture<Runnable> due = new CompletableFuture<>();
+    TickTimer held = new TickTimer("ticks-held", TICK_MILLIS, due::complete);
     TickTimer.Task cancelled =
-        timer.schedule(ran::incrementAndGet, 1_000, TimeUnit.MILLISECONDS, LONG_TICKS);
+        held.schedule(ran::incrementAndGet, 0, TimeUnit.MILLISECONDS, LONG_TICKS);
+    Runnable chunk = due.get();
     assertThat(cancelled.cancel(true)).isTrue();
     assertThat(cancelled.cancel(true)).isFalse();
     assertThat(cancelled.isCancelled()).isTrue();
@@ -100,9 +105,7 @@ class TickTimerTest {
     go.countDown();
     started.get();
     assertThat(started.isDone()).isTrue();
-    CountDownLatch later = new CountDownLatch(1);
-    timer.schedule(later::countDown, 1_030, TimeUnit.MILLISECONDS, LONG_TICKS);
-    later.await();
+    chunk.run();
     assertThat(ran).hasValue(10);
   }
 

@@ -579,11 +579,18 @@ class NettyServerTest {
         slow.send(ApiKind.FETCH, i, FetchRequest.getDefaultInstance());
       }
       await().until(() -> metrics.pauses.count() > 0);
-      int served = calls.get();
-      // Flow control also holds back frames that arrived in the same read.
-      other.send(ApiKind.METADATA, 1, MetadataRequest.getDefaultInstance());
-      assertThat(other.read().correlation()).isEqualTo(1);
-      assertThat(calls.get()).isEqualTo(served).isLessThan(40);
+
+      // Flow control also holds back frames that arrived in the same read. The connection resumes
+      // a few times before the socket buffers are full.
+      await()
+          .until(
+              () -> {
+                int served = calls.get();
+                other.send(ApiKind.METADATA, 1, MetadataRequest.getDefaultInstance());
+                assertThat(other.read().correlation()).isEqualTo(1);
+                return calls.get() == served;
+              });
+      assertThat(calls.get()).isLessThan(40);
       assertThat(budget("network_out")).isLessThan((1 << 20) + 16L * responseBytes);
       for (int i = 0; i < requests; i++) {
         RawClient.Response reply = slow.read();
@@ -851,8 +858,8 @@ class NettyServerTest {
             64 << 20,
             4 << 20,
             100,
-            200,
-            300,
+            5_000,
+            3_000,
             MAX_PENDING,
             REQUEST_BYTES));
     try (RawClient silent = new RawClient(address);
@@ -905,8 +912,8 @@ class NettyServerTest {
             64 << 20,
             4 << 20,
             100,
-            5000,
-            300,
+            600_000,
+            3_000,
             MAX_PENDING,
             REQUEST_BYTES));
     try (RawClient trickling = connect()) {

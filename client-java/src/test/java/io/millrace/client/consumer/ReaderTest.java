@@ -318,14 +318,17 @@ class ReaderTest {
   void seekDiscardsResponsesInFlight() {
     produce(0, 0, 100, 10);
     // The response to the first fetch arrives after the seek.
+    CompletableFuture<Void> release = new CompletableFuture<>();
     cluster.script(
         (broker, kind, request) ->
             kind == ApiKind.FETCH && ((FetchRequest) request).getPartitions(0).getPosition() == 0
-                ? new Fault.Delay(400, true)
+                ? new Fault.Hold(release)
                 : Fault.NONE);
     Reader<byte[], byte[]> reader = reader(ReaderConfig.builder().build());
     assertThat(reader.poll(Duration.ofMillis(100))).isEmpty();
+    await().until(() -> reader.poll(Duration.ZERO).isEmpty() && !fetches().isEmpty());
     reader.seek(T0, 60);
+    release.complete(null);
     assertThat(values(read(reader, 40))).isEqualTo(numbers(60, 40));
     assertThat(reader.poll(Duration.ofMillis(600))).isEmpty();
     assertThat(reader.position(T0)).isEqualTo(100);

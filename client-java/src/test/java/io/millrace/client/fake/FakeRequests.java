@@ -86,6 +86,8 @@ final class FakeRequests {
       }
     } else if (fault instanceof Fault.Delay delay) {
       delay(broker, channel, kind, correlation, request, payload, delay);
+    } else if (fault instanceof Fault.Hold hold) {
+      hold.release().thenRun(() -> cluster.later(0, apply));
     }
   }
 

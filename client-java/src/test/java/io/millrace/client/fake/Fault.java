@@ -3,6 +3,7 @@ package io.millrace.client.fake;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
+import java.util.concurrent.CompletableFuture;
 
 /** A fault that a fake broker injects into one request. */
 public sealed interface Fault {
@@ -27,6 +28,9 @@ public sealed interface Fault {
 
   /** Responds after a delay. */
   record Delay(long millis, boolean applyLate) implements Fault {}
+
+  /** Handles the request only after the test has completed {@code release}. */
+  record Hold(CompletableFuture<?> release) implements Fault {}
 
   Fault NONE = new None();
 

@@ -461,6 +461,13 @@ class ProducerTest {
     get(producer.send(to("t", 0, "connects")));
     CountDownLatch release = new CountDownLatch(1);
     Set<String> threads = new HashSet<>();
+    // A callback added to a completed future would run on this thread and block it.
+    CompletableFuture<Void> registered = new CompletableFuture<>();
+    cluster.script(
+        (broker, kind, request) ->
+            kind == ApiKind.PRODUCE && !registered.isDone()
+                ? new Fault.Hold(registered)
+                : Fault.NONE);
     CompletableFuture<RecordMetadata> slow = producer.send(to("t", 0, "slow"));
     CompletableFuture<Void> callback =
         slow.thenAccept(
@@ -472,13 +479,14 @@ class ProducerTest {
                 Thread.currentThread().interrupt();
               }
             });
+    registered.complete(null);
     for (int i = 0; i < 5; i++) {
       producer.send(to("t", 0, "more" + i));
     }
     await().until(() -> cluster.values("t", 0).size() == 7);
     release.countDown();
     get(callback);
-    assertThat(threads).allMatch(name -> name.contains("callback") || name.equals("main"));
+    assertThat(threads).allMatch(name -> name.contains("callback"));
   }
 
   @Test

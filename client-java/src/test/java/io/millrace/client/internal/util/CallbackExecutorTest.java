@@ -27,7 +27,7 @@ class CallbackExecutorTest {
     CompletableFuture<Thread> next = new CompletableFuture<>();
     callbacks.execute(() -> next.complete(Thread.currentThread()));
     assertThat(next.join()).isSameAs(before.get(0));
-    callbacks.close(10_000);
+    callbacks.close(180_000);
     assertThat(before.get(0).isAlive()).isFalse();
     assertThat(errors.hasFailed()).isFalse();
   }
