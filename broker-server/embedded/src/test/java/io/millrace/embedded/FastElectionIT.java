@@ -124,12 +124,7 @@ class FastElectionIT {
   }
 
   private static long latest(MillraceClient client, List<TopicPartition> asked) throws Exception {
-    return client
-        .admin()
-        .listOffsets(asked, OffsetSpec.latest())
-        .get()
-        .get(asked.get(0))
-        .offset();
+    return client.admin().listOffsets(asked, OffsetSpec.latest()).get().get(asked.get(0)).offset();
   }
 
   @Test

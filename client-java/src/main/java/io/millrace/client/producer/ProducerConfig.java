@@ -154,8 +154,9 @@ public final class ProducerConfig {
     }
 
     /**
-     * Sets the memory for unacknowledged records, counting 64 extra bytes for each. Default: 32
-     * MiB. Property: {@code buffer.memory}.
+     * Sets the memory for unacknowledged records, counting 64 extra bytes for each. A batch
+     * reserves memory in steps of at least 4 KiB, so allow that much for each batch in flight.
+     * Default: 32 MiB. Property: {@code buffer.memory}.
      */
     public Builder bufferBytes(long bufferBytes) {
       this.bufferBytes = bufferBytes;

@@ -366,17 +366,25 @@ class ProducerTest {
 
   @Test
   void releasesMemoryAfterAck() {
+    // Each batch reserves 4 KiB. The long linger makes exactly six of them per round, however the
+    // sender thread is scheduled.
     Producer<byte[], byte[]> producer =
-        client.producer(ProducerConfig.builder().batchBytes(4 << 10).bufferBytes(32 << 10).build());
+        client.producer(
+            ProducerConfig.builder()
+                .linger(Duration.ofMinutes(1))
+                .batchBytes(4 << 10)
+                .bufferBytes(32 << 10)
+                .build());
     // A record that waits for its topic is counted twice while it moves into a batch.
-    get(producer.send(to("t", 0, "makes the topic known")));
+    producer.send(to("t", 0, "makes the topic known"));
+    producer.flush();
     for (int round = 0; round < 50; round++) {
       List<CompletableFuture<RecordMetadata>> sent = new ArrayList<>();
       for (int i = 0; i < 20; i++) {
         sent.add(producer.send(to("t", i % 6, "x".repeat(800))));
       }
-      sent.forEach(Records::get);
       producer.flush();
+      sent.forEach(Records::get);
     }
   }
 
