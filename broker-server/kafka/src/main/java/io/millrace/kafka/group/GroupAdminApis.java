@@ -104,15 +104,16 @@ record GroupAdminApis(KafkaCoordinator coordinator, int brokerId) {
       response.results().add(result);
       previous =
           previous
-              .thenCompose(done -> deleteGroup(request.caller(), name))
+              .thenCompose(done -> deleteGroup(request, name))
               .handle((done, failure) -> result.setErrorCode(Futures.errorCode(failure)));
     }
     return previous.thenApply(done -> response);
   }
 
-  private CompletableFuture<Void> deleteGroup(Caller caller, String name) {
+  private CompletableFuture<Void> deleteGroup(KafkaRequest<?> request, String name) {
+    Caller caller = request.caller();
     caller.require(Permission.GROUP_ADMIN, name);
     caller.audit("delete group " + name);
-    return coordinator.submit(() -> coordinator.delete(name));
+    return coordinator.submit(() -> coordinator.delete(name, request.connection().account()));
   }
 }

@@ -7,6 +7,7 @@ import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
+import io.millrace.broker.common.Account;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.group.GroupCoordinator;
@@ -16,6 +17,7 @@ import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.protocol.message.GroupDescribeResponse;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -48,6 +50,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   private static final long GROUP_BYTES = 1024;
 
   private static final int MAX_ID_PREFIX_CHARS = 100;
+  private static final Account COORDINATOR = new Account("the coordinator", true);
   private static final long NEVER = Long.MAX_VALUE;
   private static final long TICK_MILLIS = 100;
 
@@ -134,6 +137,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   private final Map<String, Group> groups = new HashMap<>();
   private final AtomicBoolean tickScheduled = new AtomicBoolean();
   private final DeduplicatingErrorLog rejections = new DeduplicatingErrorLog(LOG);
+  private final OffsetReadBudget reads = new OffsetReadBudget();
   private volatile boolean closed;
 
   /** The term in which the groups were loaded, or 0 if this broker is not the coordinator. */
@@ -279,22 +283,32 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   }
 
   /** Reads a group's offsets in every partition of the cluster. */
-  CompletableFuture<Map<GroupPartition, OffsetAndMetadata>> readAll(Group group) {
-    return group.replicated.read(
-        state().groupKeys().stream()
-            .filter(key -> !key.isMetadata())
-            .map(key -> new GroupPartition(key.topicId(), key.partition()))
-            .toList());
+  CompletableFuture<Map<GroupPartition, OffsetAndMetadata>> readAll(Group group, Account reader) {
+    return read(group, allPartitions(), reader);
+  }
+
+  /** Reads committed offsets, within the reader's share of the {@link OffsetReadBudget}. */
+  CompletableFuture<Map<GroupPartition, OffsetAndMetadata>> read(
+      Group group, Collection<GroupPartition> partitions, Account reader) {
+    return reads.run(reader, partitions.size(), () -> group.replicated.read(partitions));
+  }
+
+  private List<GroupPartition> allPartitions() {
+    return state().groupKeys().stream()
+        .filter(key -> !key.isMetadata())
+        .map(key -> new GroupPartition(key.topicId(), key.partition()))
+        .toList();
   }
 
   /** Deletes a group without members, and its offsets. Joins and commits must wait meanwhile. */
-  CompletableFuture<Void> delete(String name) {
+  CompletableFuture<Void> delete(String name, Account caller) {
     Group group = acquire(get(name), Errors.NON_EMPTY_GROUP);
     if (!group.membership.members().isEmpty()) {
       throw Errors.NON_EMPTY_GROUP.exception();
     }
+    var stored = readAll(group, caller);
     group.deleting = true;
-    return readAll(group)
+    return stored
         .thenCompose(
             offsets -> {
               if (offsets.isEmpty() && entry(name) == null) {
@@ -311,12 +325,14 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   private void expire(Group group) {
     expiring = true;
     group.expiryMillis = NEVER;
-    readAll(group)
+    group
+        .replicated
+        .read(allPartitions())
         .thenCompose(
             offsets -> {
               boolean untouched = load(group.name) == group && group.expiryMillis == NEVER;
               return untouched && offsets.isEmpty()
-                  ? delete(group.name)
+                  ? delete(group.name, COORDINATOR)
                   : CompletableFuture.completedFuture(null);
             })
         .whenComplete(

@@ -3,6 +3,7 @@ package io.millrace.kafka.group;
 import io.millrace.broker.auth.Permission;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.Account;
 import io.millrace.broker.limit.Limit;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.KafkaRequest;
@@ -113,10 +114,11 @@ record OffsetApis(KafkaCoordinator coordinator) {
 
   CompletableFuture<OffsetFetchResponseData> fetch(KafkaRequest<OffsetFetchRequestData> request) {
     Caller caller = request.caller();
+    Account reader = request.connection().account();
     var group = coordinator.get(request.data().groupId());
     if (request.data().topics() == null) {
       return coordinator
-          .readAll(group)
+          .readAll(group, reader)
           .thenApply(
               offsets -> fetchResponse(caller, visibleByTopic(caller, offsets.keySet()), offsets));
     }
@@ -129,9 +131,8 @@ record OffsetApis(KafkaCoordinator coordinator) {
       topic.partitionIndexes().forEach(index -> partitions.add(resolve(topic.name(), index)));
     }
     partitions.remove(null);
-    return group
-        .replicated
-        .read(partitions)
+    return coordinator
+        .read(group, partitions, reader)
         .thenApply(offsets -> fetchResponse(caller, requested, offsets));
   }
 
