@@ -192,11 +192,17 @@ final class Dispatcher {
     engine.advance(service.clock.millis());
   }
 
+  /**
+   * Indexes the next records. Every filter pattern reads each record again, so a queue with many
+   * patterns takes smaller steps. Otherwise, a request would wait behind one long step of each such
+   * queue on this thread.
+   */
   private void scan() {
+    int passes = Math.max(1, QueueRules.patternCount(queue.getSettings()));
     long from = Math.max(engine.nextOffsetToIndex(), partition.logStartOffset());
-    long end = Math.min(partition.readableEnd(), from + QueueEngine.STEP_RECORDS);
+    long end = Math.min(partition.readableEnd(), from + QueueEngine.STEP_RECORDS / passes);
     if (from < end && !indexFull) {
-      engine.index(log.scan(from, end, SCAN_BYTES));
+      engine.index(log.scan(from, end, SCAN_BYTES / passes));
       wake.run();
     }
   }

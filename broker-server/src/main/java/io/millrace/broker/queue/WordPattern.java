@@ -1,15 +1,43 @@
 package io.millrace.broker.queue;
 
+import java.util.HashMap;
+import java.util.Map;
+
 /**
  * A pattern of up to 62 dot-separated words, as in AMQP topic exchanges: {@code *} matches one word
- * and {@code #} matches zero or more. It runs as an NFA, so the time is linear in the input.
+ * and {@code #} matches zero or more.
+ *
+ * <p>It runs as an NFA whose states are the bits of a {@code long} (the Shift-And algorithm of
+ * Baeza-Yates and Gonnet). The time is linear in the text and does not depend on the pattern, so no
+ * pattern can hold up the thread that all queues share.
  */
 final class WordPattern {
+  // In these masks, bit i describes word i of the pattern.
+  private final Map<String, Long> literals = new HashMap<>();
+  private long stars;
+  private long hashes;
 
-  private final String[] words;
+  /** The state in which all words of the pattern have matched. */
+  private long accepting = 1;
 
   WordPattern(String pattern) {
-    words = pattern.split("\\.");
+    String previous = "";
+    for (String word : pattern.split("\\.")) {
+      // "#.#" means the same as "#". Without repeats, skipHashes needs only one step.
+      if (!(word.equals("#") && previous.equals("#"))) {
+        append(word);
+      }
+      previous = word;
+    }
+  }
+
+  private void append(String word) {
+    switch (word) {
+      case "#" -> hashes |= accepting;
+      case "*" -> stars |= accepting;
+      default -> literals.put(word, literals.getOrDefault(word, 0L) | accepting);
+    }
+    accepting <<= 1;
   }
 
   boolean matches(String text) {
@@ -18,32 +46,15 @@ final class WordPattern {
     for (int start = 0; start <= text.length() && states != 0; ) {
       int dot = text.indexOf('.', start);
       int end = dot < 0 ? text.length() : dot;
-      states = skipHashes(consume(states, text.substring(start, end)));
+      long matching = stars | literals.getOrDefault(text.substring(start, end), 0L);
+      states = skipHashes((states & hashes) | (states & matching) << 1);
       start = end + 1;
     }
-    return states >> words.length != 0;
+    return (states & accepting) != 0;
   }
 
-  private long consume(long states, String word) {
-    long next = 0;
-    for (int i = 0; i < words.length; i++) {
-      long state = states & (1L << i);
-      if (words[i].equals("#")) {
-        next |= state;
-      } else if (words[i].equals("*") || words[i].equals(word)) {
-        next |= state << 1;
-      }
-    }
-    return next;
-  }
-
+  /** Adds the states in which a {@code #} has matched no further word. */
   private long skipHashes(long states) {
-    long next = states;
-    for (int i = 0; i < words.length; i++) {
-      if (words[i].equals("#")) {
-        next |= (next & (1L << i)) << 1;
-      }
-    }
-    return next;
+    return states | (states & hashes) << 1;
   }
 }

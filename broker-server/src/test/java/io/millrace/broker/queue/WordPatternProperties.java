@@ -33,7 +33,7 @@ class WordPatternProperties {
     return Arbitraries.of(words)
         .list()
         .ofMinSize(1)
-        .ofMaxSize(4)
+        .ofMaxSize(6)
         .map(list -> String.join(".", list));
   }
 }

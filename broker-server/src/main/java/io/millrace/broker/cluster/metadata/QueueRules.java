@@ -56,6 +56,11 @@ public final class QueueRules {
     return queue.getTopic() + "." + queue.getName() + ".dlq";
   }
 
+  /** Returns the number of patterns in all filters together. */
+  public static int patternCount(QueueSettings settings) {
+    return settings.getFiltersList().stream().mapToInt(QueueFilter::getPatternsCount).sum();
+  }
+
   /** Returns an existing queue. */
   public static QueueInfo require(MetadataState state, String name) {
     QueueInfo queue = state.queues().get(name);
@@ -124,7 +129,7 @@ public final class QueueRules {
     if (settings.getBlockKeyOnFailure() && !settings.getOrdered()) {
       throw invalid("only an ordered queue can block a key on failure");
     }
-    int patterns = settings.getFiltersList().stream().mapToInt(QueueFilter::getPatternsCount).sum();
+    int patterns = patternCount(settings);
     if (patterns > MAX_PATTERNS) {
       throw invalidFilter("the filters have %d patterns; the limit is %d", patterns, MAX_PATTERNS);
     }
