@@ -38,7 +38,7 @@ class MetadataLimitsTest {
 
     assertThat(commit(create("b", 3, 3)).getErrorText())
         .matches(
-            "There would be 11 partition replicas on a broker, but the limit of broker . is 10.*max.partitions");
+            "There would be 11 partition replicas on a broker, but the limit of broker . is 10.*max.partitions.*");
     assertThat(code(commit(grow("a", 11)))).isEqualTo(ErrorCode.LIMIT_EXCEEDED);
     assertThat(state().index()).isEqualTo(index);
     assertThat(code(commit(grow("a", 10)))).isEqualTo(ErrorCode.NONE);
@@ -67,6 +67,16 @@ class MetadataLimitsTest {
   }
 
   @Test
+  void rejectsDecommissioningUntilTheReplicasFitOnTheOtherBrokers() {
+    commit(create("a", 20, 1));
+    commit(create("b", 1, 1));
+    assertThat(commit(MetadataCommands.setDraining(3, true)).getErrorText())
+        .contains("11 partition replicas", "limit of the remaining brokers is 10");
+    commit(Commands.delete("b", id("b")));
+    assertThat(code(commit(MetadataCommands.setDraining(3, true)))).isEqualTo(ErrorCode.NONE);
+  }
+
+  @Test
   void queuesAndGrowthTogetherStayWithinTheLimit() {
     commit(create("a", 4, 3));
 
@@ -89,14 +99,19 @@ class MetadataLimitsTest {
 
   /** No broker of this cluster reports a removal, so every deletion leaves a tombstone. */
   @Test
-  void tombstonesStopCreationButNotDeletion() {
-    List.of(1, 2, 3).forEach(id -> setLimit(id, 1000));
+  void tombstonesStopCreationButNotDeletionOrMoves() {
+    List.of(1, 2, 3).forEach(id -> setLimit(id, 1001));
+    commit(create("kept", 1, 1));
     for (int i = 0; i < 7; i++) {
       assertThat(code(commit(create("t" + i, 1000, 3)))).isEqualTo(ErrorCode.NONE);
       assertThat(code(commit(Commands.delete("t" + i, id("t" + i))))).isEqualTo(ErrorCode.NONE);
     }
 
     assertThat(commit(create("last", 1, 3)).getErrorText()).contains("21000 replicas of deleted");
+    var partition = new RaftGroupId(id("kept"), 0);
+    int other = state().group(partition).voterBrokers().get(0) % 3 + 1;
+    var move = MetadataCommands.setTargets(state(), Map.of(partition, List.of(other)));
+    assertThat(code(commit(move))).isEqualTo(ErrorCode.NONE);
   }
 
   @Test

@@ -59,12 +59,24 @@ public final class DecommissionDriver {
     if (targets.isEmpty()) {
       return IDLE_MILLIS; // Metadata changes trigger a pass earlier.
     }
+    // A full broker can reject the partitions' moves. That must not keep a metadata voter missing.
+    List<Integer> voters = targets.remove(RaftGroupId.METADATA);
+    if (voters != null) {
+      submit(state, Map.of(RaftGroupId.METADATA, voters));
+    }
+    if (!targets.isEmpty()) {
+      submit(state, targets);
+    }
+    return BUSY_MILLIS;
+  }
+
+  private void submit(MetadataState state, Map<RaftGroupId, List<Integer>> targets)
+      throws InterruptedException {
     String error =
         metadata.submitAndWait(MetadataCommands.setTargets(state, targets), COMMAND_MILLIS);
     if (!error.isEmpty()) {
       LOG.info("Failed to reassign replicas, will retry: {}", error);
     }
-    return BUSY_MILLIS;
   }
 
   Map<RaftGroupId, List<Integer>> targets(MetadataState state) {

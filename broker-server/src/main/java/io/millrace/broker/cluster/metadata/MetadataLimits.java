@@ -11,6 +11,7 @@ import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 
 /**
  * Rejects the metadata commands that would exceed a {@link Limit} on partitions, queues or users.
@@ -41,6 +42,9 @@ public final class MetadataLimits {
    * @throws LimitExceededException if it does not fit beside the commands in flight
    */
   public synchronized void reserve(MetadataCommand command) {
+    if (command.getSetDraining().getDraining()) {
+      checkRoomToDrain(command);
+    }
     if (!isLimited(command)) {
       return;
     }
@@ -56,6 +60,13 @@ public final class MetadataLimits {
         growth.put(counter, added);
       }
     }
+    if (!command.hasSetTargets()
+        && growth.keySet().stream().anyMatch(counter -> counter.limit == Limit.PARTITIONS)) {
+      // A deletion must succeed, so the tombstones that it leaves limit new partitions instead.
+      // Moves are exempt, because decommissioning a dead broker is what clears its tombstones.
+      Limit.DELETED_REPLICAS.check(
+          state.deleted().stream().mapToLong(topic -> topic.remaining().size()).sum());
+    }
     reserved.put(command, growth);
   }
 
@@ -63,7 +74,37 @@ public final class MetadataLimits {
     reserved.remove(command);
   }
 
-  /** Deletions, repairs and the recovery of the administrator must work at any size. */
+  /**
+   * Rejects the decommissioning of a broker whose replicas do not fit on the others. It would
+   * otherwise begin, and then wait forever for moves that are rejected.
+   */
+  private void checkRoomToDrain(MetadataCommand command) {
+    MetadataState state = committed.get();
+    MetadataState.Step drained = state.apply(state.index() + 1, command);
+    List<BrokerEntry> others =
+        drained.state().brokers().stream().filter(each -> !each.draining()).toList();
+    if (!MetadataResults.isDone(drained.result())
+        || others.stream().anyMatch(each -> each.maxPartitions() == BrokerEntry.UNKNOWN_LIMIT)) {
+      return;
+    }
+    long room = others.stream().mapToLong(BrokerEntry::maxPartitions).sum();
+    for (Limit limit : List.of(Limit.PARTITIONS, Limit.QUEUE_PARTITIONS)) {
+      Stream<TopicEntry> topics =
+          limit == Limit.PARTITIONS
+              ? state.topics().stream()
+              : state.queues().values().stream().map(queue -> state.topic(queue.getTopic()));
+      long replicas =
+          topics
+              .mapToLong(topic -> (long) topic.partitions().size() * topic.settings().getReplicas())
+              .sum();
+      if (replicas > room) {
+        long perBroker = (replicas + others.size() - 1) / others.size();
+        limit.check(perBroker, room / others.size(), " of the remaining brokers");
+      }
+    }
+  }
+
+  /** Deletions, replica repairs and the recovery of the administrator must work at any size. */
   private static boolean isLimited(MetadataCommand command) {
     return switch (command.getCommandCase()) {
       case CREATE_TOPIC, ALTER_TOPIC, CREATE_QUEUE -> true;
@@ -85,11 +126,6 @@ public final class MetadataLimits {
     int max = state.broker(counter.broker).maxPartitions();
     if (max != BrokerEntry.UNKNOWN_LIMIT) {
       counter.limit.check(value, max, " of broker " + counter.broker);
-    }
-    if (counter.limit == Limit.PARTITIONS) {
-      // A deletion must succeed, so the tombstones that it leaves are limited here instead.
-      Limit.DELETED_REPLICAS.check(
-          state.deleted().stream().mapToLong(topic -> topic.remaining().size()).sum());
     }
   }
 
