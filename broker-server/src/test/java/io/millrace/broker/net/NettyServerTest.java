@@ -696,6 +696,32 @@ class NettyServerTest {
   }
 
   @Test
+  void stalledPeerConnectionDoesNotDelayLargeFramesOnOthers() throws IOException {
+    handle(
+        ApiKind.RAFT,
+        (request, responder) -> responder.respond(RaftResponseHeader.getDefaultInstance()));
+    start(config(10, FRAME_BYTES, 64 << 20, 4 << 20, 100));
+    // Two such frames fit into the budget, but not into one user's half of it.
+    byte[] frame =
+        RawClient.frame(
+            ApiKind.RAFT, 1, RaftHeader.getDefaultInstance(), new byte[FRAME_BYTES / 3]);
+    try (RawClient stalled = new RawClient(address);
+        RawClient sameBroker = new RawClient(address);
+        RawClient other = new RawClient(address)) {
+      stalled.peerHello("shop", 2, SECRET);
+      sameBroker.peerHello("shop", 2, SECRET);
+      other.peerHello("shop", 3, SECRET);
+      stalled.write(java.util.Arrays.copyOf(frame, 200_000));
+      await().until(() -> budget("network_in_peer") == frame.length);
+
+      for (RawClient broker : List.of(other, sameBroker)) {
+        broker.write(frame);
+        assertThat(broker.read().correlation()).isEqualTo(1);
+      }
+    }
+  }
+
+  @Test
   void closedConnectionReleasesReservation() throws IOException {
     handle(
         ApiKind.PRODUCE,

@@ -33,6 +33,9 @@ public final class Frame implements ReferenceCounted {
   private final int headerStart;
   private final int headerBytes;
 
+  /** The result of {@link #countElements}, or -1. Threads that race store the same value. */
+  private int elements = -1;
+
   /** Takes ownership of {@code body}. {@code headerStart} is an absolute index into it. */
   Frame(
       int kindCode,
@@ -96,8 +99,10 @@ public final class Frame implements ReferenceCounted {
 
   /** Returns the number of list elements in a request, or throws if it exceeds a limit. */
   private int countElements(Parser<? extends Message> parser) throws IOException {
-    var type = parser.parseFrom(new byte[0]).getDescriptorForType();
-    int elements = ElementCounter.count(headerInput(), type);
+    if (elements < 0) {
+      var type = parser.parseFrom(new byte[0]).getDescriptorForType();
+      elements = ElementCounter.count(headerInput(), type);
+    }
     if (elements > MAX_REQUEST_ELEMENTS) {
       throw new IOException(
           "it has %d list elements, the limit is %d. Split the request"
