@@ -115,3 +115,13 @@ groups:
         annotations:
           summary: "Failed records remain in queue {{ $labels.queue }}"
           description: "They block their keys, or the dead-letter topic is unavailable."
+
+      - alert: MillraceStateNearLimit
+        expr: |
+          millrace_budget_used_bytes{budget=~"groups|offsets|producers|queues"}
+          / millrace_budget_limit_bytes > 0.7
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The memory for {{ $labels.budget }} is nearly full on {{ $labels.instance }}"
+          description: "One user is stopped at 75%. Delete unused objects or raise the limit."

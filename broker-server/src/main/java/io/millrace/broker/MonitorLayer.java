@@ -97,6 +97,7 @@ final class MonitorLayer {
 
   private void registerMemory(ClusterLayer cluster, PartitionLayer partitions) {
     Meters.budget(meters, "append", partitions.environment.appendBudget());
+    partitions.environment.commandBudget().register(meters, "commits");
     cluster.groups.memory().total().register(meters, "groups");
     partitions.environment.offsetMemory().total().register(meters, "offsets");
     partitions.environment.producerMemory().total().register(meters, "producers");

@@ -95,8 +95,8 @@ final class CommandSubmitter {
   }
 
   private MetadataResult toResult(ProposalOutcome outcome) {
-    if (outcome instanceof ProposalOutcome.Applied applied) {
-      return applied.result();
+    if (outcome instanceof ProposalOutcome.Decided decided) {
+      return decided.result();
     }
     ProposalFailure failure = ((ProposalOutcome.Failed) outcome).failure();
     return failure.certainlyNotAppended() ? notLeader() : unknown(failure.reason());

@@ -327,6 +327,7 @@ public final class BrokerConfig {
           size(1),
           config -> Math.max(config.maxHeapBytes / 8, 2L * config.get(MAX_FRAME_BYTES)),
           "Memory for batches that are being replicated. Producers are throttled above it."
+              + " Offset commits that wait for replication may take half as much again."
               + " Minimum: max.frame.bytes. Default: 1/8 of the heap, at least two frames.");
 
   public static final ConfigKey<Integer> CONNECTION_OUT_BYTES =

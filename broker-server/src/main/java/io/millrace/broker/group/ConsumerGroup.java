@@ -226,7 +226,8 @@ final class ConsumerGroup {
     if (inFlight == null && joining.isEmpty()) {
       memory.adopt(entry == null ? Quota.ANONYMOUS : entry.owner());
       long bytes = GroupFootprint.of(entry);
-      // Without an entry, only the charge for the hold of a deletion remains.
+      // A group without an entry pays only if it was charged before, as it is while a deletion
+      // holds it. A rejected first join thus leaves no charge behind.
       memory.set(entry == null ? Math.min(bytes, memory.bytes()) : bytes);
     }
   }

@@ -347,7 +347,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
       return ProposalResult.failed(
           Errors.info(code, "The group update failed: " + failed.failure().reason()));
     }
-    MetadataResult result = ((ProposalOutcome.Applied) outcome).result();
+    MetadataResult result = ((ProposalOutcome.Decided) outcome).result();
     ErrorCode code = MetadataResults.code(result);
     if (code == ErrorCode.NONE) {
       return ProposalResult.applied(result.getIndex());

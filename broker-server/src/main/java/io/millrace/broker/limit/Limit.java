@@ -69,7 +69,11 @@ public enum Limit {
     this.subject = subject;
     this.fixedMax = 0;
     this.setting = setting;
-    this.remedy = remedy + ", or raise the heap size or " + setting.name();
+    this.remedy =
+        remedy
+            + ", or raise "
+            + setting.name()
+            + " (its default follows the heap size, up to 2 GiB)";
   }
 
   /** Returns the maximum of a fixed limit. */

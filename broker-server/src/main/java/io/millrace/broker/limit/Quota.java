@@ -58,7 +58,11 @@ public final class Quota {
     return new Charge(owner);
   }
 
-  private static Account account(String owner) {
+  /**
+   * Returns an owner's account. {@link #ANONYMOUS} stands for all clients, so it gets the exemption
+   * from the share that an administrator has in other budgets. A named owner never does.
+   */
+  public static Account account(String owner) {
     return new Account(owner, owner.equals(ANONYMOUS));
   }
 
@@ -120,7 +124,7 @@ public final class Quota {
       return budget.room(account(owner));
     }
 
-    /** Returns whether the owner's charges together use more than half of the owner's share. */
+    /** Returns whether the owner uses more than half of its share, which is usage plus room. */
     public boolean isOverHalf() {
       return used(owner) > room();
     }

@@ -25,6 +25,10 @@
  *       deleting always works.
  * </ol>
  *
+ * <p>The checks are next to the state: {@code MetadataLimits} for partitions, queues and users,
+ * {@code ConsumerGroup} for members, {@code GroupOffsetManager} for offsets and {@code
+ * ProducerTable} for producers.
+ *
  * <p>{@code docs/reference/limits.md} is generated from the table.
  */
 package io.millrace.broker.limit;

@@ -63,7 +63,7 @@ final class GroupCommandBatcher {
     // enough.
     SharedBudget budget = environment.commandBudget();
     // Erase commands have no user, so a user's flood leaves room for its removal.
-    var account = new Account(command.getUser(), command.getUser().equals(Quota.ANONYMOUS));
+    Account account = Quota.account(command.getUser());
     long bytes = COMMAND_BYTES + (long) Long.BYTES * command.getSerializedSize();
     long delay;
     synchronized (waiting) {

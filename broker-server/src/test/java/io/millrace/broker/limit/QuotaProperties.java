@@ -54,7 +54,7 @@ class QuotaProperties {
         .hasMessage(
             "LIMIT_EXCEEDED: There would be 1201 bytes of committed offsets on a broker, but the"
                 + " limit for billing alone is 1200. Delete unused groups with `group delete`, or"
-                + " raise the heap size or offset.memory.bytes");
+                + " raise offset.memory.bytes (its default follows the heap size, up to 2 GiB)");
   }
 
   @Example

@@ -46,6 +46,9 @@ public final class Deletion {
     if (prefix != null && prefix.isEmpty()) {
       throw new UsageException("--prefix is empty, which would delete everything");
     }
+    if (prefix != null && prefix.endsWith("*")) {
+      throw new UsageException("--prefix '" + prefix + "' would match nothing; omit the *");
+    }
     return prefix != null;
   }
 

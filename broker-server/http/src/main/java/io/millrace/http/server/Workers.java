@@ -62,7 +62,10 @@ final class Workers {
   private static final class Permit {
     private volatile Runnable release = () -> {};
 
-    /** Keeps the current place if it throws. */
+    /**
+     * Takes a place in {@code budget} and then frees the previous one. If the budget has no room,
+     * this throws a 503 error and the request keeps its previous place.
+     */
     void moveTo(SharedBudget budget, Account account) {
       if (!budget.tryAcquire(account, 1)) {
         throw new HttpException(

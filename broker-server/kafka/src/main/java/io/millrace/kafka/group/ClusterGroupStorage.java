@@ -91,9 +91,9 @@ record ClusterGroupStorage(
   }
 
   private static long appliedIndex(ProposalOutcome outcome) {
-    return outcome instanceof ProposalOutcome.Applied applied
-            && MetadataResults.isDone(applied.result())
-        ? applied.result().getIndex()
+    return outcome instanceof ProposalOutcome.Decided decided
+            && MetadataResults.isDone(decided.result())
+        ? decided.result().getIndex()
         : 0;
   }
 

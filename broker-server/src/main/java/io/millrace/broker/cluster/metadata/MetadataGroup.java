@@ -156,7 +156,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
       Limit.METADATA_ENTRY_BYTES.check(command.getSerializedSize());
     } catch (LimitExceededException e) {
       return CompletableFuture.completedFuture(
-          new ProposalOutcome.Applied(MetadataResults.error(e.code(), e.text())));
+          new ProposalOutcome.Decided(MetadataResults.error(e.code(), e.text())));
     }
     Pending pending = new Pending();
     synchronized (proposeLock) {
@@ -188,7 +188,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
       listeners.forEach(listener -> listener.applied(command, before, step.state()));
     }
     if (local instanceof Pending pending) {
-      pending.outcome.complete(new ProposalOutcome.Applied(result));
+      pending.outcome.complete(new ProposalOutcome.Decided(result));
     }
   }
 
