@@ -18,13 +18,17 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.DeleteRecordsRequest;
 import io.millrace.protocol.message.GroupDeleteRequest;
 import io.millrace.protocol.message.GroupEraseRequest;
+import io.millrace.protocol.message.GroupEraseResponse;
 import io.millrace.protocol.message.MetadataRequest;
+import io.millrace.protocol.message.OffsetFetchResponse;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -156,6 +160,32 @@ class RequestRetryTest {
 
     var alter = (AlterTopicRequest) cluster.seen(ApiKind.ALTER_TOPIC).get(0).request();
     assertThat(alter.getContext().getDeadlineMillis()).isGreaterThan(10_000);
+  }
+
+  /** While leaders are balanced, every attempt meets some partition without a leader. */
+  @Test
+  void groupDeletionEndsOnceEachPartitionWasReachedInSomeAttempt() {
+    int[] leaderless = {0, 0, 0, 1, 2, 3};
+    AtomicInteger attempts = new AtomicInteger();
+    cluster.script(
+        (broker, kind, request) -> {
+          var erase = GroupEraseResponse.newBuilder();
+          if (kind == ApiKind.GROUP_ERASE && broker.id() == 1) {
+            erase
+                .addResultsBuilder()
+                .setPartition(leaderless[attempts.getAndIncrement() % leaderless.length])
+                .setError(Errors.info(ErrorCode.NOT_LEADER, "in transfer"));
+          }
+          return switch (kind) {
+            case GROUP_ERASE -> new Fault.Respond(erase.build());
+            case OFFSET_FETCH -> new Fault.Respond(OffsetFetchResponse.getDefaultInstance());
+            default -> Fault.NONE;
+          };
+        });
+
+    get(admin.groups().delete("g", false));
+
+    assertThat(attempts).hasValue(4);
   }
 
   @Test

@@ -71,6 +71,8 @@ final class FakeRequests {
       apply.run();
     } else if (fault instanceof Fault.Reject reject) {
       cluster.reject(channel, kind, correlation, reject);
+    } else if (fault instanceof Fault.Respond respond) {
+      cluster.send(channel, kind, correlation, respond.response(), null);
     } else if (fault instanceof Fault.RejectEach each) {
       rejectEach(channel, kind, correlation, request, payload, each);
     } else if (fault instanceof Fault.ApplyThenFail injected) {

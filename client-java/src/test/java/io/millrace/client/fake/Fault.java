@@ -1,5 +1,6 @@
 package io.millrace.client.fake;
 
+import com.google.protobuf.Message;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
@@ -25,6 +26,9 @@ public sealed interface Fault {
 
   /** Never responds, but optionally applies the request. */
   record Silence(boolean apply) implements Fault {}
+
+  /** Sends this response instead of handling the request. */
+  record Respond(Message response) implements Fault {}
 
   /** Responds after a delay. */
   record Delay(long millis, boolean applyLate) implements Fault {}

@@ -83,20 +83,11 @@ final class GroupAdminImpl implements GroupAdmin {
       return List.copyOf(errorsByBroker.values());
     }
 
-    /** Returns the results, or throws if a partition failed, or a broker that is not optional. */
-    List<T> requireAll(Function<T, ErrorInfo> errorOf, Set<Integer> optionalBrokers) {
+    /** Returns the results, or throws if a broker that is not optional did not respond. */
+    List<T> requireAll(Set<Integer> optionalBrokers) {
       if (!optionalBrokers.containsAll(errorsByBroker.keySet())) {
         throw new MillraceException(
             ErrorCode.NOT_READY, "some brokers did not respond: " + errors());
-      }
-      for (T result : results) {
-        ErrorInfo error = errorOf.apply(result);
-        if (error.getCode() != 0) {
-          ErrorCode code = ErrorCode.of(error.getCode());
-          // A partition that a broker listed but no longer has was moved, so a retry finds it.
-          throw new MillraceException(
-              code == ErrorCode.UNKNOWN_PARTITION ? ErrorCode.NOT_READY : code, error.getText());
-        }
       }
       return results;
     }
@@ -234,13 +225,25 @@ final class GroupAdminImpl implements GroupAdmin {
         (fence, ctx) -> request.clone().setContext(ctx).setFinished(fence).build());
   }
 
-  /** Erases a group's offsets on every broker, and retries until none is left. */
+  /**
+   * Erases a group's offsets on every broker, and retries until none is left.
+   *
+   * <p>A partition is done once any one attempt has found it clean, because the hold keeps the
+   * group from coming back. Waiting for an attempt in which all are clean would never end while
+   * leaders are being balanced, since each attempt meets another partition in the middle of a
+   * transfer.
+   */
   private final class Erasure {
+    private record Place(ByteString topicId, int partition) {}
+
     private final String group;
     private final boolean force;
     private final Deadline deadline;
     private final AtomicLong fence;
     private final Set<GroupEraseResult> erased = ConcurrentHashMap.newKeySet();
+
+    /** The partitions that failed in every attempt so far, or null before the first has ended. */
+    private volatile Set<Place> unconfirmed;
 
     Erasure(String group, long fence, boolean force, Deadline deadline) {
       this.group = group;
@@ -260,6 +263,7 @@ final class GroupAdminImpl implements GroupAdmin {
     /** Erases once, then checks that no partition escaped by changing its leader. */
     private CompletableFuture<Integer> attempt(Set<Integer> optionalBrokers) {
       var request = GroupEraseRequest.newBuilder().setGroup(group).setFenceEpoch(fence.get());
+      Map<Place, MillraceException> failures = new ConcurrentHashMap<>();
       return toAllBrokers(
               Api.GROUP_ERASE,
               deadline,
@@ -268,17 +272,54 @@ final class GroupAdminImpl implements GroupAdmin {
           .thenAccept(
               responses -> {
                 raiseFence(responses.results());
-                erased.addAll(responses.requireAll(GroupEraseResult::getError, optionalBrokers));
+                for (GroupEraseResult result : responses.requireAll(optionalBrokers)) {
+                  if (result.getError().getCode() == 0) {
+                    erased.add(result);
+                  } else {
+                    failures.put(
+                        new Place(result.getTopicId(), result.getPartition()),
+                        retriable(result.getError()));
+                  }
+                }
               })
           .thenCompose(done -> allOffsets(group, deadline))
           .thenApply(
               responses -> {
-                var left = responses.requireAll(OffsetFetchResult::getError, optionalBrokers);
-                if (left.stream().anyMatch(GroupAdminImpl::hasState)) {
-                  throw new MillraceException(ErrorCode.NOT_READY, "some offsets still exist");
+                for (OffsetFetchResult result : responses.requireAll(optionalBrokers)) {
+                  var place = new Place(result.getTopicId(), result.getPartition());
+                  if (result.getError().getCode() != 0) {
+                    failures.put(place, retriable(result.getError()));
+                  } else if (hasState(result)) {
+                    throw new MillraceException(ErrorCode.NOT_READY, "some offsets still exist");
+                  }
                 }
+                requireConfirmed(failures);
                 return erased.size();
               });
+    }
+
+    /** Throws if a partition has failed in this attempt and in all earlier ones. */
+    private void requireConfirmed(Map<Place, MillraceException> failures) {
+      if (unconfirmed != null) {
+        failures.keySet().retainAll(unconfirmed);
+      }
+      unconfirmed = failures.keySet();
+      if (!failures.isEmpty()) {
+        throw failures.values().iterator().next();
+      }
+    }
+
+    /** Returns a partition's error if another attempt can help, and otherwise throws it. */
+    private static MillraceException retriable(ErrorInfo error) {
+      ErrorCode code = ErrorCode.of(error.getCode());
+      // A partition that a broker listed but no longer has was moved, so a retry finds it.
+      var failure =
+          new MillraceException(
+              code == ErrorCode.UNKNOWN_PARTITION ? ErrorCode.NOT_READY : code, error.getText());
+      if (!failure.code().retriable()) {
+        throw failure;
+      }
+      return failure;
     }
 
     /**
