@@ -14,6 +14,7 @@ import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.Crc32c;
 import io.millrace.tools.TestTerminal;
 import java.io.IOException;
+import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -63,6 +64,29 @@ class PartitionVerifyIT {
     }
   }
 
+  @Test
+  void reportsACorruptEntryAsAStorageError() throws Exception {
+    try (EmbeddedCluster cluster =
+            EmbeddedCluster.builder().brokers(3).directory(directory).start();
+        MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()))) {
+      client.admin().createTopic(TopicSpec.of("t", 1, 3)).get();
+      client
+          .producer()
+          .send(ProducerRecord.of("t", null, "needle".getBytes(StandardCharsets.UTF_8)))
+          .get();
+      cluster.await("equal ends", () -> applied(cluster) == 1);
+      verify(cluster, 0);
+
+      Path segment = segmentIn(cluster.dataDirectory(2));
+      try (var file = new RandomAccessFile(segment.toFile(), "rw")) {
+        file.seek(Files.readString(segment, StandardCharsets.ISO_8859_1).indexOf("needle"));
+        file.write('N');
+      }
+
+      assertThat(resultOf(cluster)).contains("STORAGE_ERROR", "Cannot read entry");
+    }
+  }
+
   private static long applied(EmbeddedCluster cluster) {
     return cluster.ids().stream()
         .map(
@@ -98,12 +122,15 @@ class PartitionVerifyIT {
         .getAsJsonObject();
   }
 
+  private static Path segmentIn(Path data) throws IOException {
+    try (Stream<Path> files = Files.walk(data.resolve("topics"))) {
+      return files.filter(file -> file.toString().endsWith(".log")).findFirst().orElseThrow();
+    }
+  }
+
   /** Changes a record and recomputes its checksum, then returns its offset. */
   private static long changeOneEntry(Path data) throws IOException {
-    Path segment;
-    try (Stream<Path> files = Files.walk(data.resolve("topics"))) {
-      segment = files.filter(file -> file.toString().endsWith(".log")).findFirst().orElseThrow();
-    }
+    Path segment = segmentIn(data);
     ByteBuffer all = ByteBuffer.wrap(Files.readAllBytes(segment));
     int at = 0;
     while (BatchHeader.isControl(all, at) || BatchHeader.baseOffset(all, at) < RECORDS / 2) {

@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
@@ -42,8 +43,7 @@ public record ReplicaApis(
     String group = request.header(ReplicaStateRequest.parser()).getGroup();
     confirm
         .apply(group)
-        .thenAccept(
-            term -> responder.execute(executor, () -> responder.respond(state(group, term))));
+        .thenAccept(term -> read(responder, () -> responder.respond(state(group, term))));
   }
 
   /** A resync trusts a leader to have all committed entries, so only a confirmed one counts. */
@@ -59,8 +59,8 @@ public record ReplicaApis(
 
   private void fetch(RequestContext request, Responder responder) {
     ReplicaFetchRequest header = request.header(ReplicaFetchRequest.parser());
-    responder.execute(
-        executor,
+    read(
+        responder,
         () -> {
           ReplicaSource.Entries entries = requireOpen(source.entries(header));
           responder.respond(
@@ -74,8 +74,8 @@ public record ReplicaApis(
 
   private void checkpoint(RequestContext request, Responder responder) {
     ReplicaCheckpointRequest header = request.header(ReplicaCheckpointRequest.parser());
-    responder.execute(
-        executor,
+    read(
+        responder,
         () -> {
           ReplicaSource.CheckpointPart part = requireOpen(source.checkpoint(header));
           responder.respond(
@@ -89,7 +89,23 @@ public record ReplicaApis(
 
   private void digests(RequestContext request, Responder responder) {
     PartitionDigestsRequest header = request.header(PartitionDigestsRequest.parser());
-    responder.execute(executor, () -> responder.respond(requireOpen(source.digests(header))));
+    read(responder, () -> responder.respond(requireOpen(source.digests(header))));
+  }
+
+  /**
+   * Runs a task that reads a replica's files. A corrupt entry or a failing disk is an expected
+   * fault, so it is reported as {@code STORAGE_ERROR} and not as a bug in the broker.
+   */
+  private void read(Responder responder, Responder.Task task) {
+    responder.execute(
+        executor,
+        () -> {
+          try {
+            task.run();
+          } catch (IOException | CorruptLogException e) {
+            throw new RequestRejectedException(ErrorCode.STORAGE_ERROR, "%s", e);
+          }
+        });
   }
 
   private static <T> T requireOpen(T result) {
