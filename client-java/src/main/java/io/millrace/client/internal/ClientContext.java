@@ -10,6 +10,7 @@ import io.millrace.client.internal.util.CallbackExecutor;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.common.Outcome;
+import java.util.concurrent.TimeUnit;
 
 /**
  * The threads, connections and metadata shared by everything created from one client. Thread-safe.
@@ -17,6 +18,7 @@ import io.millrace.common.Outcome;
 public final class ClientContext {
 
   private static final long CALLBACK_DRAIN_MILLIS = 10_000;
+  private static final long CALLBACK_CHECK_NANOS = TimeUnit.SECONDS.toNanos(10);
 
   private final ClientSettings config;
   private final Runnable closeClient;
@@ -34,6 +36,12 @@ public final class ClientContext {
     this.connections = new Connections(config, errors);
     this.callbacks = new CallbackExecutor(config.clientId(), errors);
     this.metadata = new MetadataCache(config, connections, errors);
+    watchCallbacks();
+  }
+
+  private void watchCallbacks() {
+    callbacks.warnIfStuck();
+    schedule(this::watchCallbacks, CALLBACK_CHECK_NANOS);
   }
 
   public ClientSettings config() {

@@ -24,7 +24,8 @@ import java.util.concurrent.CompletableFuture;
  *
  * <p><b>Callbacks.</b> Futures complete on the client's single callback thread. A slow callback
  * delays other callbacks but not network I/O. A callback may call any method of the producer, but
- * must not wait for another future of the same client.
+ * cannot wait for another future of the same client: {@code join} and {@code get} then throw {@link
+ * IllegalStateException}.
  *
  * @param <K> the key type
  * @param <V> the value type

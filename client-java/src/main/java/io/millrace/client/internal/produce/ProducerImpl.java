@@ -98,7 +98,7 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
     if (closing.get()) {
       throw sender.closedError();
     }
-    CompletableFuture<RecordMetadata> future = new CompletableFuture<>();
+    CompletableFuture<RecordMetadata> future = context.callbacks().newFuture();
     try {
       sender.appender().append(record, future);
     } catch (Error e) {

@@ -271,7 +271,7 @@ final class QueueSession {
       delivery.settled = true;
       taken.remove(delivery);
     }
-    var item = new Item(delivery, action, new CompletableFuture<>());
+    var item = new Item(delivery, action, context.callbacks().newFuture());
     unsent.add(item);
     if (unsent.size() >= batchSize() || (buffered.isEmpty() && taken.isEmpty())) {
       flush();
