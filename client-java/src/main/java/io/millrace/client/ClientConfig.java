@@ -67,7 +67,9 @@ public final class ClientConfig {
 
   /**
    * Starts a configuration from properties. {@code bootstrap.servers} is required. The {@link
-   * Builder} methods name the optional keys; other keys are ignored.
+   * Builder} methods name the optional keys. Kafka's {@code security.protocol} is honoured, and its
+   * {@code ssl.*} and {@code sasl.*} keys are rejected with the name of their equivalent. Unknown
+   * keys are logged once.
    */
   public static Builder builder(Properties properties) {
     ConfigProperties values = new ConfigProperties(properties);
@@ -90,7 +92,34 @@ public final class ClientConfig {
     if (values.has("auth.user") || values.has("auth.password")) {
       builder.credentials(values.required("auth.user"), values.required("auth.password"));
     }
+    values
+        .reject("ssl.", "use the PEM files tls.trust, tls.certificate and tls.key")
+        .reject("sasl.", "use auth.user and auth.password")
+        .allow("sasl.mechanism", List.of("SCRAM-SHA-256"), "this client has no other")
+        .enumValue(
+            "security.protocol",
+            SecurityProtocol.class,
+            protocol -> apply(protocol, values, builder));
     return builder;
+  }
+
+  /** The values of Kafka's {@code security.protocol}. */
+  private enum SecurityProtocol {
+    PLAINTEXT,
+    SSL,
+    SASL_PLAINTEXT,
+    SASL_SSL
+  }
+
+  private static void apply(SecurityProtocol protocol, ConfigProperties values, Builder builder) {
+    if (protocol.name().endsWith("SSL")) {
+      values.allow("tls.enabled", List.of("true"), "security.protocol is " + protocol);
+      builder.tls();
+    }
+    if (protocol.name().startsWith("SASL") && !values.has("auth.user")) {
+      throw new IllegalArgumentException(
+          "security.protocol is " + protocol + ", which needs auth.user and auth.password");
+    }
   }
 
   ClientSettings settings() {

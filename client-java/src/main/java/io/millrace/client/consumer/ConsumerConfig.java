@@ -114,12 +114,29 @@ public final class ConsumerConfig {
         .millis("handler.timeout.ms", builder::handlerTimeout)
         .integer("failure.max.attempts", policy::maxAttempts)
         .enumValue("failure.final.action", FailurePolicy.Action.class, policy::finalAction);
+    source
+        .checkReadKeys()
+        .reject("partition.assignment.strategy", "use group.remote.assignor")
+        .bool("enable.auto.commit", enabled -> checkAutoCommit(enabled, builder.ackMode));
     return builder.prefetch(Prefetch.from(source)).failurePolicy(policy.build());
   }
 
   /** Builds a configuration from the keys listed at {@link #builder(Properties)}. */
   public static ConsumerConfig from(Properties properties) {
     return builder(properties).build();
+  }
+
+  /**
+   * Kafka's {@code enable.auto.commit=false} has no equivalent that the application can get without
+   * a change. Ignoring it would commit records that are still being processed. Turning it into
+   * {@link AckMode#MANUAL} would commit nothing, because the application never calls {@code ack}.
+   */
+  private static void checkAutoCommit(boolean enabled, AckMode ackMode) {
+    if (!enabled && ackMode != AckMode.MANUAL) {
+      throw new IllegalArgumentException(
+          "enable.auto.commit is false, but the ack mode commits records by itself; set"
+              + " ack.mode=manual, and call ack for each record that is processed");
+    }
   }
 
   private static OffsetSpec parseStart(String value) {

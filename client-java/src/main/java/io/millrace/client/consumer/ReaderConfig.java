@@ -56,6 +56,7 @@ public final class ReaderConfig {
     ConfigProperties source = new ConfigProperties(properties);
     Builder builder = builder().prefetch(Prefetch.from(source));
     source
+        .checkReadKeys()
         .enumValue(
             "auto.offset.reset",
             Start.class,

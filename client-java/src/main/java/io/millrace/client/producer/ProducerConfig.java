@@ -4,6 +4,7 @@ import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.ConfigProperties;
 import io.millrace.common.Compression;
 import java.time.Duration;
+import java.util.List;
 import java.util.Properties;
 
 /**
@@ -70,7 +71,13 @@ public final class ProducerConfig {
         .millis("request.timeout.ms", builder::requestTimeout)
         .integer("max.in.flight.requests.per.connection", builder::maxInFlightPerPartition)
         .millis("retry.backoff.ms", builder::retryBackoff)
-        .millis("retry.backoff.max.ms", builder::retryBackoffMax);
+        .millis("retry.backoff.max.ms", builder::retryBackoffMax)
+        .allow("acks", List.of("all", "-1", "1", "0"), "a majority acknowledges in any case")
+        .allow("enable.idempotence", List.of("true", "false"), "it is a flag")
+        .allow("partitioner.ignore.keys", List.of("false"), "records are partitioned by key")
+        .reject("partitioner.class", "give each record its partition instead")
+        .reject("transactional.id", "this client has no transactions")
+        .rejectInterceptors();
     return builder.build();
   }
 

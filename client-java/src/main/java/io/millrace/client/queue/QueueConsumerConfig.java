@@ -32,12 +32,13 @@ public record QueueConsumerConfig(
 
   /**
    * Reads the keys {@code queue} (required), {@code workers}, {@code prefetch.records} and {@code
-   * max.lease.extension.ms}, and ignores all others.
+   * max.lease.extension.ms}. Unknown keys are logged once.
    */
   public static QueueConsumerConfig from(Properties properties) {
     ConfigProperties source = new ConfigProperties(properties);
     Builder builder = builder(source.required("queue"));
     source
+        .checkReadKeys()
         .integer("workers", builder::workers)
         .integer("prefetch.records", builder::prefetch)
         .millis("max.lease.extension.ms", builder::maxLeaseExtension);

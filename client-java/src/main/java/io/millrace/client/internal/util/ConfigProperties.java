@@ -6,16 +6,22 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Locale;
 import java.util.Properties;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.Collectors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Copies {@link Properties} into a configuration builder. A setter is called only if its key is
- * present. Unknown keys are ignored, so one file can configure a client, producers and consumers.
- * Values need not be strings: {@code put("linger.ms", 5)} works as it does with Kafka.
+ * present. A key that no configuration reads is logged once; see {@link PropertyKeys}. Values need
+ * not be strings: {@code put("linger.ms", 5)} works as it does with Kafka.
  */
 public final class ConfigProperties {
+
+  private static final Logger LOG = LoggerFactory.getLogger(ConfigProperties.class);
 
   private enum Flag {
     TRUE,
@@ -26,6 +32,58 @@ public final class ConfigProperties {
 
   public ConfigProperties(Properties properties) {
     this.properties = Checks.notNull("properties", properties);
+    List<String> unknown = PropertyKeys.newlyUnknown(keys());
+    if (!unknown.isEmpty()) {
+      LOG.warn("Ignoring unknown properties: {}", unknown);
+    }
+  }
+
+  private Set<String> keys() {
+    Set<String> keys = new TreeSet<>(properties.stringPropertyNames());
+    properties.keySet().forEach(key -> keys.add(String.valueOf(key)));
+    return keys;
+  }
+
+  /**
+   * Rejects a Kafka property that this client cannot honour and that is unsafe to ignore. The
+   * message omits the value, which may be a password.
+   *
+   * @param keyOrPrefix a key, or a prefix that ends with a dot; a prefix spares the known keys
+   */
+  public ConfigProperties reject(String keyOrPrefix, String remedy) {
+    for (String key : keys()) {
+      boolean matches =
+          keyOrPrefix.endsWith(".")
+              ? key.startsWith(keyOrPrefix) && !PropertyKeys.KNOWN.contains(key)
+              : key.equals(keyOrPrefix);
+      if (matches) {
+        throw new IllegalArgumentException("the property " + key + " is not supported; " + remedy);
+      }
+    }
+    return this;
+  }
+
+  /** Accepts a key that needs no action, provided that its value is one of these, in any case. */
+  public ConfigProperties allow(String key, List<String> values, String reason) {
+    String text = get(key);
+    if (text != null && values.stream().noneMatch(text::equalsIgnoreCase)) {
+      throw Checks.invalid(key, "'" + text + "'", "one of " + values + ", because " + reason);
+    }
+    return this;
+  }
+
+  /** Accepts Kafka's keys for reading that do not depend on a group. */
+  public ConfigProperties checkReadKeys() {
+    return rejectInterceptors()
+        .allow(
+            "isolation.level",
+            List.of("read_committed", "read_uncommitted"),
+            "Kafka has no other level");
+  }
+
+  /** An interceptor may encrypt or mask the records, so skipping it could expose them. */
+  public ConfigProperties rejectInterceptors() {
+    return reject("interceptor.classes", "do that work in a serde");
   }
 
   public String required(String key) {
@@ -92,6 +150,9 @@ public final class ConfigProperties {
   }
 
   private String get(String key) {
+    if (!PropertyKeys.KNOWN.contains(key)) {
+      throw new IllegalStateException(key + " is read but is missing from PropertyKeys");
+    }
     // Only getProperty sees the defaults, and only getOrDefault sees values of other types.
     Object value = properties.getOrDefault(key, properties.getProperty(key));
     if (value instanceof Collection<?> items) {
