@@ -12,7 +12,9 @@ import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
+import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.serialization.Serdes;
 import io.millrace.tools.TestTerminal;
 import java.io.IOException;
 import java.io.RandomAccessFile;
@@ -60,6 +62,29 @@ class CompactionIT {
   static void stop() throws IOException {
     client.close();
     cluster.close();
+  }
+
+  @Test
+  void recordWithoutAKeyFailsAlone() {
+    client
+        .admin()
+        .createTopic(
+            TopicSpec.builder("neighbours")
+                .partitions(1)
+                .cleanupPolicy(CleanupPolicy.COMPACT)
+                .build())
+        .join();
+    var config = ProducerConfig.builder().linger(Duration.ofMinutes(1)).build();
+    try (var producer = client.producer(config, Serdes.string(), Serdes.string())) {
+      var before = producer.send(ProducerRecord.of("neighbours", "a", "value"));
+      var keyless = producer.send(ProducerRecord.of("neighbours", "value"));
+      var after = producer.send(ProducerRecord.of("neighbours", "b", "value"));
+      producer.flush();
+
+      assertThatThrownBy(keyless::join).hasMessageContaining("which a compacted topic requires");
+      assertThat(before.join().offset()).isZero();
+      assertThat(after.join().offset()).isOne();
+    }
   }
 
   @Test

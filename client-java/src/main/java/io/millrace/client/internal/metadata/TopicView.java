@@ -4,8 +4,10 @@ import com.google.protobuf.ByteString;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
+import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.PartitionInfo;
 import io.millrace.protocol.message.TopicInfo;
+import io.millrace.protocol.message.TopicSettings;
 import java.util.Arrays;
 
 /** An immutable snapshot of a topic's id and partition leaders. */
@@ -17,16 +19,17 @@ public final class TopicView {
   private final String name;
   private final ByteString id;
 
-  private final int maxRecordBytes;
+  private final TopicSettings settings;
   private final int[] leaders;
   private final long[] terms;
 
-  private TopicView(String name, ByteString id, int maxRecordBytes, int[] leaders, long[] terms) {
+  private TopicView(
+      String name, ByteString id, TopicSettings settings, int[] leaders, long[] terms) {
 
     this.name = name;
     this.id = id;
 
-    this.maxRecordBytes = maxRecordBytes;
+    this.settings = settings;
     this.leaders = leaders;
     this.terms = terms;
   }
@@ -53,8 +56,7 @@ public final class TopicView {
         }
       }
     }
-    return new TopicView(
-        info.getName(), info.getId(), info.getSettings().getMaxRecordBytes(), leaders, terms);
+    return new TopicView(info.getName(), info.getId(), info.getSettings(), leaders, terms);
   }
 
   TopicView withLeader(int partition, int leader, long term) {
@@ -62,7 +64,7 @@ public final class TopicView {
     long[] newTerms = Arrays.copyOf(terms, terms.length);
     newLeaders[partition] = leader;
     newTerms[partition] = term;
-    return new TopicView(name, id, maxRecordBytes, newLeaders, newTerms);
+    return new TopicView(name, id, settings, newLeaders, newTerms);
   }
 
   public String name() {
@@ -90,7 +92,12 @@ public final class TopicView {
 
   /** Returns the record size limit, or 0 if the broker reported none. */
   public int maxRecordBytes() {
-    return maxRecordBytes;
+    return settings.getMaxRecordBytes();
+  }
+
+  /** Returns whether the topic is compacted, so that its leaders reject records without a key. */
+  public boolean requiresKeys() {
+    return settings.getCleanupPolicy() != CleanupPolicy.CLEANUP_DELETE;
   }
 
   public int partitions() {

@@ -124,6 +124,9 @@ final class BatchOutcomes {
         queue.producerFenced();
         sender.producerId().invalidate(queue.producerId());
       }
+      if (code == ErrorCode.INVALID_BATCH) {
+        metadata.refreshSoon(); // With current settings, later records are rejected one by one.
+      }
       fail(batch, terminal(batch, code, text));
       return;
     }

@@ -6,13 +6,16 @@ import io.millrace.client.errors.BufferFullException;
 import io.millrace.client.errors.RecordTooLargeException;
 import io.millrace.client.internal.metadata.MetadataCache;
 import io.millrace.client.internal.metadata.TopicView;
+import io.millrace.client.internal.network.BrokerErrorException;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
+import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
 import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchValidator;
@@ -183,6 +186,7 @@ final class RecordAppender {
       CompletableFuture<RecordMetadata> future,
       boolean force) {
     checkSize(resolved, record, recordBytes);
+    checkKey(resolved, record);
     int count = resolved.queues().length;
     byte[] routingKey = routingKey(record);
     boolean sticky = record.partition() == null && routingKey == null;
@@ -245,6 +249,19 @@ final class RecordAppender {
   private TopicView leaders(TopicRoute.Resolved resolved) {
     TopicView now = metadata.view().topic(resolved.view().name());
     return now == null || now.partitions() != resolved.queues().length ? resolved.view() : now;
+  }
+
+  /** The leader checks this too, but can only reject the whole batch with its valid records. */
+  private void checkKey(TopicRoute.Resolved resolved, ProducerRecord<byte[], byte[]> record) {
+    if (record.key() == null && leaders(resolved).requiresKeys()) {
+      metadata.refreshSoon(); // The topic's cleanup policy may have changed.
+      throw BrokerErrorException.toPublic(
+          ErrorCode.INVALID_BATCH,
+          "the record for topic '%s' has no key, which a compacted topic requires"
+              .formatted(record.topic()),
+          Outcome.NOT_DONE,
+          null);
+    }
   }
 
   private static void checkSize(
