@@ -299,7 +299,8 @@ class CommandLineTest {
     assertThat(finished.exitCode()).isEqualTo(ExitCodes.FAILED);
     assertThat(finished.errorLines()).hasSize(1);
     assertThat(finished.err())
-        .contains("there is no cluster in " + home.resolve("cluster"), "millrace cluster up");
+        .contains("there is no cluster in " + home.resolve("cluster"), "millrace cluster up")
+        .doesNotContain("19801");
   }
 
   static List<Arguments> corruptClusterFiles() {

@@ -50,6 +50,20 @@ class QueueCommandIT {
   }
 
   @Test
+  void topicWithUnfinishedRecordsIsDeletedOnlyByForce() {
+    run("topic create parcels --partitions 1");
+    run("queue create shipping --topic parcels");
+    produce("a\nb\n", "parcels");
+    awaitField("shipping", "ready", 2);
+
+    assertThat(fail("topic delete parcels"))
+        .contains("shipping", "2 unfinished records", "--force");
+    assertThat(cluster.succeed("topic", "delete", "parcels", "--force").err())
+        .contains("queue shipping deleted");
+    assertThat(run("queue list")).doesNotContain("shipping");
+  }
+
+  @Test
   void createsConsumesPurgesAndDeletesAQueue() {
     run("topic create jobs --partitions 1");
     assertThat(fail("queue create work --topic jobs --filter a*")).contains("INVALID_FILTER");

@@ -28,7 +28,10 @@ public interface Admin {
   /** Creates a topic. Fails with the code TOPIC_EXISTS if the name is in use. */
   CompletableFuture<TopicDescription> createTopic(TopicSpec spec);
 
-  /** Deletes a topic with its records and committed offsets. */
+  /**
+   * Deletes a topic with its records, committed offsets and queues, even if those have unfinished
+   * records. Dead-letter topics remain.
+   */
   CompletableFuture<Void> deleteTopic(String name);
 
   /** Changes a topic's settings and returns the result. Brokers apply it within about a second. */

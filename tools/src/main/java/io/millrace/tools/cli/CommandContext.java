@@ -64,6 +64,11 @@ public final class CommandContext {
         credentials != null || variable.isBlank() ? credentials : Path.of(variable));
   }
 
+  /** Returns whether the user chose a home, by option or environment variable. */
+  public boolean hasExplicitHome() {
+    return home != null || !terminal.environment().getOrDefault("MILLRACE_HOME", "").isBlank();
+  }
+
   /** Completes after the command has printed its last line. */
   public CompletableFuture<Integer> exitCode() {
     return exitCode;

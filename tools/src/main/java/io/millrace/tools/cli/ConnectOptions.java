@@ -67,6 +67,7 @@ public final class ConnectOptions {
    * @throws CommandException if no broker responds in time
    */
   public MillraceClient connect(CommandContext context) {
+    Duration timeout = requestTimeout();
     List<String> addresses;
     String hint;
     Path credentials = context.home().credentialsOrNull();
@@ -79,11 +80,14 @@ public final class ConnectOptions {
       addresses = cluster.addresses();
       credentials = context.home().credentialsFor(cluster);
       hint = "see: bin/millrace cluster status";
+    } else if (context.hasExplicitHome()) {
+      // With the default ports, a mistyped home would send `topic delete` to another cluster.
+      throw new CommandException(context.home().noClusterMessage());
     } else {
       addresses = List.of(DEFAULT.split(","));
       hint = context.home().noClusterMessage();
     }
-    MillraceClient client = connect(config(addresses, credentials), requestTimeout());
+    MillraceClient client = connect(config(addresses, credentials), timeout);
     try {
       awaitConnected(client, context.progress());
       return client;

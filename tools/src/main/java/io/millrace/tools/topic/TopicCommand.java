@@ -3,9 +3,12 @@ package io.millrace.tools.topic;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.CleanupPolicy;
+import io.millrace.client.admin.QueueAdmin;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.internal.inspect.Formats;
+import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
@@ -22,6 +25,7 @@ import java.util.function.Function;
 import java.util.regex.Pattern;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /** {@code millrace topic ...}. */
@@ -125,9 +129,12 @@ public final class TopicCommand {
     }
   }
 
-  @Command(name = "delete", description = "Permanently delete a topic and its records.")
+  @Command(name = "delete", description = "Permanently delete a topic, its records and its queues.")
   static final class Delete extends WithAdmin {
     @Mixin private Deletion deletion;
+
+    @Option(names = "--force", description = "Also if a queue of the topic has unfinished records.")
+    private boolean force;
 
     Delete(CommandContext context) {
       super(context);
@@ -136,7 +143,7 @@ public final class TopicCommand {
     @Override
     public Integer call() throws InterruptedException {
       if (deletion.isByPrefix()) {
-        deletion.deleteMatching(context, connect, Admin::listTopics, Admin::deleteTopic);
+        deletion.deleteMatching(context, connect, Admin::listTopics, this::delete);
         return ExitCodes.OK;
       }
       String topic = deletion.name();
@@ -144,8 +151,7 @@ public final class TopicCommand {
           requestForTopic(
               topic,
               admin ->
-                  admin
-                      .deleteTopic(topic)
+                  delete(admin, topic)
                       // The deletion has succeeded even if the listing fails.
                       .thenCompose(done -> admin.listTopics().exceptionally(e -> List.of())));
       context.progress().step("topic " + topic + " deleted");
@@ -155,6 +161,51 @@ public final class TopicCommand {
         context.progress().step("Its dead-letter topics were kept: " + String.join(", ", left));
       }
       return ExitCodes.OK;
+    }
+
+    /** Deletes a topic, and names the queues that are removed with it. */
+    private CompletableFuture<Void> delete(Admin admin, String topic) {
+      return admin
+          .queues()
+          .list()
+          .thenCompose(
+              all -> {
+                List<String> queues =
+                    all.stream()
+                        .filter(queue -> queue.topic().equals(topic))
+                        .map(QueueSpec::name)
+                        .toList();
+                return requireFinished(admin, force ? List.of() : queues)
+                    .thenCompose(finished -> admin.deleteTopic(topic))
+                    .thenRun(
+                        () ->
+                            queues.forEach(
+                                queue ->
+                                    context
+                                        .progress()
+                                        .step("queue " + queue + " deleted with its topic")));
+              });
+    }
+
+    private static CompletableFuture<Void> requireFinished(Admin admin, List<String> queues) {
+      return CompletableFuture.allOf(
+          queues.stream()
+              .map(queue -> admin.queues().describe(queue).thenAccept(Delete::requireFinished))
+              .toArray(CompletableFuture<?>[]::new));
+    }
+
+    private static void requireFinished(QueueAdmin.Description queue) {
+      long unfinished = queue.counts().unfinished();
+      if (unfinished > 0 || !queue.errors().isEmpty()) {
+        String state =
+            unfinished > 0
+                ? "has " + Formats.count(unfinished, "unfinished record")
+                : "may have unfinished records (" + queue.errors().get(0) + ")";
+        throw new MillraceException(
+            ErrorCode.REJECTED,
+            "queue %s of topic %s %s; let its workers finish, or use --force"
+                .formatted(queue.spec().name(), queue.spec().topic(), state));
+      }
     }
   }
 
