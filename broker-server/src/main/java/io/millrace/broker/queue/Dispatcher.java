@@ -77,6 +77,7 @@ final class Dispatcher {
   private final QueueService service;
   private final PartitionQueues owner;
   private final Partition partition;
+  private final int replicas;
   private final QueueThread thread;
   private final QueueLog log;
   private final ChangeBatcher batcher;
@@ -91,13 +92,16 @@ final class Dispatcher {
   private PartitionError closeReason;
   private long openHighWatermark;
   private long chargedBytes;
+  private long chargedOnAllReplicas;
   private long bitmapBytes;
   private boolean indexFull;
   private boolean copying;
   private String deadLetterProblem = "";
   private volatile QueueService.Stats lastStats;
 
-  Dispatcher(QueueInfo queue, QueueService service, PartitionQueues owner, long term) {
+  Dispatcher(
+      QueueInfo queue, int replicas, QueueService service, PartitionQueues owner, long term) {
+    this.replicas = replicas;
     this.queue = queue;
     this.service = service;
     this.owner = owner;
@@ -160,14 +164,19 @@ final class Dispatcher {
    */
   private void limitDeliveries() {
     long uncommitted = Math.max(0, state.deliveryBytes() - owner.deliveryBytes(queue.getId()));
-    charge(bitmapBytes + engine.leaseBytes() + PartitionQueues.COPIES * uncommitted);
-    long allowance = state.deliveryBytes() + service.memory.available() / 8;
+    charge(
+        bitmapBytes + engine.leaseBytes() + PartitionQueues.COPIES * uncommitted,
+        replicas * PartitionQueues.COPIES * state.deliveryBytes());
+    long free = Math.min(service.memory.available(), service.ledDeliveries.available() / replicas);
+    long allowance = state.deliveryBytes() + free / 8;
     engine.setMaxDeliveryBytes(Math.max(SCARCE_MEMORY_BYTES, Math.min(MEMORY_BYTES, allowance)));
   }
 
-  private void charge(long bytes) {
-    service.memory.charge(bytes - chargedBytes);
-    chargedBytes = bytes;
+  private void charge(long localBytes, long bytesOnAllReplicas) {
+    service.memory.charge(localBytes - chargedBytes);
+    chargedBytes = localBytes;
+    service.ledDeliveries.charge(bytesOnAllReplicas - chargedOnAllReplicas);
+    chargedOnAllReplicas = bytesOnAllReplicas;
   }
 
   private void step() {
@@ -482,7 +491,7 @@ final class Dispatcher {
     if (engine != null) {
       engine.close();
     }
-    charge(0);
+    charge(0, 0);
     owner.reconcileLater();
   }
 

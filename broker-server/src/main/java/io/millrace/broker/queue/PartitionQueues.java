@@ -191,7 +191,7 @@ final class PartitionQueues implements PartitionExtension {
       dispatchers.keySet().forEach(id -> stopDispatcher(id, notLeader));
     } else if (term != 0 && metadata.index() >= minMetadataIndex) {
       Map<Long, QueueInfo> defined = definitions(metadata);
-      defined.values().forEach(queue -> ensureRunning(queue, term));
+      defined.values().forEach(queue -> ensureRunning(queue, term, metadata));
       // A queue's id is the metadata index of its creation, so a higher id is merely not known yet.
       Stream.concat(queueIds().stream(), dispatchers.keySet().stream())
           .distinct()
@@ -200,12 +200,13 @@ final class PartitionQueues implements PartitionExtension {
     }
   }
 
-  private void ensureRunning(QueueInfo queue, long term) {
+  private void ensureRunning(QueueInfo queue, long term, MetadataState metadata) {
     Dispatcher current = dispatchers.get(queue.getId());
     if (current == null || !current.isRunningIn(term)) {
       stopDispatcher(
           queue.getId(), new PartitionError(ErrorCode.NOT_READY, "a new term has begun"));
-      Dispatcher dispatcher = new Dispatcher(queue, service, this, term);
+      int replicas = metadata.topic(queue.getTopic()).partition(0).replicas().size();
+      Dispatcher dispatcher = new Dispatcher(queue, replicas, service, this, term);
       dispatchers.put(queue.getId(), dispatcher);
       dispatcher.start();
     }

@@ -41,6 +41,18 @@ public final class QueueService implements AutoCloseable {
   /** The heap for replicated states and for the leaders' copies and indexes. */
   final ByteBudget memory;
 
+  /**
+   * The deliveries of the partitions that this broker leads, counted once for each replica. It has
+   * the same limit as {@link #memory}, which learns of other leaders' deliveries only when their
+   * entries are applied here. With that budget alone, three leaders would each spend all of it:
+   *
+   * <pre>
+   * brokers 1, 2 and 3 each see 16 MiB free, and each lease records that take 16 MiB
+   * the entries reach the followers, and each broker holds 48 MiB
+   * </pre>
+   */
+  final ByteBudget ledDeliveries;
+
   /** The heap for leased records that are not yet sent. */
   final ByteBudget responses =
       new ByteBudget(Math.min(64 << 20, Runtime.getRuntime().maxMemory() / 8));
@@ -60,6 +72,7 @@ public final class QueueService implements AutoCloseable {
     this.partitions = partitions;
     clock = network.clock();
     memory = new ByteBudget(config.get(BrokerConfig.QUEUE_MEMORY_BYTES));
+    ledDeliveries = new ByteBudget(memory.limit());
     store = new IndexStore(indexDirectory, config.get(BrokerConfig.QUEUE_INDEX_MEMORY_BYTES));
     deadLetters =
         new DeadLetterWriter(
