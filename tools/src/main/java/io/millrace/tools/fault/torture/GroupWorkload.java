@@ -6,6 +6,8 @@ import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.tools.cli.Waits;
 import io.millrace.tools.fault.Violation;
 import java.time.Duration;
@@ -24,8 +26,15 @@ final class GroupWorkload implements TortureWorkload {
 
   private static final int MAX_MEMBERS = 3;
 
-  private record Member(
-      Consumer<byte[], byte[]> consumer, List<ConsumerRecord<byte[], byte[]>> held) {}
+  private static final class Member {
+    final Consumer<byte[], byte[]> consumer;
+    final List<ConsumerRecord<byte[], byte[]>> held = new ArrayList<>();
+    boolean hasReceived;
+
+    Member(Consumer<byte[], byte[]> consumer) {
+      this.consumer = consumer;
+    }
+  }
 
   private final Context context;
   private final Checker checker;
@@ -50,7 +59,7 @@ final class GroupWorkload implements TortureWorkload {
   }
 
   private void join() {
-    members.add(new Member(context.client().consumer(config), new ArrayList<>()));
+    members.add(new Member(context.client().consumer(config)));
   }
 
   @Override
@@ -62,31 +71,49 @@ final class GroupWorkload implements TortureWorkload {
       } else {
         members
             .remove(random.nextInt(MAX_MEMBERS))
-            .consumer()
+            .consumer
             .close(Duration.ofSeconds(random.nextInt(2)));
       }
     }
-    members.forEach(this::consume);
+    consume();
     return Duration.ofMillis(100);
   }
 
-  private void consume(Member member) {
-    member.held().addAll(member.consumer().poll(Duration.ZERO));
-    if (member.held().isEmpty() || context.random().nextInt(3) > 0) {
+  private void consume() {
+    for (Member member : List.copyOf(members)) {
+      try {
+        member.held.addAll(member.consumer.poll(Duration.ZERO));
+      } catch (MillraceException e) {
+        // The greedy client can fill the memory for groups. That may keep a new member out, but
+        // must not stop a running one.
+        if (e.code() != ErrorCode.LIMIT_EXCEEDED || member.hasReceived) {
+          throw e;
+        }
+        members.remove(member);
+        member.consumer.close(Duration.ZERO);
+        join();
+      }
+      member.hasReceived |= !member.held.isEmpty();
+      process(member);
+    }
+  }
+
+  private void process(Member member) {
+    if (member.held.isEmpty() || context.random().nextInt(3) > 0) {
       return;
     }
     long invoked = System.nanoTime();
-    Collections.shuffle(member.held(), context.random());
+    Collections.shuffle(member.held, context.random());
     int unacknowledged = 0;
-    for (var record : member.held()) {
+    for (var record : member.held) {
       checker.observed(record);
       checker.processed(record.topicPartition(), record.offset());
       // The records of a lost partition no longer count against the limit.
-      if (member.consumer().ack(record)) {
+      if (member.consumer.ack(record)) {
         unacknowledged++;
       }
     }
-    member.held().clear();
+    member.held.clear();
     context.history().completed("consume", unacknowledged + " records", invoked, null);
     int limit = config.prefetch().records();
     checker.check(
@@ -103,10 +130,10 @@ final class GroupWorkload implements TortureWorkload {
         Waits.until(
             Torture.RECOVERY_TIMEOUT,
             () -> {
-              members.forEach(this::consume);
+              consume();
               return RecordWorkload.PARTITIONS.stream().allMatch(checker::isFullyProcessed);
             });
-    List<String> health = members.stream().map(member -> member.consumer().health()).toList();
+    List<String> health = members.stream().map(member -> member.consumer.health()).toList();
     checker.check(
         drained, Violation.UNAVAILABLE, "the group did not receive every record: %s", health);
   }
