@@ -77,6 +77,7 @@ public final class Replica implements RaftGroup {
   private volatile int leader;
   private volatile long leaderTerm;
   private volatile boolean hasLed;
+  private volatile boolean stopping;
   private volatile long copiedUntilNanos = System.nanoTime();
 
   private Replica(
@@ -440,6 +441,7 @@ public final class Replica implements RaftGroup {
 
   /** Stops the node, which writes a final checkpoint if it is healthy, and closes the log. */
   public void stop() {
+    stopping = true;
     context.requests().remove(spec.groupId());
     if (isLeader() || hasLed) {
       members.announceResignation();
@@ -549,6 +551,13 @@ public final class Replica implements RaftGroup {
     } catch (IllegalStateException e) {
       // The node is shutting down and has already failed the callback.
       LOG.debug("{}: {}", name(), e.getMessage());
+    } catch (NullPointerException e) {
+      // A thread can decide on a proposal, stall, and make it after stop() has finished. JRaft has
+      // then cleared its queue, and also the marker by which it recognizes a shutdown.
+      if (!stopping) {
+        throw e;
+      }
+      callback.failed(new ProposalFailure(true, "the replica has stopped"));
     }
   }
 
