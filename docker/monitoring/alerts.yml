@@ -83,13 +83,14 @@ groups:
           summary: "Group {{ $labels.group }} may lose records in {{ $value | humanizeDuration }}"
           description: "Extend the retention of {{ $labels.topic }}, or add consumers."
 
-      # increase() misses the first dead letter if the topic was created for it.
+      # increase() misses the first dead letter if the topic was created for it. max_over_time()
+      # keeps the alert firing if the broker that stored that letter goes down.
       - alert: MillraceDeadLetters
         expr: |
           sum by (topic) (
             increase(millrace_produced_records_total{topic=~".+[.]dlq"}[10m]) > 0
             or (
-              millrace_produced_records_total{topic=~".+[.]dlq"} > 0
+              max_over_time(millrace_produced_records_total{topic=~".+[.]dlq"}[10m]) > 0
               unless millrace_produced_records_total offset 10m
             )
           )
