@@ -36,6 +36,7 @@ import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -159,7 +160,14 @@ class LimitsIT {
 
   /** Takes leases for an hour, and never settles them. */
   private void fillQueueMemory() throws Exception {
-    CLUSTER.succeedWith("job\n".repeat(100_000), "produce", TOPICS.get(0));
+    // Each leader may spend only its share of the budget, so all of them need jobs.
+    try (var producer = client.producer()) {
+      for (int i = 0; i < 100_000; i++) {
+        producer.sendBlocking(
+            ProducerRecord.of(TOPICS.get(0), ("key" + i).getBytes(UTF_8), VALUE),
+            Duration.ofMinutes(1));
+      }
+    }
     fill(
         "queues",
         () -> sendToAll(ApiKind.QUEUE_RECEIVE, generate(5 * PARTITIONS, this::lease), new byte[0]));

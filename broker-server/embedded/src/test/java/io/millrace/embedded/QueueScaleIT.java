@@ -123,11 +123,12 @@ class QueueScaleIT {
         .queues()
         .create(QueueSpec.builder(NAME, NAME).ordered(true).blockKeyOnFailure(true).build())
         .join();
-    for (int i = 0; i <= 1_000_000; i++) {
-      producer.send(ProducerRecord.of(NAME, "stuck", "v" + i));
-    }
+    producer.send(ProducerRecord.of(NAME, "stuck", "v0"));
     try (var consumer = consumer()) {
       consumer.poll(WAIT).get(0).reject("poison").join();
+    }
+    for (int i = 1; i <= 1_000_000; i++) {
+      producer.send(ProducerRecord.of(NAME, "stuck", "v" + i));
     }
     assertOnlyANewRecordIsDelivered(Duration.ZERO);
     assertThat(counts().blocked()).isEqualTo(1_000_000);
