@@ -11,13 +11,17 @@ import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.QueueSpec;
+import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
+import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
+import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.common.TopicPartition;
@@ -39,6 +43,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Checks that brokers keep running on a full disk and recover when space is freed. */
 class FullDiskIT {
@@ -91,6 +97,50 @@ class FullDiskIT {
     }
     cluster.await("free space", () -> tryCreate("after"));
     assertThat(produce("after", 20)).isEqualTo(20);
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  @Tag("faults")
+  void queueAndGroupDrainWithDeadLettersAndWritesResume(boolean completelyFull) throws Exception {
+    try (MillraceClient client = connect()) {
+      client.admin().queues().create(QueueSpec.of("jobs", TOPIC)).get();
+      int records = produceUntilRejected(TOPIC);
+      if (completelyFull) {
+        disks.values().forEach(FullDiskIT::fill);
+        long reserve = DiskSpace.Limits.forDiskOf(DISK_BYTES).reserveBytes();
+        cluster.await(
+            "notice", () -> cluster.ids().stream().allMatch(id -> reserveBytes(id) < reserve));
+      }
+
+      // The group has yet to create its dead-letter topic.
+      var config = ConsumerConfig.builder("billing", TOPIC).build();
+      var partition = new TopicPartition(TOPIC, 0);
+      client.subscribe(config, FullDiskIT::failAtOffset3);
+      cluster.await(
+          "the group's commit",
+          () -> {
+            var committed = client.admin().committedOffsets("billing", List.of(partition)).join();
+            return committed.containsKey(partition) && committed.get(partition).offset() >= records;
+          });
+
+      client
+          .admin()
+          .alterTopic(TOPIC, TopicChange.builder().retention(Duration.ofSeconds(1)).build())
+          .get();
+      client.subscribeQueue(
+          QueueConsumerConfig.builder("jobs").prefetch(500).build(),
+          job -> failAtOffset3(job.record()));
+      assertThat(produce(TOPIC, 20)).isEqualTo(20);
+      assertThat(read(TOPIC + ".jobs.dlq")).isEqualTo(1);
+      assertThat(read(TOPIC + ".billing.dlq")).isEqualTo(1);
+    }
+  }
+
+  private static void failAtOffset3(ConsumerRecord<?, ?> record) {
+    if (record.offset() == 3) {
+      throw new PermanentFailureException("a bad job");
+    }
   }
 
   /** Another process fills the disk completely. */

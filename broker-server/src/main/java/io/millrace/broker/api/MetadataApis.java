@@ -12,6 +12,7 @@ import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.io.DiskSpace;
+import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.AlterTopicRequest;
@@ -93,7 +94,10 @@ public record MetadataApis(
 
   /** Creates a topic, or throws {@link RequestRejectedException} if disk space is low. */
   public CompletableFuture<CreateTopicResponse> createTopic(CreateTopicRequest header) {
-    checkDiskSpace(header.getName());
+    // A consumer group creates its dead-letter topic on first use, and is stuck until it has one.
+    if (!DeadLetterNames.isDeadLetterTopic(header.getName()) || !diskSpace.admitsDeadLetters(0)) {
+      checkDiskSpace(header.getName());
+    }
     return metadata.createTopic(header);
   }
 

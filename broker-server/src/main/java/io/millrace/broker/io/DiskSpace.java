@@ -16,9 +16,9 @@ import org.slf4j.LoggerFactory;
  * CRITICAL  in addition, no checkpoints and only limited replication
  * </pre>
  *
- * <p>Deletions, elections and metadata changes work at every level. They need space too, so a
- * {@code reserve} file holds some back until the level is critical. Part of it is kept for
- * restarting on a full disk.
+ * <p>Deletions, elections, metadata changes, offset commits and dead letters work at every level.
+ * They need space too, so a {@code reserve} file holds some back until the level is critical. Part
+ * of it is kept for restarting on a full disk.
  *
  * <p>Thread-safe, except that only one thread may call {@link #check}.
  */
@@ -141,11 +141,33 @@ public final class DiskSpace {
    * is low on space.
    */
   public boolean admitsReplicated(long bytes) {
-    if (level != Level.CRITICAL) {
-      return true;
-    }
+    return level != Level.CRITICAL || leaves(bytes, limits.controlReserveBytes());
+  }
+
+  /**
+   * Returns whether a leader may append this many bytes of dead letters. Unlike other records, they
+   * may use the space below the low threshold, because writing them is what frees space:
+   *
+   * <pre>
+   * a queue's backlog fills the disk           producers are rejected
+   * a worker drains it, and rejects job 3      job 3 is unfinished until its copy is written
+   * the copy is rejected too                   retention keeps the log from job 3 on, forever
+   * </pre>
+   *
+   * <p>A leader stops them before its followers have to, and before acks and commits stop.
+   */
+  public boolean admitsDeadLetters(int bytes) {
+    return admits(bytes) || leaves(bytes, limits.controlReserveBytes() * 3 / 2);
+  }
+
+  /** Returns whether a leader may append an offset commit. Some space is left for deletions. */
+  public boolean admitsCommits() {
+    return level != Level.CRITICAL || leaves(0, limits.controlReserveBytes() / 2);
+  }
+
+  private boolean leaves(long bytes, long minFreeBytes) {
     try {
-      return disk.usableBytes(directory) - bytes >= limits.controlReserveBytes();
+      return disk.usableBytes(directory) - bytes >= minFreeBytes;
     } catch (IOException e) {
       LOG.warn("Failed to read the free space of {}: {}", directory, e.getMessage());
       return false;

@@ -176,7 +176,7 @@ public final class GroupOffsetManager {
       return malformed(group, problem);
     }
     DiskSpace disk = environment.diskSpace();
-    if (disk.level() == DiskSpace.Level.CRITICAL) {
+    if (!disk.admitsCommits()) {
       String message = "the leader's disk is full (%s bytes free); delete records or add space";
       return partition.id().error(ErrorCode.DISK_FULL, message, disk.freeBytes());
     }

@@ -3,6 +3,7 @@ package io.millrace.broker.partition;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.raft.RaftGroup;
+import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
 import java.util.ArrayDeque;
 import java.util.Collection;
@@ -99,8 +100,9 @@ final class InFlightProposals {
             maxPartitionBytes);
       }
     }
+    boolean deadLetters = DeadLetterNames.isDeadLetterTopic(id.topicName());
     List<Integer> fullVoters = raft.votersLowOnSpace();
-    if (!fullVoters.isEmpty()) {
+    if (!fullVoters.isEmpty() && !deadLetters) {
       // An entry that no majority can store would block all entries after it.
       return id.error(
           ErrorCode.DISK_FULL,
@@ -109,7 +111,7 @@ final class InFlightProposals {
           DISK_REMEDY);
     }
     // The local disk is checked last, because it counts admitted bytes as written.
-    if (!diskSpace.admits(batchBytes)) {
+    if (!(deadLetters ? diskSpace.admitsDeadLetters(batchBytes) : diskSpace.admits(batchBytes))) {
       return id.error(
           ErrorCode.DISK_FULL,
           "the leader's disk is nearly full: %s bytes are free and disk.low.bytes is %s; %s",

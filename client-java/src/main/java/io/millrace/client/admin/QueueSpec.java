@@ -1,6 +1,7 @@
 package io.millrace.client.admin;
 
 import io.millrace.client.internal.util.Checks;
+import io.millrace.common.DeadLetterNames;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -57,7 +58,7 @@ public record QueueSpec(
 
   /** Returns the topic that receives the queue's failed records. */
   public String deadLetterTopic() {
-    return topic + "." + name + ".dlq";
+    return DeadLetterNames.topic(topic, name);
   }
 
   /** Builds a {@link QueueSpec}. Not thread-safe. */

@@ -5,6 +5,7 @@ import io.millrace.client.errors.ErrorListener;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.ConfigProperties;
+import io.millrace.common.DeadLetterNames;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -151,7 +152,7 @@ public final class ConsumerConfig {
 
   /** Returns the name of a group's dead-letter topic for {@code topic}. */
   public static String deadLetterTopic(String topic, String group) {
-    return topic + "." + group + ".dlq";
+    return DeadLetterNames.topic(topic, group);
   }
 
   public String group() {

@@ -1,6 +1,7 @@
 package io.millrace.broker.cluster.metadata;
 
 import io.millrace.broker.state.GroupNames;
+import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.message.QueueFilter;
@@ -53,7 +54,7 @@ public final class QueueRules {
   }
 
   public static String deadLetterTopic(QueueInfo queue) {
-    return queue.getTopic() + "." + queue.getName() + ".dlq";
+    return DeadLetterNames.topic(queue.getTopic(), queue.getName());
   }
 
   /** Returns the number of patterns in all filters together. */

@@ -3,6 +3,7 @@ package io.millrace.client.internal.inspect;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.CommittedOffset;
 import io.millrace.client.admin.ProcessedRange;
+import io.millrace.common.DeadLetterNames;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -12,7 +13,7 @@ import java.util.concurrent.CompletableFuture;
  */
 public final class DeadLetterTopics {
 
-  public static final String SUFFIX = ".dlq";
+  public static final String SUFFIX = DeadLetterNames.SUFFIX;
 
   /** The consumer group whose offsets mark redriven and purged records. */
   public static final String PROGRESS_GROUP = "millrace-dlq";
