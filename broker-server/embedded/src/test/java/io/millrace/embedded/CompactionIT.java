@@ -2,6 +2,7 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.MillraceClient;
@@ -25,9 +26,12 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ExecutionException;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.common.serialization.StringDeserializer;
+import org.apache.kafka.common.serialization.StringSerializer;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
@@ -84,6 +88,36 @@ class CompactionIT {
       assertThatThrownBy(keyless::join).hasMessageContaining("which a compacted topic requires");
       assertThat(before.join().offset()).isZero();
       assertThat(after.join().offset()).isOne();
+    }
+  }
+
+  @Test
+  void recordWithoutAKeyFailsAloneIfTheTopicHasJustBecomeCompacted() {
+    client.admin().createTopic(TopicSpec.builder("altered").partitions(1).build()).join();
+    var config = ProducerConfig.builder().linger(Duration.ofMinutes(1)).build();
+    try (var other = MillraceClient.connect(cluster.bootstrapServers());
+        var producer = other.producer(config, Serdes.string(), Serdes.string())) {
+      producer.send(ProducerRecord.of("altered", "first", "value"));
+      producer.flush();
+      var before = producer.send(ProducerRecord.of("altered", "a", "value"));
+      var keyless = producer.send(ProducerRecord.of("altered", "value"));
+      var after = producer.send(ProducerRecord.of("altered", "b", "value"));
+      var compact = TopicChange.builder().cleanupPolicy(CleanupPolicy.COMPACT).build();
+      client.admin().alterTopic("altered", compact).join();
+      Map<String, Object> settings = Map.of("bootstrap.servers", cluster.kafkaBootstrapServers());
+      try (var probe =
+          new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
+        var record =
+            new org.apache.kafka.clients.producer.ProducerRecord<String, String>(
+                "altered", "probe");
+        cluster.await(
+            "the leader to require keys",
+            () -> catchThrowable(() -> probe.send(record).get()) instanceof ExecutionException);
+      }
+      producer.flush();
+
+      assertThatThrownBy(keyless::join).hasMessageContaining("which a compacted topic requires");
+      assertThat(after.join().offset()).isEqualTo(before.join().offset() + 1);
     }
   }
 

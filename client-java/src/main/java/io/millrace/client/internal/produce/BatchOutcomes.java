@@ -6,6 +6,7 @@ import io.millrace.client.errors.DeliveryTimeoutException;
 import io.millrace.client.errors.RecordTooLargeException;
 import io.millrace.client.internal.admin.Conversions;
 import io.millrace.client.internal.metadata.MetadataCache;
+import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.network.BrokerErrorException;
 import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.CallbackExecutor;
@@ -118,15 +119,13 @@ final class BatchOutcomes {
       fail(batch, new ClientClosedException("the client is closed", outcome(batch)));
       return;
     }
-    if (!isRetriable(code)) {
+    if (!isRetriable(code) && !mayHaveBecomeCompacted(batch, code)) {
       batch.maybeStored |= maybeStored;
       if (code == ErrorCode.PRODUCER_FENCED) {
         queue.producerFenced();
         sender.producerId().invalidate(queue.producerId());
       }
-      if (code == ErrorCode.INVALID_BATCH) {
-        metadata.refreshSoon(); // With current settings, later records are rejected one by one.
-      }
+
       fail(batch, terminal(batch, code, text));
       return;
     }
@@ -176,6 +175,22 @@ final class BatchOutcomes {
       metadata.refreshSoon();
     }
     return after != before;
+  }
+
+  /**
+   * Returns whether a batch may have been rejected for a missing key, because its topic has become
+   * compacted since the records were checked. Failing the batch would fail its valid records too.
+   * So it is retried until new metadata makes {@link RouteResolver} check each record again.
+   */
+  private boolean mayHaveBecomeCompacted(ProducerBatch batch, ErrorCode code) {
+    boolean hasNeighbours = batch.hasKeylessRecord && batch.recordCount() > 1;
+    if (code != ErrorCode.INVALID_BATCH || !hasNeighbours || batch.maybeStored) {
+      return false;
+    }
+    batch.invalidSinceNanos = Math.min(batch.invalidSinceNanos, Ticks.now());
+    TopicView topic = metadata.view().topic(batch.queue.topic());
+    return !metadata.isRefreshedSince(batch.invalidSinceNanos)
+        || (topic != null && topic.requiresKeys());
   }
 
   /** Only a leader returns these errors, so a metadata refresh would not help. */

@@ -1,6 +1,7 @@
 package io.millrace.client.internal.produce;
 
 import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.MillraceException;
@@ -44,6 +45,9 @@ final class ProducerBatch {
   private long neededBytes;
   private long reservedBytes;
 
+  /** True if some record has no key. */
+  boolean hasKeylessRecord;
+
   /** True once the batch accepts no more records. Guarded by the queue's lock. */
   boolean full;
 
@@ -59,6 +63,9 @@ final class ProducerBatch {
 
   /** True once the result has been passed to the callback thread. */
   boolean completed;
+
+  /** When a leader first rejected the batch as invalid. */
+  long invalidSinceNanos = Ticks.NEVER;
 
   /** True once an attempt has ended with an unknown outcome. */
   boolean maybeStored;
@@ -117,6 +124,7 @@ final class ProducerBatch {
     if (record.partition() != null) {
       pinned.set(futures.size());
     }
+    hasKeylessRecord |= record.key() == null;
     futures.add(future);
     return true;
   }

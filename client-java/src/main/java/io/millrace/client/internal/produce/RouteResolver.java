@@ -22,7 +22,8 @@ import java.util.Map;
  *
  * <p>When a topic grows, its old partitions reject new batches but still acknowledge duplicates.
  * Batches with an unknown outcome are therefore retried there. Once none is left, all remaining
- * records are routed again with the new partition count.
+ * records are routed again with the new partition count. The same happens when a topic becomes
+ * compacted, so that its records without a key fail one by one.
  */
 final class RouteResolver {
 
@@ -126,7 +127,7 @@ final class RouteResolver {
       fail(route, "topic '" + route.topic() + "' was deleted");
       return true;
     }
-    if (view.partitions() > queues.length) {
+    if (route.isOutdatedBy(view)) {
       if (!Arrays.stream(queues).allMatch(queue -> queue.state.canReroute())) {
         return false;
       }
@@ -156,7 +157,7 @@ final class RouteResolver {
 
   /**
    * Retires the routes of deleted topics, including topics recreated under the same name, and
-   * suspends those of grown topics.
+   * suspends the outdated ones.
    */
   void checkTopics(List<PartitionQueue> active) {
     ClusterView view = metadata.view();
@@ -171,7 +172,7 @@ final class RouteResolver {
         TopicView topic = view.topic(route.topic());
         if (route.resolved() != null && topic == null) {
           fail(route, "topic '" + route.topic() + "' was deleted");
-        } else if (topic != null && topic.partitions() > route.queues().length) {
+        } else if (topic != null && route.isOutdatedBy(topic)) {
           route.suspend(sender::register);
         }
       }

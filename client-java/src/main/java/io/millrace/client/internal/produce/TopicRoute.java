@@ -52,6 +52,7 @@ final class TopicRoute {
   private volatile long suspendedNanos;
 
   private PartitionQueue[] queues = {};
+  private boolean queuesRequireKeys;
 
   private volatile int sticky = -1;
 
@@ -105,12 +106,20 @@ final class TopicRoute {
     }
   }
 
+  /**
+   * Returns whether the batched records must be checked and routed again, because the topic has
+   * grown or its need for keys has changed. Sender thread only.
+   */
+  boolean isOutdatedBy(TopicView view) {
+    return view.partitions() > queues.length || view.requiresKeys() != queuesRequireKeys;
+  }
+
   long suspendedNanos() {
     return suspendedNanos;
   }
 
   /**
-   * Creates the partition queues, or replaces them if the topic has grown. Waiting records are
+   * Creates the partition queues, or replaces them if they are outdated. Waiting records are
    * appended before other threads can see the queues, which preserves their order.
    */
   synchronized void resolve(
@@ -118,7 +127,7 @@ final class TopicRoute {
       ProducerConfig config,
       MemoryBudget budget,
       BiConsumer<Resolved, Waiting> append) {
-    if (view.partitions() > queues.length) {
+    if (isOutdatedBy(view)) {
       unpackQueues();
       createQueues(view, config, budget);
     }
@@ -154,6 +163,7 @@ final class TopicRoute {
       long maxBytes = (long) view.maxRecordBytes() + BatchValidator.OVERHEAD_BYTES;
       batchBytes = (int) Math.max(MIN_BATCH_BYTES, Math.min(batchBytes, maxBytes));
     }
+    queuesRequireKeys = view.requiresKeys();
     queues = new PartitionQueue[view.partitions()];
     for (int p = 0; p < queues.length; p++) {
       queues[p] =
