@@ -8,6 +8,7 @@ import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailureHeaders;
@@ -20,19 +21,25 @@ import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.internal.inspect.DeadLetterTopics;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.ExitCodes;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
+import java.util.Random;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests the dlq, where and consume --group commands against a broker process. */
 class DlqIT {
@@ -249,6 +256,79 @@ class DlqIT {
         .satisfies(end -> assertThat(end.offset()).isEqualTo(1));
   }
 
+  @ParameterizedTest
+  @CsvSource({"1024, false", "1048576, true", "16777216, false"})
+  void recordAtTheSizeLimitMakesTheRoundTripTwice(int limit, boolean queue) {
+    String topic = "limit" + limit;
+    client
+        .admin()
+        .createTopic(TopicSpec.builder(topic).replicas(1).maxRecordBytes(limit).build())
+        .join();
+    byte[] value = new byte[limit];
+    new Random(1).nextBytes(value);
+    try (Producer<byte[], byte[]> producer = client.producer()) {
+      producer.send(ProducerRecord.of(topic, value)).join();
+    }
+    List<Boolean> intact = new CopyOnWriteArrayList<>();
+    RecordHandler<byte[], byte[]> handler =
+        record -> {
+          intact.add(Arrays.equals(record.value(), value));
+          if (intact.size() < 3) {
+            throw new PermanentFailureException("\u20ac".repeat(5000));
+          }
+        };
+    if (queue) {
+      client.admin().queues().create(QueueSpec.of("q", topic)).join();
+    }
+    String letters = topic + (queue ? ".q.dlq" : ".g.dlq");
+    Runnable close =
+        queue
+            ? client.subscribeQueue(
+                    QueueConsumerConfig.builder("q").build(), job -> handler.handle(job.record()))
+                ::close
+            : consumer(topic, handler)::close;
+    for (long trip = 1; trip <= 2; trip++) {
+      long expected = trip;
+      var partition = new TopicPartition(letters, 0);
+      await()
+          .ignoreExceptions()
+          .until(
+              () ->
+                  client
+                          .admin()
+                          .listOffsets(List.of(partition), OffsetSpec.latest())
+                          .join()
+                          .get(partition)
+                          .offset()
+                      == expected);
+      cluster.succeed("dlq", "redrive", letters);
+    }
+    await().until(() -> intact.size() == 3);
+    close.run();
+    assertThat(intact).containsOnly(true);
+  }
+
+  @Test
+  void letterThatCannotBeRedrivenIsReportedAndDoesNotBlockTheNext() {
+    cluster.succeed("topic", "create", "tiny", "--max-record-bytes", "1024");
+    cluster.succeed("topic", "create", "tiny.g.dlq");
+    var headers =
+        new FailureHeaders("tiny", 0, 0, 0, "g", 1, FailureKind.PERMANENT, null, null, 0, 0);
+    byte[] noise = new byte[100_000];
+    new Random(1).nextBytes(noise);
+    // The zeros fit when they are compressed, which is how a Kafka producer could have sent them.
+    try (Producer<byte[], byte[]> producer = client.producer()) {
+      for (byte[] value : List.of(noise, new byte[100_000], new byte[1])) {
+        producer.send(
+            ProducerRecord.<byte[], byte[]>of("tiny.g.dlq", value)
+                .withHeaders(headers.addTo(List.of())));
+      }
+    }
+    assertThat(cluster.fail("dlq", "redrive", "tiny.g.dlq"))
+        .contains("tiny.g.dlq/0/0", "exceeds the topic's limit", "1 dead letter could not");
+    assertThat(cluster.succeed("consume", "tiny", "--format", "%o").out()).isEqualTo("0\n1\n");
+  }
+
   @Test
   void redriveRejectsAForgedOrigin() {
     cluster.succeed("topic", "create", "payroll", "--partitions", "1");
@@ -323,7 +403,9 @@ class DlqIT {
         .createTopic(TopicSpec.builder("large.g.dlq").maxRecordBytes(1_024).build())
         .join();
     try (Producer<byte[], byte[]> producer = client.producer()) {
-      producer.send(ProducerRecord.of("large", null, new byte[4_096]));
+      byte[] noise = new byte[100_000];
+      new Random(1).nextBytes(noise);
+      producer.send(ProducerRecord.of("large", null, noise));
     }
     assertThat(cluster.fail("consume", "large", "--group", "g", "--fail-rate", "100%"))
         .contains("offset 0 of large-0 cannot be copied to large.g.dlq");

@@ -101,22 +101,6 @@ public record FailureHeaders(
     return FailureKind.UNKNOWN;
   }
 
-  /** Returns a copy without the reason and the stack trace. */
-  public FailureHeaders withoutDetails() {
-    return new FailureHeaders(
-        originTopic,
-        originPartition,
-        originOffset,
-        originTimestampMillis,
-        group,
-        attempts,
-        kind,
-        null,
-        null,
-        firstFailureMillis,
-        lastFailureMillis);
-  }
-
   /** Returns the given headers without any failure headers. */
   public static List<Header> without(List<Header> headers) {
     return headers.stream().filter(h -> !NAMES.contains(h.key())).toList();

@@ -2,8 +2,12 @@ package io.millrace.protocol.batch;
 
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.FailureHeaderNames;
+import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
+import io.millrace.common.QueueHeaders;
 import java.nio.ByteBuffer;
+import java.util.List;
 
 /**
  * Validates a produced batch before the leader appends it, like Kafka's {@code LogValidator}. An
@@ -16,8 +20,18 @@ public final class BatchValidator {
   /** How far a batch may exceed its topic's maximum record size, to allow for framing. */
   public static final int OVERHEAD_BYTES = 128;
 
+  /**
+   * How much further a dead letter or a redriven record may exceed the limit. Without this, a
+   * record at the limit could not make the round trip, because each copy gets more headers. The
+   * allowance also covers the growth of incompressible data under gzip.
+   */
+  static final int COPY_ALLOWANCE_BYTES = 32 << 10;
+
   /** Above the largest batch that the producer builds, and below the consumer's default limit. */
-  static final int MAX_DECOMPRESSED_BYTES = 20 << 20;
+  private static final int MAX_ORIGINAL_DECOMPRESSED_BYTES = 20 << 20;
+
+  /** The most that any stored batch decompresses to. */
+  static final int MAX_DECOMPRESSED_BYTES = MAX_ORIGINAL_DECOMPRESSED_BYTES + COPY_ALLOWANCE_BYTES;
 
   /** A control or transactional bit from a client would forge a broker command. */
   private static final int CLIENT_ATTRIBUTES = BatchHeader.CODEC_MASK;
@@ -56,14 +70,8 @@ public final class BatchValidator {
    */
   public static BatchHeader validate(ByteBuffer batch, int maxBytes, Limits limits)
       throws InvalidBatchException {
-    if (batch.remaining() > maxBytes) {
-      throw new InvalidBatchException(
-          ErrorCode.RECORD_TOO_LARGE,
-          "batch of "
-              + batch.remaining()
-              + " bytes exceeds the topic's limit of "
-              + maxBytes
-              + "; send smaller batches or raise the topic's max record bytes");
+    if (batch.remaining() - COPY_ALLOWANCE_BYTES > maxBytes) {
+      throw tooLarge(batch, maxBytes);
     }
     BatchHeader header = BatchChecks.header(batch);
     BatchChecks.crc(batch);
@@ -72,23 +80,54 @@ public final class BatchValidator {
     checkTimestamps(header, limits);
     checkProducer(header);
     long maxTimestamp;
+    int decompressedBytes;
     try {
-      maxTimestamp =
-          checkRecords(
-              header,
-              Codecs.decompress(header, BatchChecks.records(batch), MAX_DECOMPRESSED_BYTES),
-              limits);
+      ByteBuffer records =
+          Codecs.decompress(header, BatchChecks.records(batch), MAX_DECOMPRESSED_BYTES);
+      decompressedBytes = records.remaining();
+      maxTimestamp = checkRecords(header, records, limits);
     } catch (InvalidBatchException e) {
       throw invalid(e.getMessage());
     } catch (MillraceException e) {
       throw new InvalidBatchException(
           e.code(), "the broker cannot validate the batch: " + e.getMessage());
     }
+    if (batch.remaining() > maxBytes && !isSingleCopy(header, batch)) {
+      throw tooLarge(batch, maxBytes);
+    }
+    if (decompressedBytes > MAX_ORIGINAL_DECOMPRESSED_BYTES && !isSingleCopy(header, batch)) {
+      throw invalid(
+          "the batch decompresses to %d bytes, and the limit is %d; send smaller batches"
+              .formatted(decompressedBytes, MAX_ORIGINAL_DECOMPRESSED_BYTES));
+    }
     if (maxTimestamp == header.maxTimestamp()) {
       return header;
     }
     checkTimestamp("max timestamp", maxTimestamp, limits);
     return fillMaxTimestamp(batch.slice(), maxTimestamp);
+  }
+
+  /** Returns whether the headers mark a record as a dead letter, or as redriven from one. */
+  public static boolean isCopy(List<Header> headers) {
+    return headers.stream()
+        .map(Header::key)
+        .anyMatch(
+            name ->
+                name.equals(FailureHeaderNames.ORIGIN_TOPIC)
+                    || name.equals(QueueHeaders.REDRIVE_GROUP));
+  }
+
+  private static boolean isSingleCopy(BatchHeader header, ByteBuffer batch)
+      throws InvalidBatchException {
+    return header.recordCount() == 1
+        && isCopy(BatchReader.records(batch.duplicate(), MAX_DECOMPRESSED_BYTES).get(0).headers());
+  }
+
+  private static InvalidBatchException tooLarge(ByteBuffer batch, int maxBytes) {
+    return new InvalidBatchException(
+        ErrorCode.RECORD_TOO_LARGE,
+        "batch of %d bytes exceeds the topic's limit of %d; send smaller batches or raise the topic's max record bytes"
+            .formatted(batch.remaining(), maxBytes));
   }
 
   /** The time index needs the field, but some Kafka clients, such as older Sarama, leave it out. */

@@ -192,7 +192,7 @@ class BatchValidatorTest {
         TestBatches.build(codec, List.of(new TestBatches.Input(0, null, zeros, List.of())));
     InvalidBatchException e = rejected(batch, batch.remaining());
     assertThat(e.code()).isEqualTo(ErrorCode.INVALID_BATCH);
-    assertThat(e).hasMessageContaining("exceed the limit of 20971520 bytes after decompression");
+    assertThat(e).hasMessageContaining("exceed the limit of 21004288 bytes after decompression");
   }
 
   private static InvalidBatchException rejected(ByteBuffer batch, int maxBytes) {

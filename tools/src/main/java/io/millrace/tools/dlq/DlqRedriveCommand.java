@@ -2,8 +2,10 @@ package io.millrace.tools.dlq;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
+import io.millrace.client.internal.inspect.Formats;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.UsageException;
@@ -85,6 +87,7 @@ final class DlqRedriveCommand implements Callable<Integer> {
       fields.put("topic", topic);
       fields.put("redriven", result.sent());
       fields.put("failedAgain", result.returned());
+      fields.put("skipped", result.skipped());
       fields.put("stopped", result.stopped());
       List<String> emptyGroups = result.sent() == 0 ? List.of() : emptyGroups(client, result);
       fields.put("groupsWithoutMembers", emptyGroups);
@@ -99,6 +102,11 @@ final class DlqRedriveCommand implements Callable<Integer> {
                     + ": group "
                     + String.join(", ", emptyGroups)
                     + " has no members; start a consumer to process them");
+      }
+      if (result.skipped() > 0) {
+        throw new CommandException(
+            "%s could not be redriven, starting with %s. Inspect what is left with 'dlq show', and remove it with 'dlq purge'",
+            Formats.count(result.skipped(), "dead letter"), result.firstSkipped());
       }
       return result.stopped() ? ExitCodes.FAILED : ExitCodes.OK;
     }
@@ -124,16 +132,22 @@ final class DlqRedriveCommand implements Callable<Integer> {
       throws InterruptedException {
     Map<String, Object> targets = new TreeMap<>();
     long[] count = {0};
+    long[] forged = {0};
     letters.forEachOpen(
         plan.selection(),
         letter -> {
-          count[0]++;
-          targets.merge(redrive.target(letter), 1L, (a, b) -> (Long) a + (Long) b);
+          if (redrive.isForged(letter)) {
+            forged[0]++;
+          } else {
+            count[0]++;
+            targets.merge(redrive.target(letter), 1L, (a, b) -> (Long) a + (Long) b);
+          }
           return true;
         });
     Map<String, Object> fields = new LinkedHashMap<>();
     fields.put("topic", letters.topic());
     fields.put("wouldRedrive", count[0]);
+    fields.put("wouldSkip", forged[0]);
     targets.forEach((target, letterCount) -> fields.put("to " + target, letterCount));
     context.output().fields(fields);
   }

@@ -7,6 +7,7 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.Reader;
+import io.millrace.client.errors.RecordTooLargeException;
 import io.millrace.client.internal.inspect.DeadLetterTopics;
 import io.millrace.client.internal.inspect.Formats;
 import io.millrace.client.internal.util.TextHeaders;
@@ -14,6 +15,7 @@ import io.millrace.client.producer.MessageIds;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.common.Compression;
 import io.millrace.common.FailureHeaderNames;
 import io.millrace.common.Header;
 import io.millrace.common.TopicPartition;
@@ -36,7 +38,8 @@ import java.util.TreeSet;
  * acknowledged. After a crash, the next run may resend a few.
  *
  * <p>Each record carries the id of this run. The run counts that id in the dead-letter topic, and
- * stops if too many records fail again. Not thread-safe.
+ * stops if too many records fail again. A dead letter that cannot be sent back is reported and
+ * stays open, and the run continues. Not thread-safe.
  */
 final class Redrive {
 
@@ -63,15 +66,24 @@ final class Redrive {
   /**
    * The outcome of a run.
    *
+   * @param skipped the dead letters that could not be sent back
+   * @param firstSkipped the first of those, with the reason
    * @param stopped whether too many records failed again
    * @param targets the topics that received records
    * @param groups the groups that the records belong to
    */
   record Result(
-      long sent, long returned, boolean stopped, Set<String> targets, Set<String> groups) {}
+      long sent,
+      long returned,
+      long skipped,
+      String firstSkipped,
+      boolean stopped,
+      Set<String> targets,
+      Set<String> groups) {}
 
   private final MillraceClient client;
   private final DeadLetters letters;
+  private final DeadLetters.Marker marker;
   private final Plan plan;
   private final Duration timeout;
   private final String run = MessageIds.next().toString();
@@ -80,47 +92,42 @@ final class Redrive {
   private Reader<byte[], byte[]> watch;
   private long sent;
   private long returned;
+  private long skipped;
+  private String firstSkipped = "";
+  private long markedNanos = System.nanoTime();
   private boolean stopped;
 
   Redrive(MillraceClient client, DeadLetters letters, Plan plan, Duration timeout) {
     this.client = client;
     this.letters = letters;
+    this.marker = letters.marker();
     this.plan = plan;
     this.timeout = timeout;
   }
 
   Result run(Progress progress) throws InterruptedException {
-    try (Producer<byte[], byte[]> producer =
-            client.producer(ProducerConfig.builder().linger(Duration.ZERO).build());
+    // The original topic may have accepted a record that fits its limit only when it is compressed.
+    var config = ProducerConfig.builder().linger(Duration.ZERO).compression(Compression.GZIP);
+    try (Producer<byte[], byte[]> producer = client.producer(config.build());
         Reader<byte[], byte[]> reader = client.reader()) {
       watch = reader;
       watchFromNow();
       Throttler throttler = new Throttler(plan.ratePerSecond());
-      DeadLetters.Marker marker = letters.marker();
-      long[] markedNanos = {System.nanoTime()};
-      long[] unmarked = {0};
       try {
         letters.forEachOpen(
             plan.selection(),
             letter -> {
               marker.checkCanMark(letter);
               throttler.await();
-              ProducerRecord<byte[], byte[]> copy = copy(letter);
-              if (targets.add(copy.topic())) {
-                requireNotCompacted(copy.topic());
-              }
-              Calls.await(producer.send(copy), timeout);
-              FailureHeaders headers = FailureHeaders.of(letter);
-              if (headers != null && headers.group() != null) {
-                groups.add(headers.group());
-              }
-              marker.add(letter);
-              sent++;
-              long now = System.nanoTime();
-              if (++unmarked[0] >= MARK_EVERY || now - markedNanos[0] >= MARK_NANOS) {
-                marker.store();
-                unmarked[0] = 0;
-                markedNanos[0] = now;
+              String problem = send(producer, letter);
+              if (problem == null) {
+                markAsSent(letter);
+              } else {
+                String text =
+                    "%s/%s/%s: %s"
+                        .formatted(letter.topic(), letter.partition(), letter.offset(), problem);
+                firstSkipped = skipped++ == 0 ? text : firstSkipped;
+                progress.step("skipped " + text);
               }
               countReturned(0);
               if (progress.due()) {
@@ -138,7 +145,40 @@ final class Redrive {
       }
       progress.clear();
     }
-    return new Result(sent, returned, stopped, targets, groups);
+    return new Result(sent, returned, skipped, firstSkipped, stopped, targets, groups);
+  }
+
+  /**
+   * Sends one dead letter back. Returns null on success, or else what is wrong with this record. A
+   * failure that the next record would have too is thrown.
+   */
+  private String send(Producer<byte[], byte[]> producer, ConsumerRecord<byte[], byte[]> letter)
+      throws InterruptedException {
+    if (isForged(letter)) {
+      return "its headers name another topic or group, so it may be forged";
+    }
+    ProducerRecord<byte[], byte[]> copy = copy(letter);
+    if (targets.add(copy.topic())) {
+      requireNotCompacted(copy.topic());
+    }
+    try {
+      Calls.await(producer.send(copy), timeout);
+      return null;
+    } catch (RecordTooLargeException e) {
+      return e.getMessage();
+    }
+  }
+
+  private void markAsSent(ConsumerRecord<byte[], byte[]> letter) throws InterruptedException {
+    FailureHeaders headers = FailureHeaders.of(letter);
+    if (headers != null && headers.group() != null) {
+      groups.add(headers.group());
+    }
+    marker.add(letter);
+    if (++sent % MARK_EVERY == 0 || System.nanoTime() - markedNanos >= MARK_NANOS) {
+      marker.store();
+      markedNanos = System.nanoTime();
+    }
   }
 
   private void requireNotCompacted(String topic) throws InterruptedException {
@@ -150,19 +190,20 @@ final class Redrive {
   }
 
   /**
-   * Returns the topic to which a dead letter is sent. Consumers can forge its headers, so they must
-   * match the dead-letter topic. Otherwise a consumer could write wherever the operator can.
+   * Returns whether a dead letter's headers do not match its topic. Consumers write these headers,
+   * so without this check they could make an operator write to any topic.
    */
+  boolean isForged(ConsumerRecord<byte[], byte[]> letter) {
+    FailureHeaders headers = FailureHeaders.of(letter);
+    return headers != null
+        && !ConsumerConfig.deadLetterTopic(headers.originTopic(), headers.group())
+            .equals(letters.topic());
+  }
+
+  /** Returns the topic to which a dead letter is sent, unless it is forged. */
   String target(ConsumerRecord<byte[], byte[]> letter) {
     FailureHeaders headers = FailureHeaders.of(letter);
     if (headers != null) {
-      String expected = ConsumerConfig.deadLetterTopic(headers.originTopic(), headers.group());
-      if (!expected.equals(letters.topic())) {
-        throw new CommandException(
-            "the headers of %s/%s/%s name another topic or group, so it may be forged; inspect it"
-                + " with 'dlq show' and remove it with 'dlq purge'",
-            letter.topic(), letter.partition(), letter.offset());
-      }
       return headers.originTopic();
     }
     String name = letters.topic();

@@ -10,8 +10,10 @@ import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.group.PendingRecord;
 import io.millrace.client.internal.util.Futures;
 import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
+import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.time.Duration;
@@ -19,7 +21,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
-import java.util.function.Supplier;
+import java.util.function.Function;
 
 /**
  * Writes copies of failed records to dead-letter topics. A missing topic is created with the
@@ -29,20 +31,20 @@ import java.util.function.Supplier;
  */
 public final class FailurePublisher {
 
-  /** Added to the original topic's record size limit, to fit the failure headers. */
-  private static final int HEADER_ALLOWANCE_BYTES = 32 << 10;
-
+  /** The highest limit that a topic can have. A copy may compress less well than its original. */
   private static final int MAX_RECORD_BYTES = 16 << 20;
 
   private final ClientContext context;
   private final Admin admin;
-  private final Supplier<Producer<byte[], byte[]>> producerFactory;
+  private final Function<ProducerConfig, Producer<byte[], byte[]>> producerFactory;
   private final Map<String, CompletableFuture<?>> topics = new ConcurrentHashMap<>();
   private Producer<byte[], byte[]> producer;
   private boolean closed;
 
   public FailurePublisher(
-      ClientContext context, Admin admin, Supplier<Producer<byte[], byte[]>> producerFactory) {
+      ClientContext context,
+      Admin admin,
+      Function<ProducerConfig, Producer<byte[], byte[]>> producerFactory) {
     this.context = context;
     this.admin = admin;
     this.producerFactory = producerFactory;
@@ -56,11 +58,6 @@ public final class FailurePublisher {
     CompletableFuture.completedFuture(topic)
         .thenCompose(name -> topics.computeIfAbsent(name, key -> ensureExists(name, originTopic)))
         .thenCompose(exists -> send(topic, source.record(), headers))
-        .exceptionallyCompose(
-            error ->
-                hasCode(error, ErrorCode.RECORD_TOO_LARGE)
-                    ? send(topic, source.record(), headers.withoutDetails())
-                    : CompletableFuture.failedFuture(error))
         .whenComplete(
             (metadata, error) -> {
               if (error != null) {
@@ -84,7 +81,9 @@ public final class FailurePublisher {
       throw context.closedError("consumer");
     }
     if (producer == null) {
-      producer = producerFactory.get();
+      // The original topic may have accepted a record that fits only when it is compressed.
+      producer =
+          producerFactory.apply(ProducerConfig.builder().compression(Compression.GZIP).build());
     }
     return producer;
   }
@@ -118,8 +117,7 @@ public final class FailurePublisher {
             .partitions(origin.partitions().size())
             .replicas(origin.replicas())
             .fsync(origin.fsync())
-            .maxRecordBytes(
-                Math.min(MAX_RECORD_BYTES, origin.maxRecordBytes() + HEADER_ALLOWANCE_BYTES));
+            .maxRecordBytes(MAX_RECORD_BYTES);
     return origin.fsync() == FsyncPolicy.INTERVAL
         ? spec.fsyncInterval(origin.fsyncInterval()).build()
         : spec.build();
