@@ -32,12 +32,6 @@
       <artifactId>scram-client</artifactId>
       <version>${scram.version}</version>
     </dependency>
-    <!-- Only for JsonSerde. -->
-    <dependency>
-      <groupId>com.fasterxml.jackson.core</groupId>
-      <artifactId>jackson-databind</artifactId>
-      <optional>true</optional>
-    </dependency>
     <!-- Only for ClientMetrics. -->
     <dependency>
       <groupId>io.micrometer</groupId>
@@ -47,6 +41,11 @@
     <dependency>
       <groupId>ch.qos.logback</groupId>
       <artifactId>logback-classic</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>com.fasterxml.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
       <scope>test</scope>
     </dependency>
     <!-- Test oracle for the partitioner. It also brings the codecs. -->

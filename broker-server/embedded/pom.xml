@@ -27,11 +27,6 @@
       <groupId>io.millrace</groupId>
       <artifactId>millrace-kafka</artifactId>
     </dependency>
-    <!-- For queue groups. It cannot be relocated, because its native code refers to class names. -->
-    <dependency>
-      <groupId>org.rocksdb</groupId>
-      <artifactId>rocksdbjni</artifactId>
-    </dependency>
     <!-- Relocated with SLF4J itself, so the brokers stay out of the application's log. -->
     <dependency>
       <groupId>org.slf4j</groupId>
@@ -84,6 +79,12 @@
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>tools.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
+      <version>3.3.0</version>
       <scope>test</scope>
     </dependency>
   </dependencies>
@@ -216,6 +217,13 @@
             <relocation>
               <pattern>META-INF.resources</pattern>
               <shadedPattern>io.millrace.embedded.shaded.resources</shadedPattern>
+            </relocation>
+            <!-- RocksDB is left out, because it cannot be relocated and would displace the
+                 application's own version. This keeps the brokers from finding that version, so
+                 their queue index stays on the heap. -->
+            <relocation>
+              <pattern>org.rocksdb</pattern>
+              <shadedPattern>io.millrace.embedded.absent.org.rocksdb</shadedPattern>
             </relocation>
             <relocation>
               <pattern>com.ongres</pattern>

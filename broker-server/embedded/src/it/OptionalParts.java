@@ -14,7 +14,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Uses the Kafka listener, RocksDB, the HTTP port, TLS and SCRAM from the published jars. */
+/** Uses the Kafka listener, a queue index, the HTTP port, TLS and SCRAM from the published jars. */
 public class OptionalParts {
   public static void main(String[] args) throws Exception {
     try (var cluster = EmbeddedCluster.builder().brokers(1).kafka().http().start();

@@ -4,25 +4,9 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.Deque;
 import java.util.List;
 import java.util.function.Predicate;
-import org.rocksdb.AbstractNativeReference;
-import org.rocksdb.BlockBasedTableConfig;
-import org.rocksdb.BloomFilter;
-import org.rocksdb.IndexType;
-import org.rocksdb.InfoLogLevel;
-import org.rocksdb.LRUCache;
-import org.rocksdb.NativeLibraryLoader;
-import org.rocksdb.Options;
-import org.rocksdb.ReadOptions;
-import org.rocksdb.RocksDB;
-import org.rocksdb.RocksDBException;
-import org.rocksdb.RocksIterator;
-import org.rocksdb.Slice;
-import org.rocksdb.WriteOptions;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -38,25 +22,20 @@ final class IndexStore implements AutoCloseable {
 
   private static final Logger LOG = LoggerFactory.getLogger(IndexStore.class);
 
-  private static final int BLOOM_BITS_PER_KEY = 10;
-  private static final int MAX_OPEN_FILES = 128;
-
   private final Path directory;
-  private final long bufferBytes;
-  private final Deque<AbstractNativeReference> resources = new ArrayDeque<>();
-  private RocksDB database;
-  private WriteOptions unlogged;
+  private final long memoryBytes;
+  private SortedRows database;
   private long lastTableId;
   private boolean closed;
 
   private interface Operation<T> {
-    T run() throws RocksDBException, IOException;
+    T run() throws IOException;
   }
 
   /** Creates a store in a directory whose parent exists. */
   IndexStore(Path directory, long memoryBytes) {
     this.directory = directory;
-    this.bufferBytes = memoryBytes / 3; // The block cache and two memtables.
+    this.memoryBytes = memoryBytes;
   }
 
   synchronized Table newTable() {
@@ -69,7 +48,7 @@ final class IndexStore implements AutoCloseable {
     private final long id;
 
     /** The database that has this table's rows, or null before the first write. */
-    private RocksDB owner;
+    private SortedRows owner;
 
     private Table(long id) {
       this.id = id;
@@ -84,7 +63,7 @@ final class IndexStore implements AutoCloseable {
     void put(long[] key, long... value) {
       access(
           () -> {
-            database.put(unlogged, encode(id, key), encode(id, value));
+            database.put(encode(id, key), encode(id, value));
             return null;
           });
     }
@@ -92,7 +71,7 @@ final class IndexStore implements AutoCloseable {
     void delete(long... key) {
       access(
           () -> {
-            database.delete(unlogged, encode(id, key));
+            database.delete(encode(id, key));
             return null;
           });
     }
@@ -102,20 +81,14 @@ final class IndexStore implements AutoCloseable {
       return access(
           () -> {
             List<long[]> keys = new ArrayList<>();
-            try (Slice end = new Slice(encode(id + 1));
-                ReadOptions options = new ReadOptions().setIterateUpperBound(end);
-                RocksIterator rows = database.newIterator(options)) {
-              for (rows.seek(encode(id, from));
-                  rows.isValid() && keys.size() < maxKeys;
-                  rows.next()) {
-                long[] key = decode(rows.key());
-                keys.add(key);
-                if (!proceed.test(key)) {
-                  break;
-                }
-              }
-              rows.status(); // Otherwise corruption would look like the end of the table.
-            }
+            database.scan(
+                encode(id, from),
+                encode(id + 1),
+                row -> {
+                  long[] key = decode(row);
+                  keys.add(key);
+                  return proceed.test(key) && keys.size() < maxKeys;
+                });
             return keys;
           });
     }
@@ -127,11 +100,11 @@ final class IndexStore implements AutoCloseable {
         }
         try {
           if (database == null) {
-            open();
+            database = open();
           }
           owner = database;
           return operation.run();
-        } catch (RocksDBException | IOException e) {
+        } catch (IOException e) {
           discard();
           throw new UncheckedIOException(new IOException("the queue index failed: " + e, e));
         }
@@ -144,9 +117,9 @@ final class IndexStore implements AutoCloseable {
       synchronized (IndexStore.this) {
         try {
           if (owner != null && owner == database) {
-            database.deleteRange(unlogged, encode(id), encode(id + 1));
+            database.deleteRange(encode(id), encode(id + 1));
           }
-        } catch (RocksDBException e) {
+        } catch (IOException e) {
           LOG.warn("Discarding the queue index in {}: {}", directory, e.toString());
           discard();
         }
@@ -154,44 +127,21 @@ final class IndexStore implements AutoCloseable {
     }
   }
 
-  private void open() throws RocksDBException, IOException {
-    // By default, RocksDB extracts its library to a new temporary file, which a crash would leak.
-    NativeLibraryLoader.getInstance()
-        .loadLibrary(
-            System.getenv()
-                .getOrDefault("ROCKSDB_SHAREDLIB_DIR", directory.getParent().toString()));
-    RocksDB.loadLibrary();
-    // Partitioned indexes and filters are cached in small pieces, so that they fit at any size.
-    BlockBasedTableConfig tables =
-        new BlockBasedTableConfig()
-            .setBlockCache(own(new LRUCache(bufferBytes)))
-            .setFilterPolicy(own(new BloomFilter(BLOOM_BITS_PER_KEY)))
-            .setIndexType(IndexType.kTwoLevelIndexSearch)
-            .setPartitionFilters(true)
-            .setCacheIndexAndFilterBlocks(true);
-    Options options =
-        own(new Options())
-            .setCreateIfMissing(true)
-            .setErrorIfExists(true)
-            .setTableFormatConfig(tables)
-            .setWriteBufferSize(bufferBytes)
-            .setMaxOpenFiles(MAX_OPEN_FILES)
-            .setAvoidFlushDuringShutdown(true)
-            .setInfoLogLevel(InfoLogLevel.ERROR_LEVEL);
-    unlogged = own(new WriteOptions()).setDisableWAL(true);
-    RocksDB.destroyDB(directory.toString(), options);
-    database = own(RocksDB.open(options, directory.toString()));
-  }
-
-  private <T extends AbstractNativeReference> T own(T resource) {
-    resources.push(resource);
-    return resource;
+  private SortedRows open() throws IOException {
+    try {
+      Class.forName("org.rocksdb.RocksDB", false, IndexStore.class.getClassLoader());
+    } catch (ClassNotFoundException e) {
+      LOG.info("RocksDB is not on the class path, so the queue index is kept on the heap");
+      return new SortedRows.OnHeap();
+    }
+    return new RocksRows(directory, memoryBytes);
   }
 
   private void discard() {
-    database = null;
-    resources.forEach(AbstractNativeReference::close);
-    resources.clear();
+    if (database != null) {
+      database.close();
+      database = null;
+    }
   }
 
   @Override

@@ -53,6 +53,10 @@ public final class Codecs {
   }
 
   private static Loaded load(Compression compression) {
+    // The client's module cannot require these libraries, which are optional and may be unnamed.
+    Module self = Codecs.class.getModule();
+    self.addReads(ClassLoader.getSystemClassLoader().getUnnamedModule());
+    ModuleLayer.boot().modules().forEach(self::addReads);
     try {
       Codec codec =
           switch (compression) {

@@ -1,0 +1,6 @@
+module shop {
+  requires io.millrace.client;
+  requires tools.jackson.databind;
+
+  exports shop;
+}
