@@ -19,6 +19,7 @@ import io.millrace.client.internal.fetch.ReaderImpl;
 import io.millrace.client.internal.produce.ProducerImpl;
 import io.millrace.client.internal.queue.PollingQueueConsumer;
 import io.millrace.client.internal.queue.QueueWorkers;
+import io.millrace.client.internal.queue.RunningJobs;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.FatalErrorHandler;
@@ -69,6 +70,7 @@ public final class MillraceClient implements AutoCloseable {
   private static final Duration DEFAULT_CLOSE_TIMEOUT = Duration.ofMinutes(2);
 
   private final ClientContext context;
+  private final RunningJobs queueJobs = new RunningJobs();
   private final Admin admin;
   private final Set<Producer<?, ?>> producers = ConcurrentHashMap.newKeySet();
   private final Set<Reader<?, ?>> readers = ConcurrentHashMap.newKeySet();
@@ -248,7 +250,8 @@ public final class MillraceClient implements AutoCloseable {
       QueueConsumerConfig config, Serde<K> keySerde, Serde<V> valueSerde) {
     checkOpen();
     return register(
-        new PollingQueueConsumer<>(context, config, keySerde, valueSerde, queueMembers::remove));
+        new PollingQueueConsumer<>(
+            context, queueJobs, config, keySerde, valueSerde, queueMembers::remove));
   }
 
   /** Consumes a queue and calls the handler with byte array records. */
@@ -265,7 +268,8 @@ public final class MillraceClient implements AutoCloseable {
       QueueHandler<K, V> handler) {
     checkOpen();
     return register(
-        new QueueWorkers<>(context, config, keySerde, valueSerde, handler, queueMembers::remove));
+        new QueueWorkers<>(
+            context, queueJobs, config, keySerde, valueSerde, handler, queueMembers::remove));
   }
 
   private <M extends QueueMember> M register(M member) {

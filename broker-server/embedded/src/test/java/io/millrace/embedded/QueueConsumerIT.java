@@ -91,9 +91,10 @@ class QueueConsumerIT extends ConsumerGroupFixture {
   void settlingAnExpiredLeaseFailsAndChangesNothing() throws Exception {
     create(1, spec());
     produce(0, 2, 2);
-    var records = poll(consumer(10), 2);
+    var consumer = consumer(10);
+    var records = poll(consumer, 2);
     records.get(0).extend(Duration.ofMillis(100)).join();
-    await().until(() -> where(0).attempts() == 2);
+    assertThat(poll(consumer, 1).get(0).deliveryCount()).isEqualTo(2);
 
     // Both acks go into one settlement, of which only a part is valid.
     var late = records.get(0).ack();

@@ -16,6 +16,7 @@ import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.QueueDescribeResponse;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueuePartitionStats;
+import io.millrace.protocol.message.QueuePriority;
 import io.millrace.protocol.message.QueuePurgeResponse;
 import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.protocol.message.QueueRecordInfo;
@@ -23,12 +24,15 @@ import io.millrace.protocol.message.QueueRecordState;
 import io.millrace.protocol.message.QueueResolveResponse;
 import io.millrace.protocol.message.SettleAction;
 import io.millrace.protocol.message.Settlement;
+import io.millrace.protocol.queue.PriorityTurns.Turn;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.Unpooled;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
+import java.util.EnumMap;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
@@ -44,12 +48,12 @@ import org.slf4j.LoggerFactory;
  * <p>A dispatcher closes when leadership ends, or when a proposal, the log or the index fails.
  * Confined to its {@link QueueThread}, except for {@link #wake} and {@link #lastStats}.
  */
-final class Dispatcher {
+final class Dispatcher implements PartitionChooser.Candidate {
 
   private static final Logger LOG = LoggerFactory.getLogger(Dispatcher.class);
 
   private static final int MAX_POLLS = 10_000;
-  private static final int MAX_RESPONSE_RECORDS = 10_000;
+
   private static final int MAX_RESPONSE_BYTES = 4 << 20;
   private static final int SCAN_BYTES = 512 << 10;
   private static final int MAX_KEY_BYTES = 256;
@@ -73,6 +77,9 @@ final class Dispatcher {
 
   final long term;
 
+  /** Orders the deliveries of all polls that list this partition first. */
+  final PartitionChooser chooser = new PartitionChooser();
+
   private final QueueInfo queue;
   private final QueueService service;
   private final PartitionQueues owner;
@@ -82,7 +89,9 @@ final class Dispatcher {
   private final QueueLog log;
   private final ChangeBatcher batcher;
   private final BarrierHold barrier;
-  private final Set<Poll> polls = new LinkedHashSet<>();
+
+  /** The waiting polls, by the lowest priority that ends their wait. */
+  private final Map<QueuePriority, Set<Poll>> polls = new EnumMap<>(QueuePriority.class);
 
   /** Null until the opening entry is committed. */
   private QueueEngine engine;
@@ -218,61 +227,75 @@ final class Dispatcher {
 
   // Delivery
 
-  /** Serves a poll now, or keeps it waiting. */
+  /** Applies the timers that are due, before a poll looks for records. */
+  void refresh() {
+    guarded(this::advance);
+  }
+
+  /** Keeps a poll waiting, or fails it if that is impossible. */
   void addPoll(Poll poll) {
-    if (polls.size() >= MAX_POLLS) {
-      poll.take();
-      poll.responder.fail(ErrorCode.THROTTLED, MAX_POLLS + " polls are waiting for " + this);
-      return;
+    if (closeReason != null) {
+      poll.fail(closeReason.code(), closeReason.message());
+    } else if (polls.values().stream().mapToInt(Set::size).sum() >= MAX_POLLS) {
+      poll.fail(ErrorCode.THROTTLED, MAX_POLLS + " polls are waiting for " + this);
+    } else {
+      polls.computeIfAbsent(poll.minPriority(), priority -> new LinkedHashSet<>()).add(poll);
     }
-    polls.add(poll);
-    guarded(
-        () -> {
-          advance();
-          servePolls();
-          wake.run();
-        });
   }
 
   void removePoll(Poll poll) {
-    polls.remove(poll);
+    polls.values().forEach(waiting -> waiting.remove(poll));
   }
 
-  boolean hasReady() {
-    return closeReason == null && !peek(1).isEmpty();
+  private List<Poll> allPolls() {
+    return polls.values().stream().flatMap(Set::stream).toList();
   }
 
-  private List<Long> peek(int maxCount) {
+  @Override
+  public boolean hasReady(QueuePriority priority) {
+    return closeReason == null && !batcher.isCongested() && !peek(priority, 1).isEmpty();
+  }
+
+  private List<Long> peek(QueuePriority priority, int maxCount) {
     long end = partition.highWatermark();
-    return engine.peek(maxCount, queue.getSettings().getOrdered() ? barrier.limit(end) : end);
+    return engine.peek(
+        priority, maxCount, queue.getSettings().getOrdered() ? barrier.limit(end) : end);
   }
 
   private void servePolls() {
-    while (!polls.isEmpty() && hasReady() && !batcher.isCongested()) {
-      Poll poll = polls.iterator().next();
-      if (poll.request.getMaxRecords() == 0) {
-        poll.respondEmpty();
-      } else {
-        lease(poll);
-      }
+    polls.forEach(
+        (minPriority, waiting) -> {
+          while (!waiting.isEmpty() && PartitionChooser.hasReadyFrom(minPriority, List.of(this))) {
+            waiting.iterator().next().serveIfReady();
+          }
+        });
+  }
+
+  /** Responds to a poll with the records of a turn, and returns how many it has leased. */
+  int serve(Poll poll, Turn turn) {
+    wake.run();
+    try {
+      return lease(poll, turn);
+    } catch (RuntimeException e) {
+      failed(e);
+      poll.fail(closeReason.code(), closeReason.message());
+      return 0;
     }
   }
 
-  private void lease(Poll poll) {
+  private int lease(Poll poll, Turn turn) {
     QueueReceiveRequest request = poll.request;
     ByteBudget budget = service.responses;
     long wanted = request.getMaxBytes() == 0 ? MAX_RESPONSE_BYTES : request.getMaxBytes();
     long maxBytes = Math.min(wanted, Math.min(MAX_RESPONSE_BYTES, budget.available() / 4));
-    var selection =
-        log.select(peek(Math.min(request.getMaxRecords(), MAX_RESPONSE_RECORDS)), maxBytes);
-    poll.take();
+    var selection = log.select(peek(turn.priority(), turn.maxRecords()), maxBytes);
     int bytes = selection.bytes();
     if (!budget.tryAcquire(bytes)) {
-      poll.responder.fail(
+      poll.fail(
           ErrorCode.THROTTLED,
           "the broker holds %s of %s response bytes; retry later"
               .formatted(budget.used(), budget.limit()));
-      return;
+      return 0;
     }
     long millis =
         request.getLeaseMillis() == 0
@@ -280,7 +303,9 @@ final class Dispatcher {
             : request.getLeaseMillis();
     var acquired =
         engine.lease(selection.offsets(), request.getLease(), request.getConsumer(), millis);
+    boolean suspect = engine.isSuspect(selection.offsets().get(0));
     limitDeliveries();
+    poll.take();
     FatalErrorHandler.watch(
         batcher
             .whenCommitted()
@@ -291,6 +316,8 @@ final class Dispatcher {
                         poll.newResponse()
                             .setPartition(partition.id().partition())
                             .addAllAcquired(acquired)
+                            .setPriority(turn.priority())
+                            .setSuspect(suspect)
                             .setLeaseMillis(millis);
                     ByteBuf payload =
                         Unpooled.wrappedBuffer(selection.batches().toArray(ByteBuffer[]::new));
@@ -301,6 +328,7 @@ final class Dispatcher {
                   }
                   return null;
                 }));
+    return selection.offsets().size();
   }
 
   /** No write spans two Raft groups, so: commit DEAD, copy the records, and then finish them. */
@@ -374,7 +402,7 @@ final class Dispatcher {
   ErrorInfo settle(Settlement settlement) {
     if (settlement.getAction() == SettleAction.SETTLE_RELEASE
         && settlement.getOffsetsCount() == 0) {
-      polls.stream()
+      allPolls().stream()
           .filter(poll -> poll.request.getLease() == settlement.getLease())
           .findAny()
           .ifPresent(Poll::respondEmpty);
@@ -484,10 +512,7 @@ final class Dispatcher {
     closeReason = reason;
     lastStats = null;
     batcher.close(reason.message());
-    for (Poll poll : List.copyOf(polls)) {
-      poll.take();
-      poll.responder.fail(reason.code(), reason.message());
-    }
+    allPolls().forEach(poll -> poll.fail(reason.code(), reason.message()));
     if (engine != null) {
       engine.close();
     }

@@ -3,11 +3,11 @@ package io.millrace.broker.queue;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.cluster.MetadataService;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.QueuePriority;
 import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.protocol.message.QueueReceiveResponse;
 import io.millrace.protocol.message.ResponseContext;
-import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.Future;
 
@@ -18,6 +18,7 @@ import java.util.concurrent.Future;
 final class Poll {
 
   private static final int MAX_WAIT_MILLIS = 60_000;
+  private static final int MAX_RESPONSE_RECORDS = 10_000;
 
   final QueueReceiveRequest request;
   final Responder responder;
@@ -35,12 +36,14 @@ final class Poll {
     this.metadata = metadata;
     this.request = request;
     this.responder = responder;
-    this.dispatchers = new ArrayList<>(dispatchers);
+    this.dispatchers = dispatchers;
   }
 
   void start(QueueThread thread, Connection connection) {
-    // A random order keeps a busy partition from starving the others.
-    Collections.shuffle(dispatchers);
+    serveIfReady();
+    if (taken) {
+      return;
+    }
     for (Dispatcher dispatcher : dispatchers) {
       dispatcher.addPoll(this);
       if (taken) {
@@ -57,11 +60,40 @@ final class Poll {
         };
   }
 
+  QueuePriority minPriority() {
+    return request.getMinPriority();
+  }
+
+  /** Ends the poll if one of its partitions has what it waits for. */
+  void serveIfReady() {
+    dispatchers.forEach(Dispatcher::refresh);
+    if (taken || !PartitionChooser.hasReadyFrom(minPriority(), dispatchers)) {
+      return;
+    }
+    int wanted = Math.min(request.getMaxRecords(), MAX_RESPONSE_RECORDS);
+    if (wanted == 0) {
+      respondEmpty();
+    } else {
+      // All consumers list a broker's partitions in the same order, so they share one chooser.
+      dispatchers
+          .get(0)
+          .chooser
+          .serve(dispatchers, wanted, (chosen, turn) -> chosen.serve(this, turn));
+    }
+  }
+
   /** Withdraws the poll from all dispatchers. The caller must respond. */
   void take() {
     taken = true;
     cancelTriggers.run();
     dispatchers.forEach(dispatcher -> dispatcher.removePoll(this));
+  }
+
+  void fail(ErrorCode code, String message) {
+    if (!taken) {
+      take();
+      responder.fail(code, message);
+    }
   }
 
   void respondEmpty() {
@@ -75,6 +107,6 @@ final class Poll {
     // A new metadata index makes the client look for added partitions.
     return QueueReceiveResponse.newBuilder()
         .setContext(ResponseContext.newBuilder().setMetadataIndex(metadata.state().index()))
-        .setMoreReady(dispatchers.stream().anyMatch(Dispatcher::hasReady));
+        .setReadyPriority(PartitionChooser.highestReady(dispatchers));
   }
 }

@@ -31,6 +31,7 @@ import io.millrace.protocol.message.QueueDescribeRequest;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueListRequest;
 import io.millrace.protocol.message.QueueListResponse;
+import io.millrace.protocol.message.QueuePriority;
 import io.millrace.protocol.message.QueuePurgeRequest;
 import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.protocol.message.QueueResolveRequest;
@@ -62,9 +63,6 @@ public record QueueApis(
   private static final int MAX_CONSUMER_CHARS = 256;
   private static final int MAX_SETTLEMENTS = 10_000;
   private static final int MAX_SETTLED_RECORDS = 1_000_000;
-
-  /** Lets tools copy dead letters, with their added headers, within the record size limit. */
-  private static final int FAILURE_HEADER_BYTES = 32 << 10;
 
   public void register(Routes routes) {
     routes.add(ApiKind.QUEUE_CREATE, this::create);
@@ -111,10 +109,7 @@ public record QueueApis(
         TopicSettings.newBuilder()
             .setPartitions(1)
             .setReplicas(source.getReplicas())
-            .setMaxRecordBytes(
-                Math.min(
-                    TopicSettingsRules.MAX_MAX_RECORD_BYTES,
-                    source.getMaxRecordBytes() + FAILURE_HEADER_BYTES))
+            .setMaxRecordBytes(TopicSettingsRules.MAX_MAX_RECORD_BYTES)
             .build();
     return service
         .metadata
@@ -172,6 +167,7 @@ public record QueueApis(
         "the length of the consumer's name", header.getConsumer().length(), 0, MAX_CONSUMER_CHARS);
     checkRange("max_records", header.getMaxRecords(), 0, Integer.MAX_VALUE);
     checkRange("max_bytes", header.getMaxBytes(), 0, Integer.MAX_VALUE);
+    checkRange("min_priority", header.getMinPriorityValue(), 0, QueuePriority.PRIORITY_HIGH_VALUE);
     if (header.getLease() == 0 && header.getMaxRecords() > 0) {
       throw new RequestRejectedException(ErrorCode.MALFORMED_REQUEST, "the lease id must not be 0");
     }
@@ -231,7 +227,7 @@ public record QueueApis(
 
   /** Checks that a settlement is well-formed, and returns the number of records that it lists. */
   private static long countRecords(Settlement settlement) {
-    checkRange("the action", settlement.getActionValue(), 1, SettleAction.SETTLE_EXTEND_VALUE);
+    checkRange("the action", settlement.getActionValue(), 1, SettleAction.SETTLE_ABANDON_VALUE);
     boolean mayBeEmpty =
         settlement.getAction() == SettleAction.SETTLE_RELEASE
             || settlement.getAction() == SettleAction.SETTLE_EXTEND;
@@ -253,7 +249,10 @@ public record QueueApis(
   }
 
   private static void checkDuration(Settlement settlement) {
-    if (settlement.hasMillis() && settlement.getAction() == SettleAction.SETTLE_EXTEND) {
+    boolean restartsLease =
+        settlement.getAction() == SettleAction.SETTLE_EXTEND
+            || settlement.getAction() == SettleAction.SETTLE_ISOLATE;
+    if (settlement.hasMillis() && restartsLease) {
       checkLease(settlement.getMillis());
     } else {
       checkRange(

@@ -10,6 +10,7 @@ import io.millrace.protocol.message.AcquiredRange;
 import io.millrace.protocol.message.OffsetRange;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueuePartitionStats;
+import io.millrace.protocol.message.QueuePriority;
 import io.millrace.protocol.message.QueueRecordInfo;
 import io.millrace.protocol.message.QueueRecordState;
 import io.millrace.protocol.message.QueueSettings;
@@ -41,6 +42,18 @@ import java.util.stream.Stream;
  *                      WAITING
  * }</pre>
  *
+ * <p><b>Crashes.</b> A record that kills its consumer shows only as an expired lease, and the
+ * leases of all its neighbours in that process expire with it. Counting these as failed attempts
+ * would dead-letter good records. So an expired lease is excused, unless the record was running
+ * alone:
+ *
+ * <pre>
+ * A and B are leased together, and A crashes the process     both are excused
+ * the same happens again                                     both become suspects
+ * the consumer isolates A, and crashes                       A is to blame
+ * the consumer isolates B, and acks it                       B is finished
+ * </pre>
+ *
  * <p>Each decision is applied to a private copy of the state at once, and is emitted as a {@link
  * Change}. The caller must not reveal a result before all earlier changes are committed. It calls
  * {@link #advance} before any other operation. Not thread-safe.
@@ -57,6 +70,12 @@ final class QueueEngine implements AutoCloseable {
 
   /** The heap usage of an entry in {@link #leases}. */
   private static final long LEASE_BYTES = 400;
+
+  /** One crash is usually a restart or a failed machine, and not worth running records alone. */
+  private static final int SUSPECT_INTERRUPTIONS = 2;
+
+  /** Ends the crashes of a consumer that dies before it can isolate a record, or never does so. */
+  private static final int MAX_INTERRUPTIONS = 20;
 
   private static final double JITTER = 0.2;
 
@@ -111,7 +130,7 @@ final class QueueEngine implements AutoCloseable {
     this.store = store;
     this.random = random;
     this.changes = changes;
-    index = new QueueIndex(queue, state, store, indexStart);
+    index = new QueueIndex(queue, state, due, store, indexStart);
     state.deliveries().forEach(this::track);
   }
 
@@ -149,6 +168,7 @@ final class QueueEngine implements AutoCloseable {
         timedOut.add(offset);
       } else {
         due.add(offset);
+        index.updated(offset);
       }
     }
     update(timedOut, this::timeOut);
@@ -173,7 +193,28 @@ final class QueueEngine implements AutoCloseable {
       expiredLeases.remove(expiredLeases.iterator().next());
     }
     String reason = "the lease of consumer " + leased.getConsumer() + " expired";
-    return retry(leased, 0, reason, "").setTimedOut(true);
+    return isToBlame(leased)
+        ? fail(leased, reason, "")
+        : interrupted(leased).setExcused(leased.getExcused() + (leased.getIsolated() ? 0 : 1));
+  }
+
+  private Delivery.Builder abandon(Delivery leased) {
+    if (isToBlame(leased)) {
+      return fail(leased, "consumer " + leased.getConsumer() + " stopped while processing it", "");
+    }
+    return interrupted(leased).setAttempts(leased.getAttempts() - (leased.getIsolated() ? 0 : 1));
+  }
+
+  /** Once a record has crashed a consumer on its own, its excused attempts count as well. */
+  private boolean isToBlame(Delivery leased) {
+    return (leased.getIsolated() || leased.getInterruptions() >= MAX_INTERRUPTIONS)
+        && leased.getAttempts() >= settings.getMaxAttempts();
+  }
+
+  private Delivery.Builder interrupted(Delivery leased) {
+    return waiting(leased, 0)
+        .setInterruptions(leased.getInterruptions() + 1)
+        .setFirstFailureMillis(firstFailure(leased));
   }
 
   /** Dead records take memory, so a mass expiry proceeds at the pace of dead-lettering. */
@@ -196,28 +237,28 @@ final class QueueEngine implements AutoCloseable {
 
   // Leasing
 
-  /** Returns the records below {@code endOffset} to lease next. Redeliveries come first. */
-  List<Long> peek(int maxCount, long endOffset) {
-    List<Long> next = new ArrayList<>();
+  /**
+   * Returns the records of one priority to lease next. First deliveries are below {@code
+   * endOffset}. A suspect is returned alone.
+   */
+  List<Long> peek(QueuePriority priority, int maxCount, long endOffset) {
     if (index.hasOverdueExpiries(now)) {
-      return next;
+      return List.of();
     }
-    long indexed = index.nextOffset();
-    for (long offset : due.first(maxCount)) {
-      if (offset >= indexed) {
-        break;
+    int maxFresh = isFull() ? 0 : roomFor(maxCount);
+    List<Long> next = index.ready().peek(priority, maxCount, maxFresh, endOffset);
+    for (int i = 0; i < next.size() && !due.isEmpty(); i++) {
+      if (isSuspect(next.get(i))) {
+        return next.subList(0, Math.max(1, i));
       }
-      Delivery delivery = state.delivery(offset);
-      if (delivery.getTimedOut() && delivery.getAttempts() >= 2) {
-        // This record may be crashing consumers. Lease it alone, to spare the attempts of others.
-        return next.isEmpty() ? List.of(offset) : next;
-      }
-      next.add(offset);
-    }
-    if (!isFull()) {
-      next.addAll(index.ready().peek(roomFor(maxCount - next.size()), endOffset));
     }
     return next;
+  }
+
+  /** Returns whether a record may be crashing its consumers, and should be run alone. */
+  boolean isSuspect(long offset) {
+    Delivery delivery = state.delivery(offset);
+    return delivery != null && delivery.getInterruptions() >= SUSPECT_INTERRUPTIONS;
   }
 
   /**
@@ -288,18 +329,23 @@ final class QueueEngine implements AutoCloseable {
               offsets,
               leased ->
                   retry(leased, settlement.hasMillis() ? millis : backoff(leased), reason, stack));
-      case SETTLE_RELEASE ->
-          update(offsets, leased -> waiting(leased, millis).setAttempts(leased.getAttempts() - 1));
+      case SETTLE_RELEASE -> update(offsets, leased -> release(leased, millis));
       case SETTLE_REJECT ->
           update(
               offsets,
               leased ->
                   fail(leased, reason.isEmpty() ? "rejected" : reason, stack).setPermanent(true));
-      case SETTLE_EXTEND -> {
+      case SETTLE_ABANDON -> update(offsets, this::abandon);
+      case SETTLE_EXTEND, SETTLE_ISOLATE -> {
         long timeout = settlement.hasMillis() ? millis : settings.getLeaseMillis();
+        boolean isolate = settlement.getAction() == SettleAction.SETTLE_ISOLATE;
         update(
             offsets,
-            leased -> leased.toBuilder().setLeaseMillis(timeout).setUntilMillis(now + timeout));
+            leased ->
+                leased.toBuilder()
+                    .setLeaseMillis(timeout)
+                    .setUntilMillis(now + timeout)
+                    .setIsolated(isolate || leased.getIsolated()));
       }
       default -> throw new IllegalArgumentException("unknown action " + settlement.getAction());
     }
@@ -333,18 +379,31 @@ final class QueueEngine implements AutoCloseable {
     return offsets;
   }
 
+  /** A suspect that has run alone without a crash is cleared. */
+  private Delivery.Builder release(Delivery leased, long delayMillis) {
+    return waiting(leased, delayMillis)
+        .setAttempts(leased.getAttempts() - 1)
+        .setInterruptions(leased.getIsolated() ? 0 : leased.getInterruptions());
+  }
+
   private long backoff(Delivery leased) {
-    double doubled =
-        Math.scalb((double) settings.getInitialBackoffMillis(), leased.getAttempts() - 1);
+    double doubled = Math.scalb((double) settings.getInitialBackoffMillis(), failures(leased) - 1);
     return Math.round(
         Math.min(doubled, settings.getMaxBackoffMillis())
             * random.nextDouble(1 - JITTER, 1 + JITTER));
   }
 
   private Delivery.Builder retry(Delivery leased, long delayMillis, String reason, String stack) {
-    return leased.getAttempts() >= settings.getMaxAttempts()
+    return failures(leased) >= settings.getMaxAttempts()
         ? fail(leased, reason.isEmpty() ? "no attempts left" : reason, stack)
-        : waiting(leased, delayMillis).setFirstFailureMillis(firstFailure(leased));
+        : waiting(leased, delayMillis)
+            .setInterruptions(0)
+            .setFirstFailureMillis(firstFailure(leased));
+  }
+
+  /** Returns the number of attempts that count against the record, if the current one fails. */
+  private static int failures(Delivery leased) {
+    return leased.getAttempts() - leased.getExcused();
   }
 
   private Delivery.Builder waiting(Delivery previous, long delayMillis) {
@@ -372,6 +431,8 @@ final class QueueEngine implements AutoCloseable {
     return Delivery.newBuilder()
         .setPhase(phase)
         .setAttempts(previous.getAttempts())
+        .setExcused(previous.getExcused())
+        .setInterruptions(previous.getInterruptions())
         .setFirstFailureMillis(previous.getFirstFailureMillis());
   }
 
@@ -410,7 +471,7 @@ final class QueueEngine implements AutoCloseable {
           queue.getName());
     }
     if (!skip) {
-      update(List.of(offset), previous -> waiting(previous, 0).setAttempts(0));
+      update(List.of(offset), previous -> waiting(previous, 0).setAttempts(0).setExcused(0));
     } else if (delivery.getPhase() == Phase.BLOCKING) {
       update(List.of(offset), previous -> previous.toBuilder().setPhase(Phase.DEAD));
     } else {
@@ -424,7 +485,7 @@ final class QueueEngine implements AutoCloseable {
       state.deliveries().headMap(endOffset).keySet().forEach(this::untrack);
       emit(Change.newBuilder().addOffsets(endOffset).setTruncated(disposition));
       index.close();
-      index = new QueueIndex(queue, state, store, endOffset);
+      index = new QueueIndex(queue, state, due, store, endOffset);
     }
   }
 
@@ -465,7 +526,7 @@ final class QueueEngine implements AutoCloseable {
     long indexed = index.nextOffset();
     long unindexed =
         state.countUnfinished(indexed, highWatermark) - state.deliveries().tailMap(indexed).size();
-    long ready = index.ready().size() + due.size();
+    long ready = index.ready().freshCount() + due.size();
     long inFlight = leases.values().stream().mapToLong(OffsetSet::size).sum();
     long failed = dead.size() + blocking.size() + index.undeliverable().size();
     long others = unindexed + ready + inFlight + failed + index.blockedCount();

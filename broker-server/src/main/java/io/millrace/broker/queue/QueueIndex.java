@@ -17,8 +17,8 @@ import java.util.Map;
 import java.util.stream.Stream;
 
 /**
- * Determines which records are ready for their first delivery. A record is ready unless it is
- * delayed, blocked by an earlier record with its key, expired or invalid.
+ * Determines which records are ready for delivery. A record is ready unless it is delayed, blocked
+ * by an earlier record with its key, expired or invalid.
  *
  * <p>The index is a function of the records, the {@link QueueState} and the time, so only the
  * leader has one and can rebuild it at any moment. The heap holds only bitmaps. Times, keys and
@@ -40,6 +40,7 @@ final class QueueIndex implements AutoCloseable {
 
   private final QueueInfo queue;
   private final QueueState state;
+  private final OffsetSet due;
   private final List<Filter> filters;
   private final MessageDigest sha256;
 
@@ -63,7 +64,9 @@ final class QueueIndex implements AutoCloseable {
 
   private long endOffset;
 
-  QueueIndex(QueueInfo queue, QueueState state, IndexStore store, long startOffset) {
+  /** {@code due} is the engine's live set of the records whose retry delay has passed. */
+  QueueIndex(QueueInfo queue, QueueState state, OffsetSet due, IndexStore store, long startOffset) {
+    this.due = due;
     this.queue = queue;
     this.state = state;
     endOffset = startOffset;
@@ -167,7 +170,7 @@ final class QueueIndex implements AutoCloseable {
   /** Fires a bounded number of timers. */
   void advance(long now) {
     for (long offset : expiryTimers.poll(now)) {
-      ready.remove(offset);
+      ready.forget(offset);
       expired.add(offset);
       classify(offset);
     }
@@ -186,20 +189,24 @@ final class QueueIndex implements AutoCloseable {
     if (expired.contains(offset) || invalid.contains(offset)) {
       undeliverable.add(offset);
     } else if (delivery == null && !delayed.contains(offset)) {
-      ready.add(offset);
+      ready.addFresh(offset);
+    } else if (due.contains(offset)) {
+      ready.addRedelivery(offset);
     }
   }
 
-  /** Called after a record's delivery has changed. */
+  /** Called after a record's delivery has changed or become due. */
   void updated(long offset) {
-    ready.take(offset);
-    undeliverable.remove(offset);
-    classify(offset);
+    if (offset < endOffset) {
+      ready.take(offset);
+      undeliverable.remove(offset);
+      classify(offset);
+    }
   }
 
   /** Forgets a finished record and unblocks the next one with its key. */
   void finished(long offset) {
-    ready.remove(offset);
+    ready.forget(offset);
     delayed.remove(offset);
     expired.remove(offset);
     invalid.remove(offset);

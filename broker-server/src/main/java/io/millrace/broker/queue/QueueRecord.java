@@ -2,8 +2,10 @@ package io.millrace.broker.queue;
 
 import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.batch.RecordView;
+import io.millrace.protocol.message.QueuePriority;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
+import java.util.Objects;
 
 /**
  * Interprets a record's key and {@link QueueHeaders}.
@@ -17,8 +19,6 @@ record QueueRecord(RecordView view, long logTime) {
 
   /** The values of the priority header, highest first. */
   static final List<String> PRIORITIES = List.of("high", "normal", "low");
-
-  static final int NORMAL_PRIORITY = 1;
 
   static final String INVALID_REASON =
       "invalid queue header: times must be epoch milliseconds, the delay at most %d days, and the priority one of %s"
@@ -54,13 +54,17 @@ record QueueRecord(RecordView view, long logTime) {
     return deliverAt >= 0
         && deliverAt - logTime <= MAX_DELAY_MILLIS
         && expiresAt(0) >= 0
-        && priority() != INVALID;
+        && priority() != QueuePriority.PRIORITY_NONE;
   }
 
-  /** Returns an index into {@link #PRIORITIES}. */
-  int priority() {
-    String text = text(QueueHeaders.PRIORITY);
-    return text == null ? NORMAL_PRIORITY : PRIORITIES.indexOf(text);
+  /** Returns {@code PRIORITY_NONE} if the header is invalid. */
+  QueuePriority priority() {
+    return switch (Objects.requireNonNullElse(text(QueueHeaders.PRIORITY), "normal")) {
+      case "high" -> QueuePriority.PRIORITY_HIGH;
+      case "normal" -> QueuePriority.PRIORITY_NORMAL;
+      case "low" -> QueuePriority.PRIORITY_LOW;
+      default -> QueuePriority.PRIORITY_NONE;
+    };
   }
 
   long deliverAt() {

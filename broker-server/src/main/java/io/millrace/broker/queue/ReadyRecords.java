@@ -1,38 +1,49 @@
 package io.millrace.broker.queue;
 
+import static io.millrace.protocol.message.QueuePriority.PRIORITY_HIGH;
+import static io.millrace.protocol.message.QueuePriority.PRIORITY_LOW;
+import static io.millrace.protocol.message.QueuePriority.PRIORITY_NORMAL;
+
+import io.millrace.protocol.message.QueuePriority;
+import java.util.EnumMap;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /**
- * The records that await their first delivery, by priority. Higher priorities go first, but a
- * waiting lower one still gets a small share, so that it cannot starve. Not thread-safe.
+ * The records of one partition that can be leased, by priority.
+ *
+ * <p>Within a priority, redeliveries go first, because their records have waited longest. Two rules
+ * keep a record that is released again and again from starving the others. Redeliveries are served
+ * in the order in which they became due, and first deliveries get a share of the turns.
+ *
+ * <p>Not thread-safe.
  */
 final class ReadyRecords {
 
-  private static final class Level {
-    /** The level earns one delivery for this many deliveries from higher levels. */
-    final int patience;
+  /** The number of redeliveries that earn one first delivery. */
+  private static final int PATIENCE = 16;
 
+  private static final class Level {
     /** The unfinished records with this priority. Normal priority is implicit. */
     final OffsetSet members = new OffsetSet();
 
-    final OffsetSet ready = new OffsetSet();
+    final OffsetSet fresh = new OffsetSet();
+    final Set<Long> redeliveries = new LinkedHashSet<>();
     long overtaken;
-
-    Level(int patience) {
-      this.patience = patience;
-    }
   }
 
-  private final Level high = new Level(1);
-  private final Level normal = new Level(16);
-  private final Level low = new Level(64);
-  private final List<Level> levels = List.of(high, normal, low);
+  private final Level high = new Level();
+  private final Level normal = new Level();
+  private final Level low = new Level();
+  private final Map<QueuePriority, Level> levels =
+      new EnumMap<>(Map.of(PRIORITY_HIGH, high, PRIORITY_NORMAL, normal, PRIORITY_LOW, low));
 
-  /** Sets the priority with which a record will be added. */
-  void setPriority(long offset, int priority) {
-    if (priority != QueueRecord.NORMAL_PRIORITY) {
+  /** Sets the priority with which a record will be added, until it is {@link #forget forgotten}. */
+  void setPriority(long offset, QueuePriority priority) {
+    if (priority != PRIORITY_NORMAL) {
       levels.get(priority).members.add(offset);
     }
   }
@@ -44,46 +55,63 @@ final class ReadyRecords {
     return low.members.contains(offset) ? low : normal;
   }
 
-  void add(long offset) {
-    levelOf(offset).ready.add(offset);
+  void addFresh(long offset) {
+    levelOf(offset).fresh.add(offset);
   }
 
-  /** Returns the next records to deliver, without removing them. */
-  List<Long> peek(int maxCount, long endOffset) {
-    Set<Long> next = new LinkedHashSet<>();
-    for (Level level : List.of(low, normal)) {
-      next.addAll(level.ready.first(Math.min(maxCount, level.overtaken / level.patience)));
+  void addRedelivery(long offset) {
+    levelOf(offset).redeliveries.add(offset);
+  }
+
+  /**
+   * Returns the next records of one priority, without removing them.
+   *
+   * @param maxFresh the most first deliveries, which must also be below {@code endOffset}
+   */
+  List<Long> peek(QueuePriority priority, int maxCount, int maxFresh, long endOffset) {
+    Level level = levels.get(priority);
+    if (level.fresh.isEmpty() && level.redeliveries.isEmpty()) {
+      return List.of();
     }
-    levels.forEach(level -> next.addAll(level.ready.first(maxCount)));
-    return next.stream().filter(offset -> offset < endOffset).limit(maxCount).toList();
+    List<Long> fresh =
+        level.fresh.first(maxFresh).stream().filter(offset -> offset < endOffset).toList();
+    int earned = (int) Math.min(fresh.size(), level.overtaken / PATIENCE);
+    return Stream.of(
+            fresh.subList(0, earned),
+            level.redeliveries.stream().limit(maxCount).toList(),
+            fresh.subList(earned, fresh.size()))
+        .flatMap(List::stream)
+        .limit(maxCount)
+        .toList();
   }
 
-  /** Removes a record and charges its delivery to its priority. */
+  /** Removes a record that is being delivered, and counts whom it has overtaken. */
   void take(long offset) {
     Level level = levelOf(offset);
-    if (remove(offset)) {
-      level.overtaken = level.ready.isEmpty() ? 0 : Math.max(0, level.overtaken - level.patience);
-      for (Level lower : levels.subList(levels.indexOf(level) + 1, levels.size())) {
-        lower.overtaken = lower.ready.isEmpty() ? 0 : lower.overtaken + 1;
-      }
+    if (level.fresh.remove(offset)) {
+      level.overtaken = Math.max(0, level.overtaken - PATIENCE);
+    } else if (level.redeliveries.remove(offset)) {
+      level.overtaken = level.fresh.isEmpty() ? 0 : level.overtaken + 1;
     }
   }
 
-  /** Forgets a record and returns whether it was ready. */
-  boolean remove(long offset) {
+  /** Removes a record that will not be delivered again. */
+  void forget(long offset) {
     Level level = levelOf(offset);
     level.members.remove(offset);
-    return level.ready.remove(offset);
+    level.fresh.remove(offset);
+    level.redeliveries.remove(offset);
   }
 
-  long size() {
-    return high.ready.size() + normal.ready.size() + low.ready.size();
+  /** Returns the number of records that await their first delivery. */
+  long freshCount() {
+    return high.fresh.size() + normal.fresh.size() + low.fresh.size();
   }
 
   /** See {@link OffsetSet#compress}. */
   long compress() {
-    return levels.stream()
-        .mapToLong(level -> level.members.compress() + level.ready.compress())
+    return levels.values().stream()
+        .mapToLong(level -> level.members.compress() + level.fresh.compress())
         .sum();
   }
 }

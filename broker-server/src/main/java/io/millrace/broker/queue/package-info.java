@@ -11,7 +11,8 @@
  *       key order and message ids. It keeps per-record data in {@code IndexStore} (RocksDB).
  *   <li>{@code QueueEngine} makes the decisions. It has no clock, thread or network.
  *   <li>{@code Dispatcher} connects an engine to the log, to long polls and, through {@code
- *       ChangeBatcher}, to Raft.
+ *       ChangeBatcher}, to Raft. A {@code Poll} can wait at several dispatchers, and {@code
+ *       PartitionChooser} decides between them.
  *   <li>{@code PartitionQueues} holds a replica's states, and starts and stops its dispatchers.
  * </ol>
  *

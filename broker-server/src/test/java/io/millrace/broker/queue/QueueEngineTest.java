@@ -13,6 +13,7 @@ import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.message.OffsetRange;
 import io.millrace.protocol.message.QueueFilter;
 import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.QueuePriority;
 import io.millrace.protocol.message.QueueRecordState;
 import io.millrace.protocol.message.QueueSettings;
 import io.millrace.protocol.message.SettleAction;
@@ -26,7 +27,6 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
-import java.util.stream.IntStream;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
 import net.jqwik.api.Example;
@@ -139,7 +139,7 @@ class QueueEngineTest {
     List<Job> leased = model.inState(QueueRecordState.RECORD_IN_FLIGHT);
     if (!leased.isEmpty()) {
       Job job = leased.get(random.nextInt(leased.size()));
-      SettleAction action = SettleAction.forNumber(Math.max(1, random.nextInt(6)));
+      SettleAction action = SettleAction.forNumber(Math.max(1, random.nextInt(8)));
       Settlement valid =
           settlement(action, job.offset)
               .setLease(job.lease)
@@ -169,6 +169,7 @@ class QueueEngineTest {
         job.dead = random.nextBoolean();
         job.attempts = job.dead ? job.attempts : 0;
         job.until = 0;
+        job.excused = 0;
         engine.resolve(job.offset, job.dead);
       }
     }
@@ -193,7 +194,7 @@ class QueueEngineTest {
     assertThat(stats.getReady()).isEqualTo(model.inState(QueueRecordState.RECORD_READY).size());
     assertThat(stats.getDelayed()).isEqualTo(model.inState(QueueRecordState.RECORD_DELAYED).size());
     assertThat(stats.getBlocked()).isEqualTo(model.inState(QueueRecordState.RECORD_BLOCKED).size());
-    assertThat(engine.peek(1, log.size()).isEmpty()).isEqualTo(stats.getReady() == 0);
+    assertThat(peek(1).isEmpty()).isEqualTo(stats.getReady() == 0);
     assertThat(follower.totals().getAcked()).isEqualTo(model.count(Disposition.ACKED));
     assertThat(follower.totals().getExpired()).isEqualTo(model.count(Disposition.EXPIRED));
     assertThat(follower.totals().getPurged()).isEqualTo(model.count(Disposition.PURGED));
@@ -212,7 +213,7 @@ class QueueEngineTest {
     for (long step = 1; step < 200_000; step *= 3) {
       model.now += step;
       catchUp();
-      assertThat(engine.peek(times.length, times.length))
+      assertThat(peek(times.length))
           .isEqualTo(
               LongStream.range(0, times.length)
                   .filter(i -> times[(int) i] <= model.now)
@@ -240,15 +241,39 @@ class QueueEngineTest {
   }
 
   @Example
-  void higherPrioritiesGoFirstWithoutStarvingLowerOnes() {
-    start(QueueSettings.newBuilder());
-    append(null, Map.of(QueueHeaders.PRIORITY, "low"));
+  void expiredLeasesAreExcusedUntilARecordHasRunAlone() {
+    start(QueueSettings.newBuilder().setMaxAttempts(1));
     append(null, Map.of());
-    IntStream.range(0, 100).forEach(i -> append(null, Map.of(QueueHeaders.PRIORITY, "high")));
+    append(null, Map.of());
+    for (int crashes = 0; crashes < 2; crashes++) {
+      catchUp();
+      assertThat(engine.isSuspect(0)).isFalse();
+      assertThat(lease(2)).containsExactly(0L, 1L);
+      model.now += LEASE_MILLIS;
+    }
     catchUp();
-    List<Long> order = log.stream().map(record -> lease(1).get(0)).toList();
-    assertThat(order.indexOf(1L)).isEqualTo(16);
-    assertThat(order.indexOf(0L)).isEqualTo(64);
+    assertThat(engine.isSuspect(0)).isTrue();
+    assertThat(lease(2)).containsExactly(0L);
+    engine.settle(settlement(SettleAction.SETTLE_ISOLATE, 0).build());
+    assertThat(lease(2)).containsExactly(1L);
+    failOver();
+    model.now += LEASE_MILLIS;
+    catchUp();
+    assertThat(engine.pendingDeadLetters()).containsExactly(0L);
+    assertThat(lease(2)).containsExactly(1L);
+  }
+
+  @Example
+  void recordThatIsNeverIsolatedIsDeadLetteredInTheEnd() {
+    start(QueueSettings.newBuilder().setMaxAttempts(5));
+    append(null, Map.of());
+    int deliveries = 0;
+    for (catchUp(); !lease(1).isEmpty() && deliveries < 100; catchUp()) {
+      deliveries++;
+      model.now += LEASE_MILLIS;
+    }
+    assertThat(deliveries).isEqualTo(21);
+    assertThat(engine.pendingDeadLetters()).containsExactly(0L);
   }
 
   @Example
@@ -350,8 +375,17 @@ class QueueEngineTest {
             model.now));
   }
 
+  private List<Long> peek(int maxCount) {
+    return Stream.of(
+            QueuePriority.PRIORITY_HIGH, QueuePriority.PRIORITY_NORMAL, QueuePriority.PRIORITY_LOW)
+        .map(priority -> engine.peek(priority, maxCount, log.size()))
+        .filter(offsets -> !offsets.isEmpty())
+        .findFirst()
+        .orElse(List.of());
+  }
+
   private List<Long> lease(int maxCount) {
-    List<Long> offsets = engine.peek(maxCount, log.size());
+    List<Long> offsets = peek(maxCount);
     assertThat(offsets).hasSizeLessThanOrEqualTo(maxCount);
     engine.lease(offsets, ++lastLease, "worker", LEASE_MILLIS);
     return offsets;

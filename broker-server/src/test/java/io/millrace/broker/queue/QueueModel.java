@@ -25,6 +25,8 @@ final class QueueModel {
 
     long lease;
     int attempts;
+    int excused;
+    boolean isolated;
     boolean dead;
     boolean blocking;
     Disposition finished;
@@ -60,7 +62,8 @@ final class QueueModel {
   void runTimers() {
     for (Job job : jobs) {
       if (stateOf(job) == QueueRecordState.RECORD_IN_FLIGHT && job.until <= now) {
-        endLease(job, 0, job.attempts >= settings.getMaxAttempts());
+        job.excused += job.isolated ? 0 : 1;
+        endLease(job, 0, job.isolated && job.attempts >= settings.getMaxAttempts());
       }
       QueueRecordState state = stateOf(job);
       if (job.expiresAt <= now
@@ -74,9 +77,18 @@ final class QueueModel {
   void settle(Job job, SettleAction action, long millis) {
     switch (action) {
       case SETTLE_ACK -> job.finished = Disposition.ACKED;
-      case SETTLE_RETRY -> endLease(job, millis, job.attempts >= settings.getMaxAttempts());
+      case SETTLE_RETRY ->
+          endLease(job, millis, job.attempts - job.excused >= settings.getMaxAttempts());
       case SETTLE_REJECT -> endLease(job, 0, true);
       case SETTLE_EXTEND -> job.until = now + millis;
+      case SETTLE_ISOLATE -> {
+        job.until = now + millis;
+        job.isolated = true;
+      }
+      case SETTLE_ABANDON -> {
+        job.attempts -= job.isolated ? 0 : 1;
+        endLease(job, 0, job.isolated && job.attempts >= settings.getMaxAttempts());
+      }
       default -> {
         job.attempts--;
         endLease(job, millis, false);
@@ -86,6 +98,7 @@ final class QueueModel {
 
   private void endLease(Job job, long delay, boolean failed) {
     job.lease = 0;
+    job.isolated = false;
     job.until = now + delay;
     job.blocking = failed && settings.getBlockKeyOnFailure();
     job.dead = failed && !job.blocking;

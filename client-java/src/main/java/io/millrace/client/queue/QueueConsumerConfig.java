@@ -65,8 +65,9 @@ public record QueueConsumerConfig(
 
     /**
      * Sets the maximum number of unsettled records over all partitions, including those being
-     * processed. A small value shares slow jobs evenly between processes. Fast jobs need hundreds
-     * for full throughput. Default: two per worker.
+     * processed. Fast jobs need hundreds for full throughput. A large value does no harm to slow
+     * jobs, because a consumer leases ahead only what it can start within about half a second.
+     * Default: two per worker.
      */
     public Builder prefetch(int prefetch) {
       this.prefetch = prefetch;

@@ -13,7 +13,8 @@ import java.util.concurrent.CompletableFuture;
  *
  * <p><em>Settle</em> the record once, with {@link #ack}, {@link #retry()}, {@link #release} or
  * {@link #reject}. Any call after that throws {@link IllegalStateException}. If the lease expires
- * first, the attempt counts as failed.
+ * first, the record is delivered again. That counts against its attempts only if it keeps happening
+ * while the record runs alone, because a crash ends the leases of good records too.
  *
  * <p>The methods are thread-safe and do not block; calls are sent in batches. A future completes on
  * the client's callback thread when a majority of replicas has stored the change. It fails with
@@ -38,7 +39,10 @@ public interface QueueRecord<K, V> {
     return record().value();
   }
 
-  /** Returns the number of this attempt, starting at 1. Released deliveries are not counted. */
+  /**
+   * Returns the number of this delivery, starting at 1. Released deliveries are not counted. Those
+   * whose lease expired are, so the number can exceed the queue's maximum of attempts.
+   */
   int deliveryCount();
 
   /** Marks the record as processed. Once the future succeeds, it is never delivered again. */

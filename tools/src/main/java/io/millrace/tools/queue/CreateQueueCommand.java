@@ -57,7 +57,7 @@ final class CreateQueueCommand extends QueueSubcommand {
       names = "--max-attempts",
       paramLabel = "N",
       defaultValue = "5",
-      description = "Deliveries before a record is dead-lettered. Default: ${DEFAULT-VALUE}")
+      description = "Failed attempts before a record is dead-lettered. Default: ${DEFAULT-VALUE}")
   private int maxAttempts;
 
   @Option(

@@ -2,6 +2,7 @@ package io.millrace.client.internal.queue;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.internal.util.Ticks;
+import io.millrace.protocol.message.QueuePriority;
 
 /**
  * One delivery of a record to this consumer. Guarded by the session's lock; times are in {@link
@@ -11,20 +12,27 @@ final class Delivery {
   final ConsumerRecord<byte[], byte[]> record;
   final long lease;
   final int count;
+  final QueuePriority priority;
 
   /** When the record arrived or, once the application has it, when it was taken. */
   long sinceNanos;
 
   /** The client's estimate of when the lease ends. The leader has the last word. */
-  long expiresNanos;
+  volatile long expiresNanos;
 
   boolean extending;
   boolean settled;
 
-  Delivery(ConsumerRecord<byte[], byte[]> record, long lease, int count) {
+  Delivery(ConsumerRecord<byte[], byte[]> record, long lease, int count, QueuePriority priority) {
+    this.priority = priority;
     this.record = record;
     this.lease = lease;
     this.count = count;
+  }
+
+  /** Returns whether the lease has ended, with no extension on its way. */
+  boolean hasExpired(long nowNanos) {
+    return nowNanos >= expiresNanos && !extending;
   }
 
   long bytes() {

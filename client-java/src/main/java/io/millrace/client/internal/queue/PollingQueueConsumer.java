@@ -26,6 +26,7 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V> {
 
   public PollingQueueConsumer(
       ClientContext context,
+      RunningJobs jobs,
       QueueConsumerConfig config,
       Serde<K> keySerde,
       Serde<V> valueSerde,
@@ -33,7 +34,7 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V> {
     this.keySerde = Checks.notNull("keySerde", keySerde);
     this.valueSerde = Checks.notNull("valueSerde", valueSerde);
     this.onClose = onClose;
-    this.session = new QueueSession(context, Checks.notNull("config", config), Duration.ZERO);
+    this.session = new QueueSession(context, jobs, Checks.notNull("config", config), Duration.ZERO);
   }
 
   @Override
@@ -41,7 +42,7 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V> {
     long deadline =
         Ticks.now() + TimeUnit.MILLISECONDS.toNanos(Checks.millis("timeout", timeout, 0));
     while (true) {
-      List<Delivery> deliveries = session.take(Integer.MAX_VALUE, deadline);
+      List<Delivery> deliveries = session.take(session.batchSize(), deadline);
       session.checkOpen();
       List<QueueRecord<K, V>> records = new ArrayList<>(deliveries.size());
       for (Delivery delivery : deliveries) {

@@ -8,6 +8,7 @@ import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.group.SessionLock;
 import io.millrace.client.internal.metadata.RequestDriver;
 import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.queue.Isolation.Stage;
 import io.millrace.client.internal.queue.Settler.Item;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.RateLimitedLog;
@@ -22,14 +23,15 @@ import io.millrace.protocol.message.QueueListResponse;
 import io.millrace.protocol.message.SettleAction;
 import io.millrace.protocol.message.Settlement;
 import java.time.Duration;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.Condition;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
@@ -46,6 +48,10 @@ import org.slf4j.LoggerFactory;
  * when a third of their time has passed. After the extension limit, a buffered record is released
  * and a taken one is left to expire.
  *
+ * <p>The prefetch is only an upper limit. The session leases what the application is waiting for,
+ * plus a {@link ReadAhead}. A record that may be crashing consumers bypasses the buffer and gets an
+ * {@link Isolation}.
+ *
  * <p>Thread-safe. The application is never called under the lock.
  */
 final class QueueSession {
@@ -57,16 +63,21 @@ final class QueueSession {
   private static final long MAX_CHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
   private static final long MIN_CLOSE_MILLIS = 2_000;
   private static final long POSTPONE_MILLIS = 5_000;
+  private static final long SUSPECT_POSTPONE_MILLIS = 1_000;
+  private static final long FIRST_DRAIN_NANOS = TimeUnit.SECONDS.toNanos(5);
   private static final long MAX_BUFFERED_BYTES = 32 << 20;
 
   private final ClientContext context;
+  private final RunningJobs running;
   private final QueueConsumerConfig config;
   private final long maxExtensionNanos;
   private final RateLimitedLog log;
   private final SessionLock lock = new SessionLock();
   private final Condition available = lock.newCondition();
   private final Condition requestFinished = lock.newCondition();
-  private final ArrayDeque<Delivery> buffered = new ArrayDeque<>();
+  private final DeliveryBuffer buffered = new DeliveryBuffer();
+  private final ReadAhead readAhead;
+  private final AtomicBoolean receiveScheduled = new AtomicBoolean();
   private final Set<Delivery> taken = new HashSet<>();
   private final List<Item> unsent = new ArrayList<>();
 
@@ -75,10 +86,20 @@ final class QueueSession {
   private Receiver receiver;
   private long leaseNanos;
 
-  private long bufferedBytes;
+  /** Null unless this consumer holds a suspect. */
+  private Isolation isolation;
 
-  /** Whether the application is taking records. If not, none are requested. */
-  private boolean demand;
+  /** How long an isolation may wait for the running jobs. */
+  private long drainNanos = FIRST_DRAIN_NANOS;
+
+  /** Suspects are left to other processes until this time. */
+  private long noIsolationUntilNanos;
+
+  /** The number of records that blocked calls of {@link #take} are waiting for. */
+  private long awaited;
+
+  /** The number of records that the last call asked for, if it returned none. */
+  private int unmet;
 
   private boolean woken;
   private volatile boolean closing;
@@ -86,10 +107,16 @@ final class QueueSession {
   private volatile MillraceException lookupError;
   private volatile MillraceException fatalError;
 
-  QueueSession(ClientContext context, QueueConsumerConfig config, Duration maxExtension) {
+  QueueSession(
+      ClientContext context,
+      RunningJobs running,
+      QueueConsumerConfig config,
+      Duration maxExtension) {
+    this.running = running;
     this.context = context;
     this.config = config;
     this.maxExtensionNanos = maxExtension.toNanos();
+    this.readAhead = new ReadAhead(config.prefetch());
     this.log = new RateLimitedLog(LOG, config.queue(), context.callbacks());
     lookUp(Deadline.after(context.config().unknownTopicMillis()));
   }
@@ -127,18 +154,31 @@ final class QueueSession {
     settler = new Settler(context, queue, this::onSettled);
     receiver = new Receiver(context, this, queue, settler);
     checkLeases();
+    checkPace();
     return null;
   }
 
   // Receiving
 
-  /** Returns how many more records may be leased. */
-  int credit() {
+  /**
+   * Returns how many more records may be requested.
+   *
+   * @param requested the records that the requests in flight may lease
+   * @param expected the part of those that is not overdue
+   */
+  int credit(int requested, int expected) {
     return lock.get(
-        () ->
-            demand && !closing && bufferedBytes < MAX_BUFFERED_BYTES
-                ? config.prefetch() - buffered.size() - taken.size() - unsent.size()
-                : 0);
+        () -> {
+          if (closing
+              || isolation != null
+              || Isolation.pauses(running)
+              || buffered.bytes() >= MAX_BUFFERED_BYTES) {
+            return 0;
+          }
+          int held = buffered.size() + taken.size() + unsent.size();
+          long wanted = Math.max(awaited, unmet) + readAhead.limit() - buffered.size();
+          return (int) Math.min(config.prefetch() - held - requested, wanted - expected);
+        });
   }
 
   /** Returns the number of records that are received, and settled, together. */
@@ -147,13 +187,18 @@ final class QueueSession {
   }
 
   private void receiveSoon() {
-    if (receiver != null) {
-      context.schedule(receiver::send, 0);
+    if (receiver != null && !receiveScheduled.getAndSet(true)) {
+      context.schedule(
+          () -> {
+            receiveScheduled.set(false);
+            receiver.send();
+          },
+          0);
     }
   }
 
   /** Buffers newly leased records, or returns false if the consumer is closing. */
-  boolean add(List<Delivery> deliveries) {
+  boolean add(List<Delivery> deliveries, boolean suspect) {
     long now = Ticks.now();
     return lock.get(
         () -> {
@@ -163,9 +208,14 @@ final class QueueSession {
           for (Delivery delivery : deliveries) {
             delivery.sinceNanos = now;
             delivery.expiresNanos = now + leaseNanos;
-            bufferedBytes += delivery.bytes();
-            buffered.add(delivery);
-            available.signal();
+            if (isolation != null) {
+              enqueue(delivery, Settler.RELEASE);
+            } else if (suspect) {
+              beginIsolation(delivery);
+            } else {
+              buffered.add(delivery);
+              available.signal();
+            }
           }
           return true;
         });
@@ -177,11 +227,19 @@ final class QueueSession {
   List<Delivery> take(int max, long deadlineNanos) {
     return lock.get(
         () -> {
-          List<Delivery> deliveries = takeBuffered(max);
-          while (deliveries.isEmpty() && mayWait(deadlineNanos)) {
-            lock.await(available, deadlineNanos);
-            deliveries = takeBuffered(max);
+          List<Delivery> deliveries = takeAvailable(max);
+          if (deliveries.isEmpty()) {
+            awaited += max;
+            if (readAhead.limit() < config.prefetch()) {
+              receiveSoon(); // Otherwise the credit does not depend on this call.
+            }
+            while (deliveries.isEmpty() && mayWait(deadlineNanos)) {
+              lock.await(available, deadlineNanos);
+              deliveries = takeAvailable(max);
+            }
+            awaited -= max;
           }
+          unmet = deliveries.isEmpty() ? max : 0;
           woken = false;
           return deliveries;
         });
@@ -194,25 +252,55 @@ final class QueueSession {
         && !Thread.currentThread().isInterrupted();
   }
 
-  private List<Delivery> takeBuffered(int max) {
-    if (!demand || bufferedBytes >= MAX_BUFFERED_BYTES) {
-      demand = true;
+  private List<Delivery> takeAvailable(int max) {
+    List<Delivery> deliveries = new ArrayList<>(Math.min(max, buffered.size()));
+    if (isolation != null) {
+      advanceIsolation(deliveries);
+    }
+    if (Isolation.pauses(running)) {
+      return deliveries;
+    }
+    if (buffered.bytes() >= MAX_BUFFERED_BYTES) {
       receiveSoon();
     }
-    long now = Ticks.now();
-    List<Delivery> deliveries = new ArrayList<>(Math.min(max, buffered.size()));
     while (deliveries.size() < max && !buffered.isEmpty()) {
-      Delivery delivery = buffered.poll();
-      bufferedBytes -= delivery.bytes();
-      if (now < delivery.expiresNanos) {
-        delivery.sinceNanos = now;
-        taken.add(delivery);
-        deliveries.add(delivery);
-      } else {
-        enqueue(delivery, Settler.RELEASE); // Another consumer may have it already.
-      }
+      handOver(buffered.removeNext(), deliveries);
     }
     return deliveries;
+  }
+
+  private void handOver(Delivery delivery, List<Delivery> deliveries) {
+    long now = Ticks.now();
+    if (now < delivery.expiresNanos) {
+      delivery.sinceNanos = now;
+      taken.add(delivery);
+      running.add(1);
+      deliveries.add(delivery);
+    } else {
+      enqueue(delivery, Settler.RELEASE); // Another consumer may have it already.
+    }
+  }
+
+  /** Gives back the records that a busy application will not reach soon. */
+  private void checkPace() {
+    if (closing) {
+      return;
+    }
+    boolean busy = (awaited == 0 && unmet == 0) || Isolation.pauses(running);
+    readAhead.intervalEnded(busy);
+    if (busy && buffered.size() > readAhead.limit()) {
+      // Keeping the most urgent records instead would take every turn of a low priority away again.
+      long now = Ticks.now();
+      buffered.all().stream()
+          .sorted(Comparator.comparingLong(delivery -> delivery.sinceNanos))
+          .skip(readAhead.limit())
+          .filter(delivery -> now - delivery.sinceNanos >= ReadAhead.INTERVAL_NANOS)
+          .forEach(this::releaseUntaken);
+    }
+    if (isolation != null || !buffered.isEmpty()) {
+      available.signalAll(); // Another consumer of this client may have stopped being in the way.
+    }
+    context.schedule(() -> lock.run(this::checkPace), ReadAhead.INTERVAL_NANOS);
   }
 
   void wakeup() {
@@ -221,6 +309,78 @@ final class QueueSession {
           woken = true;
           available.signal();
         });
+  }
+
+  // Suspects
+
+  private void beginIsolation(Delivery suspect) {
+    List<Delivery> waiting = untaken();
+    isolation = Ticks.now() < noIsolationUntilNanos ? null : Isolation.tryBegin(suspect, running);
+    if (isolation == null) {
+      enqueue(suspect, Settler.releaseAfter(SUSPECT_POSTPONE_MILLIS));
+    } else {
+      waiting.forEach(this::releaseUntaken);
+      available.signal();
+    }
+  }
+
+  /** Takes the next step of the isolation for an application thread that asks for records. */
+  private void advanceIsolation(List<Delivery> deliveries) {
+    Delivery suspect = isolation.suspect;
+    if (suspect.settled) {
+      return;
+    }
+    if (isolation.stage == Stage.DRAINING && running.isEmpty()) {
+      drainNanos = FIRST_DRAIN_NANOS;
+      isolation.stage = Stage.ANNOUNCING;
+      enqueue(suspect, Settler.isolation(TimeUnit.NANOSECONDS.toMillis(leaseNanos)));
+    } else if (isolation.stage == Stage.READY) {
+      isolation.stage = Stage.RUNNING;
+      handOver(suspect, deliveries);
+    }
+  }
+
+  /** Handles the outcome of a settlement, which may be what the isolation is waiting for. */
+  private void updateIsolation(List<Item> items, MillraceException error) {
+    if (isolation == null) {
+      return;
+    }
+    available.signal();
+    Item item = items.get(0); // A suspect has a lease of its own, and so a settlement of its own.
+    if (item.delivery() != isolation.suspect) {
+      return;
+    }
+    if (!Settler.keepsLease(item.action())) {
+      endIsolation();
+    } else if (item.action().getAction() == SettleAction.SETTLE_ISOLATE) {
+      if (error == null) {
+        isolation.stage = Stage.READY;
+      } else {
+        settleByDefault(isolation.suspect, Settler.RELEASE);
+      }
+    }
+  }
+
+  /**
+   * Gives up a drain that takes too long. Otherwise, one job of an hour would keep all other
+   * workers idle. The next try may take twice as long, so that a client with only long jobs
+   * succeeds too.
+   */
+  private void checkIsolation(long now) {
+    Delivery suspect = isolation.suspect;
+    if (suspect.hasExpired(now)) {
+      endIsolation();
+    } else if (isolation.stage == Stage.DRAINING && now - suspect.sinceNanos > drainNanos) {
+      noIsolationUntilNanos = now + drainNanos;
+      drainNanos *= 2;
+      settleByDefault(suspect, Settler.RELEASE);
+    }
+  }
+
+  private void endIsolation() {
+    isolation.end();
+    isolation = null;
+    receiveSoon();
   }
 
   // Settling
@@ -253,7 +413,7 @@ final class QueueSession {
   void settleFailed(Delivery delivery, Exception cause) {
     FailureKind kind = FailureKind.of(cause);
     if (kind == FailureKind.POSTPONED) {
-      settleByDefault(delivery, Settler.RELEASE.toBuilder().setMillis(POSTPONE_MILLIS).build());
+      settleByDefault(delivery, Settler.releaseAfter(POSTPONE_MILLIS));
       return;
     }
     warn("failed to process " + delivery + " (attempt " + delivery.count + ")", cause);
@@ -265,11 +425,14 @@ final class QueueSession {
   }
 
   private CompletableFuture<Void> enqueue(Delivery delivery, Settlement action) {
-    if (action.getAction() == SettleAction.SETTLE_EXTEND) {
+    if (Settler.keepsLease(action)) {
       delivery.extending = true;
     } else {
       delivery.settled = true;
-      taken.remove(delivery);
+      if (taken.remove(delivery)) {
+        running.add(-1);
+        readAhead.jobFinished(Ticks.now() - delivery.sinceNanos);
+      }
     }
     var item = new Item(delivery, action, context.callbacks().newFuture());
     unsent.add(item);
@@ -296,12 +459,13 @@ final class QueueSession {
   private void onSettled(List<Item> items, long sentNanos, MillraceException error) {
     if (!items.isEmpty()) {
       Settlement action = items.get(0).action();
-      if (action.getAction() == SettleAction.SETTLE_EXTEND) {
+      if (Settler.keepsLease(action)) {
         long expiresNanos = sentNanos + TimeUnit.MILLISECONDS.toNanos(action.getMillis());
         lock.run(() -> items.forEach(item -> onExtended(item.delivery(), expiresNanos, error)));
       } else if (error != null) {
         warn("failed to settle " + items.get(0).delivery() + ": " + error.getMessage(), null);
       }
+      lock.run(() -> updateIsolation(items, error));
       context.callbacks().execute(() -> complete(items, error));
     }
     onRequestFinished();
@@ -324,18 +488,24 @@ final class QueueSession {
       return;
     }
     long now = Ticks.now();
-    taken.removeIf(delivery -> now >= delivery.expiresNanos && !delivery.extending);
+    int before = taken.size();
+    taken.removeIf(delivery -> delivery.hasExpired(now));
+    running.add(taken.size() - before);
+    if (isolation != null) {
+      checkIsolation(now);
+    }
     Settlement extension = Settler.extension(TimeUnit.NANOSECONDS.toMillis(leaseNanos));
     List<Delivery> due =
-        Stream.concat(buffered.stream(), taken.stream())
+        Stream.concat(untaken().stream(), taken.stream())
             .filter(each -> !each.extending && each.expiresNanos - now < leaseNanos * 2 / 3)
             .toList();
     for (Delivery delivery : due) {
       if (now - delivery.sinceNanos < maxExtensionNanos && now < delivery.expiresNanos) {
         enqueue(delivery, extension);
       } else if (!taken.contains(delivery)) {
-        demand = false;
-        releaseBuffered(delivery);
+        unmet = 0;
+        readAhead.reset();
+        releaseUntaken(delivery);
       }
     }
     receiveSoon();
@@ -351,9 +521,19 @@ final class QueueSession {
     }
   }
 
-  private void releaseBuffered(Delivery delivery) {
-    buffered.remove(delivery);
-    bufferedBytes -= delivery.bytes();
+  /** Returns the leased records that the application has not seen. */
+  private List<Delivery> untaken() {
+    if (isolation == null) {
+      return buffered.all();
+    }
+    boolean waits = isolation.stage != Stage.RUNNING && !isolation.suspect.settled;
+    return waits ? List.of(isolation.suspect) : List.of();
+  }
+
+  private void releaseUntaken(Delivery delivery) {
+    if (isolation == null || delivery != isolation.suspect) {
+      buffered.remove(delivery);
+    }
     enqueue(delivery, Settler.RELEASE);
   }
 
@@ -417,12 +597,17 @@ final class QueueSession {
             context.connections().execute(receiver::cancel);
           }
           closing = true;
-          List.copyOf(buffered).forEach(this::releaseBuffered);
+          untaken().forEach(this::releaseUntaken);
           available.signalAll();
         });
   }
 
-  /** Releases the remaining records and waits until the leaders have confirmed all settlements. */
+  /**
+   * Gives up the remaining records, and waits until the leaders have confirmed all settlements.
+   *
+   * <p>One of these records may be the reason for the close: its job threw out of a polling loop,
+   * or called {@code System.exit}. A plain release would let it stop consumers forever.
+   */
   void finishClose(long timeoutMillis) {
     long deadline =
         Ticks.now() + TimeUnit.MILLISECONDS.toNanos(Math.max(timeoutMillis, MIN_CLOSE_MILLIS));
@@ -432,7 +617,7 @@ final class QueueSession {
           if (settler == null) {
             return;
           }
-          List.copyOf(taken).forEach(delivery -> enqueue(delivery, Settler.RELEASE));
+          List.copyOf(taken).forEach(delivery -> enqueue(delivery, Settler.ABANDON));
           flush();
           while (!(receiver.isIdle() && settler.isIdle())
               && Ticks.now() < deadline

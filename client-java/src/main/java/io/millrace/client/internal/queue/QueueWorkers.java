@@ -41,6 +41,7 @@ public final class QueueWorkers<K, V> implements QueueSubscription {
 
   public QueueWorkers(
       ClientContext context,
+      RunningJobs jobs,
       QueueConsumerConfig config,
       Serde<K> keySerde,
       Serde<V> valueSerde,
@@ -52,7 +53,7 @@ public final class QueueWorkers<K, V> implements QueueSubscription {
     this.handler = Checks.notNull("handler", handler);
     this.onClose = onClose;
     this.running = new AtomicInteger(Checks.notNull("config", config).workers());
-    this.session = new QueueSession(context, config, config.maxLeaseExtension());
+    this.session = new QueueSession(context, jobs, config, config.maxLeaseExtension());
     for (int i = 1; i <= config.workers(); i++) {
       Thread thread = new Thread(this::work, "millrace-" + config.queue() + "-worker-" + i);
       thread.setDaemon(true);
@@ -85,6 +86,9 @@ public final class QueueWorkers<K, V> implements QueueSubscription {
       } else {
         session.settleFailed(delivery, e);
       }
+    } catch (OutOfMemoryError e) {
+      outcome = Settler.ABANDON; // The job of any worker may have filled the heap.
+      throw e;
     } finally {
       session.settleByDefault(delivery, outcome);
     }

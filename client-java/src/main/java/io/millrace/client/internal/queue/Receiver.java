@@ -20,12 +20,16 @@ import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.message.AcquiredRange;
 import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.QueuePriority;
 import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.protocol.message.QueueReceiveResponse;
+import io.millrace.protocol.queue.PriorityTurns;
+import io.millrace.protocol.queue.PriorityTurns.Turn;
 import io.netty.buffer.ByteBuf;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -36,14 +40,23 @@ import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
 
 /**
  * Leases records from the leaders of a queue's partitions. Each request reserves its credit until
  * the response arrives, so the prefetch limit is exact.
  *
  * <p>With one leader, long polls carry the credit. With several, credit must not wait at an idle
- * leader while another has records. Idle leaders are therefore watched by long polls without
- * credit, and the leaders that report ready records get the credit in turn.
+ * leader while another has records, nor go to a leader while another has more urgent ones. So the
+ * receiver remembers the highest priority that is ready at each leader. It gives credit to the
+ * leaders whose priority has its {@linkplain PriorityTurns turn}, and watches all leaders for
+ * higher priorities with long polls that carry no credit:
+ *
+ * <pre>
+ * leader 1 has low records     is watched for normal and high ones
+ * leader 2 has nothing         is watched for any record
+ * leader 3 has high records    gets the credit, for as long as it has them
+ * </pre>
  *
  * <p>Confined to the event loop, except for {@link #isIdle} and {@link #lastError}.
  */
@@ -55,6 +68,9 @@ final class Receiver {
   private static final int MAX_DECOMPRESSED_BYTES = 64 << 20;
   private static final long ISOLATION_NANOS = TimeUnit.SECONDS.toNanos(2);
 
+  /** After this time without a response, the other leaders no longer wait for one. */
+  private static final long OVERDUE_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
+
   /** The credit is split in two, so that one half is refilled while the other is processed. */
   static final int PIPELINE_DEPTH = 2;
 
@@ -63,8 +79,14 @@ final class Receiver {
   /** Partitions that are polled with one request. */
   private static final class Source {
     final Route route;
-    boolean mayHaveRecords = true;
-    int requests;
+
+    /** The highest priority that is ready. A new source is asked before lower ones are served. */
+    QueuePriority ready = QueuePriority.PRIORITY_HIGH;
+
+    /** The priorities for which a poll without credit is waiting. */
+    final Set<QueuePriority> watched = EnumSet.noneOf(QueuePriority.class);
+
+    int leasingRequests;
     long lastTurnNanos;
     int failures;
     boolean backingOff;
@@ -72,6 +94,10 @@ final class Receiver {
 
     Source(Route route) {
       this.route = route;
+    }
+
+    boolean isOverdue() {
+      return leasingRequests > 0 && Ticks.now() - lastTurnNanos > OVERDUE_NANOS;
     }
   }
 
@@ -84,7 +110,9 @@ final class Receiver {
   private final Map<Route, Source> sources = new ConcurrentHashMap<>();
 
   /** The requests in flight that carry credit. */
-  private final Set<QueueReceiveRequest> leasing = ConcurrentHashMap.newKeySet();
+  private final Set<Poll> leasing = ConcurrentHashMap.newKeySet();
+
+  private final PriorityTurns turns = new PriorityTurns();
 
   /**
    * One unavailable partition fails a whole request, so an error causes separate polls for a while.
@@ -101,19 +129,61 @@ final class Receiver {
 
   /** Sends the requests that the session's credit allows. */
   void send() {
-    int credit = session.credit() - leasing.stream().mapToInt(r -> r.getMaxRecords()).sum();
-    if (credit <= 0) {
+    if (session.isClosing()) {
       return;
     }
     List<Source> inTurn = updateSources();
-    boolean alone = inTurn.size() == 1;
-    for (Source source : inTurn) {
-      while (credit > 0 && !source.backingOff && source.requests < (alone ? PIPELINE_DEPTH : 1)) {
-        int records = alone || source.mayHaveRecords ? Math.min(credit, session.batchSize()) : 0;
-        // After an error, a prompt response shows that the leader is back.
-        boolean longPoll = (alone || records == 0) && source.error == null;
-        credit -= send(source, records, longPoll ? WAIT_MILLIS : 0);
+    if (inTurn.size() == 1) {
+      leaseFromOnly(inTurn.get(0));
+    } else {
+      leaseByPriority(inTurn);
+      inTurn.forEach(this::watch);
+    }
+  }
+
+  private void leaseFromOnly(Source source) {
+    int credit = session.credit(requested(poll -> true), requested(poll -> poll.source == source));
+    while (credit > 0 && !source.backingOff && source.leasingRequests < PIPELINE_DEPTH) {
+      int records = Math.min(credit, session.batchSize());
+      send(source, QueuePriority.PRIORITY_NONE, records, true, Set.of());
+      credit -= records;
+    }
+  }
+
+  private void leaseByPriority(List<Source> inTurn) {
+    int credit =
+        session.credit(requested(poll -> true), requested(poll -> !poll.source.isOverdue()));
+    while (credit > 0) {
+      Set<QueuePriority> ready = EnumSet.noneOf(QueuePriority.class);
+      inTurn.stream().filter(source -> !source.isOverdue()).forEach(each -> ready.add(each.ready));
+      ready.remove(QueuePriority.PRIORITY_NONE);
+      if (ready.isEmpty()) {
+        return;
       }
+      Turn turn = turns.peek(ready, Math.min(credit, session.batchSize()));
+      Optional<Source> next =
+          inTurn.stream()
+              .filter(source -> source.ready == turn.priority() && source.leasingRequests == 0)
+              .findFirst();
+      if (next.isEmpty()) {
+        return;
+      }
+      if (send(next.get(), turn.priority(), turn.maxRecords(), false, ready)) {
+        credit -= turn.maxRecords();
+      }
+    }
+  }
+
+  private int requested(Predicate<Poll> filter) {
+    return leasing.stream().filter(filter).mapToInt(poll -> poll.request.getMaxRecords()).sum();
+  }
+
+  /** Asks to be told when the source has a higher priority than it had at its last response. */
+  private void watch(Source source) {
+    QueuePriority higher = QueuePriority.forNumber(source.ready.getNumber() + 1);
+    boolean idle = source.leasingRequests == 0 && !source.backingOff;
+    if (idle && higher != null && !source.watched.contains(higher)) {
+      send(source, higher, 0, true, Set.of());
     }
   }
 
@@ -136,13 +206,22 @@ final class Receiver {
         .toList();
   }
 
-  /** Returns the credit that is now reserved. */
-  private int send(Source source, int records, int waitMillis) {
+  /**
+   * Sends a request, or returns false if the source has no leader.
+   *
+   * @param competing the priorities from which this request's was chosen, if there was a choice
+   */
+  private boolean send(
+      Source source,
+      QueuePriority minPriority,
+      int records,
+      boolean longPoll,
+      Set<QueuePriority> competing) {
     int leader = source.route.leader();
     BrokerAddress address = metadata.view().broker(leader);
     if (address == null) {
       awaitLeader(source);
-      return 0;
+      return false;
     }
     QueueReceiveRequest request =
         QueueReceiveRequest.newBuilder()
@@ -153,24 +232,22 @@ final class Receiver {
             .setConsumer(context.config().clientId() + "/" + ProcessHandle.current().pid())
             .setLease(UUID.randomUUID().getLeastSignificantBits())
             .setMaxRecords(records)
-            .setMaxWaitMillis(waitMillis)
+            .setMinPriority(minPriority)
+            // After an error, a prompt response shows that the leader is back.
+            .setMaxWaitMillis(longPoll && source.error == null ? WAIT_MILLIS : 0)
             .build();
-    source.requests++;
-    source.lastTurnNanos = Ticks.now();
-    if (records > 0) {
-      leasing.add(request);
+    Poll poll = new Poll(source, request, competing);
+    if (records == 0) {
+      source.watched.add(minPriority);
+    } else {
+      source.leasingRequests++;
+      source.lastTurnNanos = Ticks.now();
+      leasing.add(poll);
     }
     context
         .connections()
-        .send(
-            address,
-            leader,
-            Api.QUEUE_RECEIVE,
-            request,
-            null,
-            TIMEOUT_MILLIS,
-            new Poll(source, request));
-    return records;
+        .send(address, leader, Api.QUEUE_RECEIVE, request, null, TIMEOUT_MILLIS, poll);
+    return true;
   }
 
   private void awaitLeader(Source source) {
@@ -191,7 +268,7 @@ final class Receiver {
   private void backOff(Source source, MillraceException error) {
     source.error = error;
     source.backingOff = true;
-    source.mayHaveRecords = false; // A leader that hangs must not get credit again.
+    source.ready = QueuePriority.PRIORITY_NONE; // A leader that hangs must not get credit again.
     metadata.refreshSoon();
     context.schedule(
         () -> {
@@ -203,7 +280,7 @@ final class Receiver {
 
   /** Ends the requests that could still lease records. */
   void cancel() {
-    leasing.forEach(settler::cancel);
+    leasing.forEach(poll -> settler.cancel(poll.request));
   }
 
   boolean isIdle() {
@@ -217,8 +294,10 @@ final class Receiver {
   private final class Poll implements ResponseHandler<QueueReceiveResponse> {
     private final Source source;
     private final QueueReceiveRequest request;
+    private final Set<QueuePriority> competing;
 
-    Poll(Source source, QueueReceiveRequest request) {
+    Poll(Source source, QueueReceiveRequest request, Set<QueuePriority> competing) {
+      this.competing = competing;
       this.source = source;
       this.request = request;
     }
@@ -227,13 +306,17 @@ final class Receiver {
     public void onResponse(QueueReceiveResponse response, ByteBuf payload) {
       source.failures = 0;
       source.error = null;
-      source.mayHaveRecords = response.getMoreReady();
+      source.ready = response.getReadyPriority();
       if (response.getContext().getMetadataIndex() > request.getContext().getMetadataIndex()) {
         metadata.refreshSoon(); // The topic may have grown.
       }
       try {
-        if (response.getAcquiredCount() > 0 && !session.add(decode(response, payload))) {
-          settler.cancel(request);
+        if (response.getAcquiredCount() > 0) {
+          List<Delivery> deliveries = decode(response, payload);
+          turns.delivered(request.getMinPriority(), deliveries.size(), competing);
+          if (!session.add(deliveries, response.getSuspect())) {
+            settler.cancel(request);
+          }
         }
       } catch (InvalidBatchException e) {
         session.warn("cannot decode a batch; its records return when their lease expires", e);
@@ -263,7 +346,7 @@ final class Receiver {
                   view.value(),
                   view.headers());
           int count = counts.floorEntry(view.offset()).getValue();
-          deliveries.add(new Delivery(record, request.getLease(), count));
+          deliveries.add(new Delivery(record, request.getLease(), count, response.getPriority()));
         }
       }
       return deliveries;
@@ -289,8 +372,11 @@ final class Receiver {
     }
 
     private void finish() {
-      source.requests--;
-      leasing.remove(request);
+      if (leasing.remove(this)) {
+        source.leasingRequests--;
+      } else {
+        source.watched.remove(request.getMinPriority());
+      }
       session.onRequestFinished();
       send();
     }

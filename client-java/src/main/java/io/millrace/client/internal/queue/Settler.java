@@ -38,6 +38,7 @@ final class Settler {
   static final Settlement ACK = action(SettleAction.SETTLE_ACK).build();
   static final Settlement RETRY = action(SettleAction.SETTLE_RETRY).build();
   static final Settlement RELEASE = action(SettleAction.SETTLE_RELEASE).build();
+  static final Settlement ABANDON = action(SettleAction.SETTLE_ABANDON).build();
 
   /** Keeps a request within the frame limit even if every settlement has a stack trace. */
   private static final int MAX_PER_REQUEST = 64;
@@ -71,6 +72,20 @@ final class Settler {
 
   static Settlement extension(long millis) {
     return action(SettleAction.SETTLE_EXTEND).setMillis(millis).build();
+  }
+
+  static Settlement isolation(long millis) {
+    return action(SettleAction.SETTLE_ISOLATE).setMillis(millis).build();
+  }
+
+  static Settlement releaseAfter(long millis) {
+    return action(SettleAction.SETTLE_RELEASE).setMillis(millis).build();
+  }
+
+  /** Returns whether the consumer still holds the record after this action. */
+  static boolean keepsLease(Settlement action) {
+    return action.getAction() == SettleAction.SETTLE_EXTEND
+        || action.getAction() == SettleAction.SETTLE_ISOLATE;
   }
 
   static Settlement failure(SettleAction action, String reason, String stack) {

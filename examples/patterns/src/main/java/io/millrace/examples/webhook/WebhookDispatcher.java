@@ -90,7 +90,8 @@ final class WebhookDispatcher implements AutoCloseable {
     try {
       deliver(job);
     } catch (RuntimeException e) {
-      LOG.error("Failed to process an event for {}. It returns when its lease ends", job.key(), e);
+      LOG.error("Failed to process an event for {}; will retry", job.key(), e);
+      job.retry();
     }
   }
 

@@ -41,11 +41,10 @@ class LessonsIT {
   }
 
   @Test
-  void largePrefetchStarvesTheFastWorker() throws Exception {
+  void fastWorkerGetsJobsAtAnyPrefetch() throws Exception {
     var rows = new PrefetchSize().run(SHARED);
 
-    assertThat(rows.get(0).byFastWorker()).isZero();
-    assertThat(rows.get(1).byFastWorker()).isPositive();
+    assertThat(rows).allMatch(row -> row.byFastWorker() > 0);
     assertThat(rows)
         .extracting(row -> row.bySlowWorker() + row.byFastWorker())
         .containsOnly(PrefetchSize.JOBS);
