@@ -58,6 +58,11 @@ final class QueueChecker {
     private double settled = NEVER;
     private double ackConfirmed = NEVER;
 
+    /** If another job killed the worker, when that was, and this delivery's number. */
+    private double killed = NEVER;
+
+    private int killedAttempt;
+
     private Lease(RecordId id, String key, double due, double received) {
       this.id = id;
       this.key = key;
@@ -121,6 +126,12 @@ final class QueueChecker {
     }
   }
 
+  /** Registers that the worker crashed because of another job, while it had this one. */
+  synchronized void killedByAnother(Lease lease, int attempt, double time) {
+    lease.killed = time;
+    lease.killedAttempt = attempt;
+  }
+
   synchronized void deadLettered(RecordId id, int attempts) {
     deadLetters.put(id, attempts);
   }
@@ -160,6 +171,20 @@ final class QueueChecker {
           "%s was dead-lettered after %d attempts",
           id,
           attempts);
+      checkNotBlamedForAnother(id, attempts);
+    }
+  }
+
+  /** Checks that a dead letter's last attempt did not end in a crash that another job caused. */
+  private void checkNotBlamedForAnother(RecordId id, int attempts) {
+    List<Lease> all = leases.getOrDefault(id, List.of());
+    Lease last = all.isEmpty() ? null : all.get(all.size() - 1);
+    if (last != null && last.killedAttempt == attempts) {
+      check(
+          last.promisedUntil <= last.killed || clocksSkewed.test(last.received, last.killed),
+          Violation.EARLY,
+          "%s was dead-lettered because another job killed its worker",
+          last);
     }
   }
 

@@ -2,6 +2,7 @@ package io.millrace.tools.fault.torture;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.internal.inspect.Formats;
 import io.millrace.client.queue.QueueConsumer;
@@ -18,16 +19,22 @@ import java.util.concurrent.CompletableFuture;
 
 /**
  * An unreliable consumer of a queue. It settles records in every way, stalls beyond their leases,
- * and restarts, either at once or after going silent as a crashed process does. Not thread-safe.
+ * and restarts, either at once or after going silent as a crashed process does. Some jobs always
+ * make it go silent. Not thread-safe.
  */
 final class QueueWorker {
 
   private static final int PREFETCH = 20;
 
   /** A record, and the time in the history at which the worker will settle it. */
-  private record Job(QueueRecord<byte[], byte[]> record, QueueChecker.Lease lease, double doneAt) {}
+  private record Job(QueueRecord<byte[], byte[]> record, QueueChecker.Lease lease, double doneAt) {
+    boolean killsWorker() {
+      return record.value()[Double.BYTES] != 0;
+    }
+  }
 
   private final TortureWorkload.Context context;
+  private final MillraceClient client;
   private final History history;
   private final Random random;
   private final QueueSpec queue;
@@ -37,7 +44,12 @@ final class QueueWorker {
   private boolean dead;
   private double restartAt;
 
-  QueueWorker(TortureWorkload.Context context, QueueSpec queue, QueueChecker checker) {
+  QueueWorker(
+      TortureWorkload.Context context,
+      MillraceClient client,
+      QueueSpec queue,
+      QueueChecker checker) {
+    this.client = client;
     this.context = context;
     this.history = context.history();
     this.random = context.random();
@@ -48,9 +60,7 @@ final class QueueWorker {
 
   private void start() {
     consumer =
-        context
-            .client()
-            .queueConsumer(QueueConsumerConfig.builder(queue.name()).prefetch(PREFETCH).build());
+        client.queueConsumer(QueueConsumerConfig.builder(queue.name()).prefetch(PREFETCH).build());
     dead = false;
   }
 
@@ -65,6 +75,10 @@ final class QueueWorker {
     for (var record : consumer.poll(Duration.ZERO)) {
       take(record, draining ? 0 : workSeconds());
     }
+    if (jobs.stream().anyMatch(Job::killsWorker)) {
+      crash();
+      return;
+    }
     while (!jobs.isEmpty() && jobs.peek().doneAt() <= history.seconds()) {
       call(jobs.remove(), draining ? Action.ACK : randomSettlement());
     }
@@ -72,6 +86,20 @@ final class QueueWorker {
       dead = true;
       restartAt = history.seconds() + (random.nextBoolean() ? 0 : 2 * queue.lease().toSeconds());
     }
+  }
+
+  private void crash() {
+    double now = history.seconds();
+    jobs.stream()
+        .filter(job -> !job.killsWorker())
+        .forEach(job -> checker.killedByAnother(job.lease(), job.record().deliveryCount(), now));
+    history.completed(
+        "queue-worker-killed",
+        queue.name() + " with " + jobs.size() + " jobs",
+        System.nanoTime(),
+        null);
+    dead = true;
+    restartAt = now + 2 * queue.lease().toSeconds();
   }
 
   private void restart() {

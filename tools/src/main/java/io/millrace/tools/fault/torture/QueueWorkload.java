@@ -2,6 +2,7 @@ package io.millrace.tools.fault.torture;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.QueueAdmin;
@@ -27,10 +28,12 @@ import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.UUID;
+import java.util.function.Supplier;
 
 /**
  * An ordered and an unordered queue on one topic, each with competing {@link QueueWorker}s. Some
- * records are delayed. A record's value is the time in the history at which it is due.
+ * records are delayed. A record's value is the time in the history at which it is due, and a byte
+ * that says whether the job kills the worker that takes it.
  */
 final class QueueWorkload implements TortureWorkload {
 
@@ -40,16 +43,20 @@ final class QueueWorkload implements TortureWorkload {
 
   private static final int WORKERS_PER_QUEUE = 3;
   private static final int KEYS = 60;
+  private static final int JOBS_PER_KILLER = 300;
   private static final int MAX_DELAY_SECONDS = 5;
 
   private final Context context;
+  private final Supplier<MillraceClient> connect;
   private final History history;
   private final Admin admin;
   private final Producer<byte[], byte[]> producer;
   private final Map<QueueSpec, QueueChecker> checkers = new LinkedHashMap<>();
   private final List<QueueWorker> workers = new ArrayList<>();
 
-  QueueWorkload(Context context) throws InterruptedException {
+  /** Each worker gets a client of its own from {@code connect}, as a separate process would. */
+  QueueWorkload(Context context, Supplier<MillraceClient> connect) throws InterruptedException {
+    this.connect = connect;
     this.context = context;
     this.history = context.history();
     this.admin = context.client().admin();
@@ -87,7 +94,7 @@ final class QueueWorkload implements TortureWorkload {
             (from, to) -> history.wasActive(Fault.CLOCK_SKEW, from - MAX_DELAY_SECONDS, to));
     checkers.put(queue, checker);
     for (int i = 0; i < WORKERS_PER_QUEUE; i++) {
-      workers.add(new QueueWorker(context, queue, checker));
+      workers.add(new QueueWorker(context, connect.get(), queue, checker));
     }
   }
 
@@ -105,8 +112,9 @@ final class QueueWorkload implements TortureWorkload {
     Random random = context.random();
     int delayMillis = random.nextInt(10) == 0 ? random.nextInt(MAX_DELAY_SECONDS * 1000) : 0;
     byte[] value =
-        ByteBuffer.allocate(Double.BYTES)
+        ByteBuffer.allocate(Double.BYTES + 1)
             .putDouble(history.seconds() + delayMillis / 1000.0)
+            .put((byte) (random.nextInt(JOBS_PER_KILLER) == 0 ? 1 : 0))
             .array();
     var record =
         ProducerRecord.of(TOPIC, key, value)

@@ -52,7 +52,6 @@ public final class Torture {
           OffsetWorkload::new,
           FencingWorkload::new,
           TopicWorkload::new,
-          QueueWorkload::new,
           CompactionWorkload::new,
           RetentionWorkload::new,
           GrowthWorkload::new);
@@ -122,6 +121,8 @@ public final class Torture {
     List<String> addresses = throughProxy(cluster.addresses());
     List<String> kafka = throughProxy(cluster.kafkaAddresses());
     List<TortureWorkload.Factory> factories = new ArrayList<>(WORKLOADS);
+    factories.add(
+        context -> new QueueWorkload(context, () -> connect(addresses, cluster.adminOrNull())));
     if (!kafka.isEmpty()) {
       factories.add(context -> new KafkaWorkload(context, kafka, cluster.adminOrNull()));
     }
