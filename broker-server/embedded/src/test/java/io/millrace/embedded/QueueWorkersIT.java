@@ -12,6 +12,7 @@ import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.Priority;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.queue.QueueConsumerConfig;
+import io.millrace.client.queue.QueueHandler;
 import io.millrace.client.queue.QueueRecord;
 import io.millrace.client.serialization.Serdes;
 import java.io.IOException;
@@ -22,10 +23,12 @@ import java.util.Map;
 import java.util.Queue;
 import java.util.Random;
 import java.util.Set;
+import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import net.jqwik.api.EdgeCasesMode;
 import net.jqwik.api.Example;
@@ -50,6 +53,7 @@ class QueueWorkersIT {
   private static final Duration SHORT_LEASE = Duration.ofSeconds(2);
   private static final Duration HOUR = Duration.ofHours(1);
   private static final String KILLER = "killer";
+  private static final String URGENT = "urgent";
 
   private static EmbeddedCluster cluster;
   private static int topics;
@@ -58,6 +62,10 @@ class QueueWorkersIT {
   private final Map<String, Integer> failuresLeft = new ConcurrentHashMap<>();
   private final Set<String> done = ConcurrentHashMap.newKeySet();
   private MillraceClient client;
+  private volatile int jobMillis;
+
+  /** When the jobs that the last crashed process held are due again. */
+  private volatile long leasesOfDeadEndNanos;
 
   @BeforeContainer
   static void startCluster() throws IOException {
@@ -73,6 +81,8 @@ class QueueWorkersIT {
   void connect() {
     failuresLeft.clear();
     done.clear();
+    jobMillis = 20;
+    leasesOfDeadEndNanos = System.nanoTime();
     client = newProcess();
   }
 
@@ -110,7 +120,7 @@ class QueueWorkersIT {
     send(jobs);
     var config = QueueConsumerConfig.builder(queue).workers(workers);
     config.prefetch(random.nextBoolean() ? 2 * workers : 100);
-    IntStream.range(0, processes).forEach(i -> supervise(List.of(config.build())));
+    IntStream.range(0, processes).forEach(i -> supervise(List.of(config.build()), this::work));
 
     assertThat(drained(queue).deadLettered()).isEqualTo(killers);
     assertThat(done).hasSize(60);
@@ -124,7 +134,8 @@ class QueueWorkersIT {
     supervise(
         List.of(
             QueueConsumerConfig.builder(guilty).workers(2).build(),
-            QueueConsumerConfig.builder(innocent).build()));
+            QueueConsumerConfig.builder(innocent).build()),
+        this::work);
 
     assertThat(drained(guilty).deadLettered()).isEqualTo(1);
     assertThat(drained(innocent).deadLettered()).isZero();
@@ -154,7 +165,7 @@ class QueueWorkersIT {
   }
 
   /** Runs a process, and starts another whenever a job kills it. */
-  private void supervise(List<QueueConsumerConfig> configs) {
+  private void supervise(List<QueueConsumerConfig> configs, QueueHandler<String, String> handler) {
     MillraceClient process = newProcess();
     AtomicBoolean dead = new AtomicBoolean();
     CountDownLatch subscribed = new CountDownLatch(1);
@@ -165,25 +176,24 @@ class QueueWorkersIT {
           Serdes.string(),
           job -> {
             subscribed.await();
-            Thread.sleep(
-                job.value().startsWith("slow") ? 400 : job.value().equals(KILLER) ? 100 : 20);
-            if (!job.value().equals(KILLER)) {
-              work(job, dead.get());
-            } else if (!dead.getAndSet(true)) {
+            boolean kills = job.value().equals(KILLER);
+            Thread.sleep(job.value().startsWith("slow") ? 400 : kills ? 100 : jobMillis);
+            if (dead.get() || (kills && dead.getAndSet(true))) {
+              job.release(); // It can still reach a broker just before the connections close.
+            } else if (kills) {
               ClientDeath.of(process);
-              supervise(configs);
+              leasesOfDeadEndNanos = System.nanoTime() + SHORT_LEASE.toNanos();
+              supervise(configs, handler);
             } else {
-              job.release();
+              handler.handle(job);
             }
           });
     }
     subscribed.countDown();
   }
 
-  private void work(QueueRecord<String, String> job, boolean dead) {
-    if (dead) {
-      job.release(); // It can still reach a broker just before the connections close.
-    } else if (failuresLeft.merge(job.value(), -1, Integer::sum) >= 0) {
+  private void work(QueueRecord<String, String> job) {
+    if (failuresLeft.merge(job.value(), -1, Integer::sum) >= 0) {
       job.retry(Duration.ofMillis(10));
     } else {
       done.add(job.value());
@@ -242,6 +252,89 @@ class QueueWorkersIT {
   }
 
   // Priority
+
+  /**
+   * Each urgent job sends another, so the urgent ones never run out. A few jobs of any priority
+   * wait among them, with delays and failures, while others crash the processes.
+   *
+   * <p>At worst, a job is behind all the other few, each gets one turn in 65 deliveries of its
+   * broker, and that broker makes a third of the deliveries. The urgent jobs that are already in
+   * the queue may go first as well, and so may their successors on the two other brokers.
+   */
+  @Property
+  @Tag("faults")
+  void everyDueJobIsDeliveredWithinABoundedNumberOfDeliveries(
+      @ForAll long seed,
+      @ForAll @IntRange(min = 1, max = 6) int partitions,
+      @ForAll @IntRange(min = 1, max = 3) int processes,
+      @ForAll @IntRange(min = 1, max = 4) int workers,
+      @ForAll @IntRange(max = 2) int killers) {
+    int few = 6;
+    int urgent = 200;
+    int bound = few * 65 * 3 + 3 * urgent;
+    jobMillis = 1;
+    Random random = new Random(seed);
+    String queue = createQueue(partitions, SHORT_LEASE, 3);
+    Map<String, Wait> waits = new ConcurrentHashMap<>();
+    List<ProducerRecord<String, String>> jobs = new ArrayList<>();
+    IntStream.range(0, urgent).forEach(i -> jobs.add(urgentJob(queue)));
+    for (int i = 0; i < few; i++) {
+      Duration delay = Duration.ofMillis(Math.max(0, random.nextInt(-2000, 2000)));
+      Priority priority = Priority.values()[random.nextInt(3)];
+      failuresLeft.put("job" + i, random.nextInt(3));
+      waits.put("job" + i, new Wait(delay));
+      jobs.add(job(queue, "job" + i).withDelay(delay).withPriority(priority));
+    }
+    for (int i = 0; i < killers; i++) {
+      jobs.add(random.nextInt(jobs.size()), job(queue, KILLER).withPriority(Priority.HIGH));
+    }
+    send(jobs);
+
+    var producer = client.producer(Serdes.string(), Serdes.string());
+    AtomicInteger longestWait = new AtomicInteger();
+    QueueHandler<String, String> handler =
+        job -> {
+          waits.values().forEach(wait -> longestWait.accumulateAndGet(wait.count(), Math::max));
+          if (job.value().equals(URGENT)) {
+            producer.send(urgentJob(queue));
+            return;
+          }
+
+          work(job);
+          waits.compute(
+              job.value(), (name, old) -> done.contains(name) ? null : new Wait(Duration.ZERO));
+        };
+    var config = QueueConsumerConfig.builder(queue).workers(workers);
+    config.prefetch(random.nextBoolean() ? workers : 20);
+    IntStream.range(0, processes).forEach(i -> supervise(List.of(config.build()), handler));
+
+    await().until(() -> waits.isEmpty() || longestWait.get() > bound);
+    assertThat(longestWait)
+        .as("deliveries ahead of one of %s", waits.keySet())
+        .hasValueLessThanOrEqualTo(bound);
+  }
+
+  /** Counts the deliveries that overtake a job while it is due. */
+  private final class Wait {
+    private final long dueNanos;
+    private final AtomicInteger deliveries = new AtomicInteger();
+
+    Wait(Duration delay) {
+      dueNanos = System.nanoTime() + delay.toNanos();
+    }
+
+    /** Counts one delivery, unless a dead process may still hold the job. Returns the total. */
+    int count() {
+      long now = System.nanoTime();
+      boolean due = now - dueNanos >= 0 && now - leasesOfDeadEndNanos >= 0;
+      return deliveries.addAndGet(due ? 1 : 0);
+    }
+  }
+
+  private static ProducerRecord<String, String> urgentJob(String queue) {
+    return ProducerRecord.of(queue, UUID.randomUUID().toString(), URGENT)
+        .withPriority(Priority.HIGH);
+  }
 
   @Example
   void urgentJobsGoFirstAcrossLeadersAndOthersGetTheirTurn() {
