@@ -13,6 +13,8 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.apache.kafka.common.errors.InvalidConfigurationException;
 import org.apache.kafka.common.requests.DescribeConfigsResponse.ConfigSource;
 
@@ -202,7 +204,10 @@ final class TopicConfigs {
 
   /** Splits the value of a list config into a sorted, mutable set. */
   static Set<String> split(String list) {
-    return new TreeSet<>(List.of(list.trim().split("\\s*,\\s*")));
+    // A pattern that also matches the spaces would take quadratic time on a long run of them.
+    return Stream.of(list.split(","))
+        .map(String::strip)
+        .collect(Collectors.toCollection(TreeSet::new));
   }
 
   private static CleanupPolicy cleanupPolicy(String value) {
