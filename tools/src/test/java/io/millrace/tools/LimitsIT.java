@@ -258,7 +258,8 @@ class LimitsIT {
     }
     CLUSTER.succeed("topic", "delete", "--prefix", "flood-");
 
-    assertThat(admin.listTopics().get()).containsExactly("orders");
+    // Another client deleted the topics, so this client's broker may not have applied that yet.
+    await().untilAsserted(() -> assertThat(admin.listTopics().get()).containsExactly("orders"));
     CLUSTER.succeed("topic", "create", "one-more");
     CLUSTER.succeedWith("new\n", "produce", "one-more");
     assertThat(CLUSTER.succeed("consume", "one-more", "--group", "new", "--max", "1").out())

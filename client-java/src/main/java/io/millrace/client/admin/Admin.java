@@ -37,7 +37,10 @@ public interface Admin {
   /** Changes a topic's settings and returns the result. Brokers apply it within about a second. */
   CompletableFuture<TopicDescription> alterTopic(String name, TopicChange change);
 
-  /** Returns the sorted names of all topics. */
+  /**
+   * Returns the sorted names of all topics. The list reflects this client's own changes. Those of
+   * other clients appear once the broker that responds has applied them.
+   */
   CompletableFuture<List<String>> listTopics();
 
   /** Describes a topic, or fails with {@link io.millrace.client.errors.UnknownTopicException}. */
