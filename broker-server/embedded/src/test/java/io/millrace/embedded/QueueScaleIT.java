@@ -24,6 +24,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.AfterEach;
@@ -43,6 +44,7 @@ class QueueScaleIT {
 
   @TempDir Path directory;
 
+  private final AtomicReference<Throwable> sendFailure = new AtomicReference<>();
   private Process broker;
   private MillraceClient client;
   private Producer<String, String> producer;
@@ -99,7 +101,7 @@ class QueueScaleIT {
     List<Long> heap = new ArrayList<>();
     for (int million = 1; million <= 5; million++) {
       for (int i = 0; i < 1_000_000; i++) {
-        producer.send(
+        sendWhenThereIsRoom(
             ProducerRecord.<String, String>of(NAME, "later")
                 .withDelay(Duration.ofSeconds(3600 + random.nextInt(86_400))));
       }
@@ -117,7 +119,7 @@ class QueueScaleIT {
   }
 
   @Test
-  void aMillionRecordsBehindABlockedKeyDoNotStopOtherKeys() {
+  void aMillionRecordsBehindABlockedKeyDoNotStopOtherKeys() throws InterruptedException {
     client
         .admin()
         .queues()
@@ -128,7 +130,7 @@ class QueueScaleIT {
       consumer.poll(WAIT).get(0).reject("poison").join();
     }
     for (int i = 1; i <= 1_000_000; i++) {
-      producer.send(ProducerRecord.of(NAME, "stuck", "v" + i));
+      sendWhenThereIsRoom(ProducerRecord.of(NAME, "stuck", "v" + i));
     }
     assertOnlyANewRecordIsDelivered(Duration.ZERO);
     assertThat(counts().blocked()).isEqualTo(1_000_000);
@@ -137,8 +139,17 @@ class QueueScaleIT {
     assertThat(consumer().poll(WAIT)).extracting(QueueRecord::value).containsExactly("v1");
   }
 
+  /** A plain send fails while the buffer is full, as it is when the broker falls behind. */
+  private void sendWhenThereIsRoom(ProducerRecord<String, String> record)
+      throws InterruptedException {
+    producer
+        .sendBlocking(record, WAIT)
+        .whenComplete((ack, error) -> sendFailure.compareAndSet(null, error));
+  }
+
   private void assertOnlyANewRecordIsDelivered(Duration delay) {
     producer.flush();
+    assertThat(sendFailure).hasNullValue();
     long due = System.currentTimeMillis() + delay.toMillis();
     producer.send(ProducerRecord.of(NAME, "other", "new").withDelay(delay)).join();
     try (var consumer = consumer()) {
