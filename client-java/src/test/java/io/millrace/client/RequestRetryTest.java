@@ -13,6 +13,8 @@ import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.errors.RequestFailedException;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.fake.Fault;
+import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.util.Deadline;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
@@ -27,7 +29,9 @@ import io.millrace.protocol.message.GroupEraseResponse;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.OffsetFetchResponse;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
@@ -206,5 +210,31 @@ class RequestRetryTest {
     assertThat(cluster.seen(ApiKind.GROUP_DELETE))
         .map(seen -> ((GroupDeleteRequest) seen.request()).getFinished())
         .containsExactly(0L, erase.getFenceEpoch());
+  }
+
+  /** The submitter may hold a lock, so running the hooks of other calls could deadlock. */
+  @Test
+  void callSubmittedDuringCloseFailsOnlyItself() {
+    client.context().connections().close(); // From now on, calls stay pending.
+    List<CompletableFuture<?>> pending = List.of(pendingCall(), pendingCall());
+    List<Long> failedSoFar = new ArrayList<>();
+    for (CompletableFuture<?> call : pending) {
+      call.whenComplete(
+          (response, error) -> {
+            pendingCall();
+            failedSoFar.add(pending.stream().filter(CompletableFuture::isDone).count());
+          });
+    }
+
+    client.context().requests().close();
+
+    assertThat(failedSoFar).containsExactly(1L, 2L);
+  }
+
+  private CompletableFuture<?> pendingCall() {
+    return client
+        .context()
+        .requests()
+        .toCoordinator(Api.METADATA, Deadline.NONE, ctx -> MetadataRequest.getDefaultInstance());
   }
 }

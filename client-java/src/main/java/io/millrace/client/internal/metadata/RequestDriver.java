@@ -217,12 +217,18 @@ public final class RequestDriver {
         });
   }
 
-  /** Starts calls that receive their results through the hooks of {@link Call}. */
+  /**
+   * Starts calls that receive their results through the hooks of {@link Call}.
+   *
+   * <p>After a close, these calls fail on the calling thread, but no others do. The caller may hold
+   * its consumer's lock, and the hook of another call takes the lock of another consumer. Two
+   * callers that failed each other's calls would deadlock.
+   */
   public void submit(List<? extends Call<?>> calls) {
     active.addAll(calls);
     connections.execute(() -> calls.forEach(this::attempt));
     if (closed) {
-      close();
+      calls.forEach(this::failClosed);
     }
   }
 
