@@ -205,7 +205,7 @@ final class TopicConfigs {
   /** Splits the value of a list config into a sorted, mutable set. */
   static Set<String> split(String list) {
     // A pattern that also matches the spaces would take quadratic time on a long run of them.
-    return Stream.of(list.split(","))
+    return Stream.of(list.strip().split(","))
         .map(String::strip)
         .collect(Collectors.toCollection(TreeSet::new));
   }
