@@ -129,7 +129,14 @@ final class PartitionLayer {
             config.get(BrokerConfig.SEGMENT_DELETE_DELAY_MILLIS));
     retention =
         new RetentionManager(
-            executors, local, replicas, metadata, compaction, config, context.diskSpace::level);
+            executors,
+            local,
+            replicas,
+            metadata,
+            cluster.registrar::isCaughtUp,
+            compaction,
+            config,
+            context.diskSpace::level);
     reconciler =
         new Reconciler(self, metadata, cluster.registrar::isCaughtUp, local, scheduler::nowMillis);
     reconcilerLoop = new ControlLoop(executors, "reconciler", reconciler::runPass);

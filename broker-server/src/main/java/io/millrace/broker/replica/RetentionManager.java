@@ -2,6 +2,7 @@ package io.millrace.broker.replica;
 
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.BrokerExecutors;
@@ -22,6 +23,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -31,6 +33,16 @@ import org.slf4j.LoggerFactory;
  * start offset according to the topic's limits. Every replica then deletes its segments below that
  * offset, and those that it has compacted. Each check also applies the current topic settings. A
  * failed check is retried at the next interval.
+ *
+ * <p>A restarted broker begins with its last metadata checkpoint, whose settings may be out of
+ * date. Until the metadata has caught up, its leaders therefore neither expire nor compact records:
+ *
+ * <pre>
+ * set the retention to 1 s, to purge the topic    the checkpoint says 1 s
+ * set it back to 7 days, produce records          acknowledged
+ * power loss, restart                             the partition elects its leader first,
+ *                                                 which would delete them after 1 s
+ * </pre>
  *
  * <p>Threading: checks run on one dedicated thread. {@link #wake} is thread-safe and non-blocking.
  */
@@ -54,6 +66,7 @@ public final class RetentionManager implements AutoCloseable {
   private final LocalPartitions partitions;
   private final ReplicaManager replicas;
   private final MetadataService metadata;
+  private final Predicate<MetadataState> caughtUp;
   private final CompactionManager compaction;
   private final int checkMillis;
   private final long maxSegments;
@@ -71,17 +84,22 @@ public final class RetentionManager implements AutoCloseable {
 
   private boolean tooManySegments;
 
+  /**
+   * @param caughtUp whether a state includes everything committed before this broker started
+   */
   public RetentionManager(
       BrokerExecutors executors,
       LocalPartitions partitions,
       ReplicaManager replicas,
       MetadataService metadata,
+      Predicate<MetadataState> caughtUp,
       CompactionManager compaction,
       BrokerConfig config,
       Supplier<DiskSpace.Level> diskLevel) {
     this.partitions = partitions;
     this.replicas = replicas;
     this.metadata = metadata;
+    this.caughtUp = caughtUp;
     this.compaction = compaction;
     this.checkMillis = config.get(BrokerConfig.RETENTION_CHECK_INTERVAL_MILLIS);
     this.deleteDelayMillis = config.get(BrokerConfig.SEGMENT_DELETE_DELAY_MILLIS);
@@ -163,7 +181,8 @@ public final class RetentionManager implements AutoCloseable {
 
   private void checkPartition(String group, Replica replica) throws IOException {
     Partition partition = partitions.byGroup(group);
-    TopicEntry topic = metadata.state().topic(replica.spec().identity().topicId());
+    MetadataState state = metadata.state();
+    TopicEntry topic = state.topic(replica.spec().identity().topicId());
     if (partition == null || topic == null) {
       return;
     }
@@ -180,9 +199,12 @@ public final class RetentionManager implements AutoCloseable {
     setSegmentLimits(replica.log(), settings);
     partition.setMaxBytes(settings.getMaxPartitionBytes());
     partition.reclaimProducerMemory();
-    partition.applyRetention(
-        new RetentionPolicy(settings.getRetentionMillis(), settings.getRetentionBytes()));
-    long compactedOffset = compaction.check(replica, partition, settings);
+    boolean settingsAreCurrent = caughtUp.test(state);
+    if (settingsAreCurrent) {
+      partition.applyRetention(
+          new RetentionPolicy(settings.getRetentionMillis(), settings.getRetentionBytes()));
+    }
+    long compactedOffset = compaction.check(replica, partition, settings, settingsAreCurrent);
     long dueMillis =
         replica.deleteBelow(
             Math.max(partition.logStartOffset(), compactedOffset),

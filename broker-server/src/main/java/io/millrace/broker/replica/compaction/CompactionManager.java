@@ -99,9 +99,12 @@ public final class CompactionManager implements AutoCloseable {
   /**
    * Starts a pass if one is needed, or else lets a leader advance the clean point.
    *
+   * @param settingsAreCurrent false while the settings may be out of date. The clean point then
+   *     stays where it is, because the topic may no longer be compacted.
    * @return the offset below which the replica's segments may be deleted
    */
-  public long check(Replica replica, Partition partition, TopicSettings settings) {
+  public long check(
+      Replica replica, Partition partition, TopicSettings settings, boolean settingsAreCurrent) {
     boolean enabled = TopicSettingsRules.isCompacted(settings);
     partition.requireKeys(enabled);
     boolean diskLow = diskSpace.level() != DiskSpace.Level.NORMAL;
@@ -117,7 +120,7 @@ public final class CompactionManager implements AutoCloseable {
         progress.busy = true;
         thread.execute(() -> runPass(replica, partition, settings, progress));
       }
-    } else if (enabled && replica.activeLeaderTerm() != 0) {
+    } else if (enabled && settingsAreCurrent && replica.activeLeaderTerm() != 0) {
       rollIfIdle(replica.log(), partition);
       advanceCleanPoint(replica, partition, settings, point);
     }
