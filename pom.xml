@@ -13,10 +13,13 @@
     <module>client-java</module>
     <module>client-java/shaded</module>
     <module>client-java/jdbc</module>
+    <module>client-java/inspect</module>
     <module>broker-server/jraft-patched</module>
     <module>broker-server</module>
     <module>broker-server/http</module>
     <module>broker-server/kafka</module>
+    <module>tools/commands</module>
+    <module>tools/lab</module>
     <module>tools</module>
     <module>broker-server/embedded</module>
     <module>examples/patterns</module>
@@ -135,6 +138,21 @@
       <dependency>
         <groupId>io.millrace</groupId>
         <artifactId>millrace-kafka</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.millrace</groupId>
+        <artifactId>millrace-inspect</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.millrace</groupId>
+        <artifactId>millrace-commands</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.millrace</groupId>
+        <artifactId>millrace-lab</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

@@ -7,7 +7,7 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
   <artifactId>millrace-cli</artifactId>
-  <description>The millrace command.</description>
+  <description>The millrace command with every module, its release archive, and the tests that run it.</description>
 
   <properties>
     <!-- These integration tests start broker processes, so fewer run at a time. -->
@@ -17,11 +17,11 @@
   <dependencies>
     <dependency>
       <groupId>io.millrace</groupId>
-      <artifactId>millrace-client-core</artifactId>
+      <artifactId>millrace-commands</artifactId>
     </dependency>
     <dependency>
       <groupId>io.millrace</groupId>
-      <artifactId>millrace-broker</artifactId>
+      <artifactId>millrace-lab</artifactId>
     </dependency>
     <dependency>
       <groupId>io.millrace</groupId>
@@ -30,22 +30,6 @@
     <dependency>
       <groupId>io.millrace</groupId>
       <artifactId>millrace-kafka</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>info.picocli</groupId>
-      <artifactId>picocli</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>org.hdrhistogram</groupId>
-      <artifactId>HdrHistogram</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>com.google.code.gson</groupId>
-      <artifactId>gson</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>ch.qos.logback</groupId>
-      <artifactId>logback-classic</artifactId>
     </dependency>
   </dependencies>
 
@@ -105,7 +89,7 @@
               <outputDirectory>${project.build.directory}/lib</outputDirectory>
               <resources>
                 <resource>
-                  <directory>src/main/resources</directory>
+                  <directory>commands/src/main/resources</directory>
                   <includes>
                     <include>broker-jvm.options</include>
                   </includes>
@@ -181,6 +165,13 @@
         <dependency>
           <groupId>io.millrace</groupId>
           <artifactId>millrace-broker</artifactId>
+          <version>${project.version}</version>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>io.millrace</groupId>
+          <artifactId>millrace-commands</artifactId>
           <version>${project.version}</version>
           <type>test-jar</type>
           <scope>test</scope>

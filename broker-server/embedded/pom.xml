@@ -135,6 +135,10 @@
               <shadedPattern>io.millrace.embedded.shaded.common</shadedPattern>
             </relocation>
             <relocation>
+              <pattern>io.millrace.inspect</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.inspect</shadedPattern>
+            </relocation>
+            <relocation>
               <pattern>io.millrace.jraft</pattern>
               <shadedPattern>io.millrace.embedded.shaded.jraft</shadedPattern>
             </relocation>
@@ -274,6 +278,13 @@
         <dependency>
           <groupId>io.millrace</groupId>
           <artifactId>millrace-broker</artifactId>
+          <version>${project.version}</version>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>io.millrace</groupId>
+          <artifactId>millrace-commands</artifactId>
           <version>${project.version}</version>
           <type>test-jar</type>
           <scope>test</scope>

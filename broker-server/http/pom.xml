@@ -17,7 +17,7 @@
     </dependency>
     <dependency>
       <groupId>io.millrace</groupId>
-      <artifactId>millrace-client-core</artifactId>
+      <artifactId>millrace-inspect</artifactId>
     </dependency>
     <dependency>
       <groupId>io.micrometer</groupId>

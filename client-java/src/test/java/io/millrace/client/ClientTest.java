@@ -22,7 +22,6 @@ import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.errors.UnreachableException;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.fake.Fault;
-import io.millrace.client.internal.admin.ClusterOperations;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
@@ -346,29 +345,6 @@ class ClientTest {
     }
   }
 
-  @Test
-  void brokerMetadataReturnsStaleView() {
-    try (MillraceClient client = connect()) {
-      get(client.producer().send(to("t", 0, "a")));
-      long index = client.context().metadata().view().index();
-      assertThat(index).isPositive();
-      cluster.metadataIndex(index - 1);
-
-      MetadataResponse response = get(ClusterOperations.of(client.admin()).brokerMetadata(2));
-
-      assertThat(response.getRespondingBroker()).isEqualTo(2);
-      assertThat(response.getContext().getMetadataIndex()).isEqualTo(index - 1);
-      assertThat(response.getTopicsList()).extracting(TopicInfo::getName).containsExactly("t");
-      assertThat(client.context().metadata().view().index()).isEqualTo(index);
-      // A lagging broker would reject a request that carried the client's metadata index.
-      assertThat(cluster.seen(ApiKind.METADATA))
-          .filteredOn(seen -> seen.broker() == 2)
-          .map(seen -> (MetadataRequest) seen.request())
-          .filteredOn(request -> request.getTopicsCount() == 0 && !request.getBrokersOnly())
-          .map(request -> request.getContext().getMetadataIndex())
-          .containsExactly(0L);
-    }
-  }
 
   @Test
   void topicSettingsReachTheBroker() {
@@ -425,8 +401,6 @@ class ClientTest {
       assertThat(failure(admin.createTopic(TopicSpec.of("t", 1, 1))).code())
           .isEqualTo(ErrorCode.TOPIC_EXISTS);
       assertThat(failure(admin.describeTopic("nosuch"))).isInstanceOf(UnknownTopicException.class);
-      assertThat(failure(ClusterOperations.of(admin).brokerStatus(9)))
-          .hasMessageContainingAll("9", "[1, 2, 3]");
       assertThatThrownBy(() -> admin.describeTopic("bad name"))
           .isInstanceOf(IllegalArgumentException.class);
       assertThatThrownBy(() -> TopicSpec.of("", 1, 1)).isInstanceOf(IllegalArgumentException.class);

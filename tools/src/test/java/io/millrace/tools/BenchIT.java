@@ -41,11 +41,9 @@ class BenchIT {
     JsonObject run = json.getAsJsonArray("runs").get(0).getAsJsonObject();
     assertThat(run.getAsJsonArray("violations")).isEmpty();
     assertThat(run.get("acked").getAsLong()).isPositive();
-    // The balancer may have made the old leader the leader again, in a new term.
-    long probesStored = run.has("probesAcked") ? run.get("probesAcked").getAsLong() : 0;
     assertThat(run.get("readBack").getAsLong())
         .isEqualTo(
-            run.get("acked").getAsLong() + run.get("unknownStored").getAsLong() + probesStored);
+            run.get("acked").getAsLong() + run.get("unknownStored").getAsLong());
     assertThat(run.get("gapMillis").getAsDouble()).isPositive();
     assertThat(run.get("beforeMillis").getAsDouble()).isNotNegative();
     assertThat(json.getAsJsonArray("summary").get(0).getAsJsonObject().get("median").getAsDouble())
@@ -65,14 +63,10 @@ class BenchIT {
   }
 
   @Test
-  void pausedLeaderSendsNoStaleAcks() {
+  void pausedLeaderLosesNothing() {
     JsonObject json = failover("pause");
 
     assertNothingLost(json);
-    JsonObject run = json.getAsJsonArray("runs").get(0).getAsJsonObject();
-    assertThat(run.get("probes").getAsInt()).isGreaterThan(10);
-    assertThat(run.get("staleAcks").getAsInt()).isZero();
-    assertThat(run.get("probesAcked").getAsInt()).isLessThan(run.get("probes").getAsInt());
     cluster.awaitHealthy();
   }
 

@@ -18,7 +18,7 @@ import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.PermanentFailureException;
-import io.millrace.client.internal.inspect.DeadLetterTopics;
+import io.millrace.inspect.DeadLetterTopics;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.queue.QueueConsumerConfig;

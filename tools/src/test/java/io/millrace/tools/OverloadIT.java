@@ -10,7 +10,7 @@ import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.errors.BufferFullException;
-import io.millrace.client.internal.inspect.RecordScanner;
+import io.millrace.inspect.RecordScanner;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;

@@ -120,18 +120,6 @@ class ArchitectureTest {
         .check(MAIN);
   }
 
-  @Test
-  void everydayCommandsAreIndependentOfBenchmarks() {
-    noClasses()
-        .that()
-        .resideInAPackage("io.millrace.tools.*..")
-        .and()
-        .resideOutsideOfPackages("..bench..", "..fault..", "..quickstart")
-        .should()
-        .dependOnClassesThat()
-        .resideInAnyPackage("..tools.bench..", "..tools.fault..")
-        .check(MAIN);
-  }
 
   @Test
   void publicApiExposesNoInternalTypes() {

@@ -265,10 +265,10 @@ class CompactionIT {
     assertThat(terminal.run("log", "dump", "--records", "--annotate", replica.toString()).out())
         .contains("key-7");
     flip(replica.resolve("compacted"));
-    assertThat(new TestTerminal(directory).run("log", "verify", replica.toString()).exitCode())
+    assertThat(new TestTerminal(directory).run("log", "dump", replica.toString()).exitCode())
         .isEqualTo(1);
     flip(replica.resolve("compacted"));
-    assertThat(new TestTerminal(directory).run("log", "verify", replica.toString()).exitCode())
+    assertThat(new TestTerminal(directory).run("log", "dump", replica.toString()).exitCode())
         .isZero();
   }
 

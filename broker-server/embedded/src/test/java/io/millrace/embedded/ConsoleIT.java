@@ -11,7 +11,7 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.client.internal.inspect.DeadLetterTopics;
+import io.millrace.inspect.DeadLetterTopics;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.common.TopicPartition;

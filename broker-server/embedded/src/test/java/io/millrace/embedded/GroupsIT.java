@@ -6,7 +6,7 @@ import io.millrace.broker.net.RawClient;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.client.internal.admin.ClusterOperations;
+import io.millrace.inspect.ClusterOperations;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;

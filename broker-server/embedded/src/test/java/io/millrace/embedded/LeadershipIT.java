@@ -8,7 +8,7 @@ import com.google.protobuf.TextFormat;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.client.internal.inspect.ClusterHealth;
+import io.millrace.inspect.ClusterHealth;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;

@@ -28,7 +28,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Runs the log commands against brokers under load. */
+/** Runs {@code log dump} against brokers under load. */
 @Tag("faults")
 class LiveLogIT {
   private static final String TOPIC = "busy";
@@ -77,21 +77,20 @@ class LiveLogIT {
         Thread sender = new Thread(() -> send(producer, stopping, acked), "sender");
         sender.start();
         try {
-          cluster.await("some load", () -> acked.get() > 2000);
+          cluster.await("some load", () -> acked.get() > 10_000);
           for (int check = 0; check < ROUNDS; check++) {
             long before = acked.get();
             int id = 1 + check % 3;
             if (check % 4 == 3) {
               // After the restart, the broker truncates entries that the new leaders lack.
               cluster.kill(id);
-              isOk(terminal, cluster.dataDirectory(id));
-              cluster.start(id);
+              dumpsToTheEnd(terminal, cluster.dataDirectory(id));
+ cluster.start(id);
             }
-            isOk(terminal, cluster.dataDirectory(id));
+            dumpsToTheEnd(terminal, cluster.dataDirectory(id));
             long looked = before;
             cluster.await("more load", () -> acked.get() > looked);
           }
-          dumpsToTheEnd(terminal, cluster.dataDirectory(1));
         } finally {
           stopping.set(true);
           sender.join();
@@ -103,9 +102,7 @@ class LiveLogIT {
       for (int id : cluster.ids()) {
         cluster.stop(id);
         Map<Path, State> before = files(cluster.dataDirectory(id));
-        JsonObject result = isOk(terminal, cluster.dataDirectory(id));
-        assertThat(result.getAsJsonArray("problems")).isEmpty();
-        assertThat(result.get("records").getAsLong()).isGreaterThanOrEqualTo(acked.get());
+        dumpsToTheEnd(terminal, cluster.dataDirectory(id));
         assertThat(files(cluster.dataDirectory(id))).as("nothing is touched").isEqualTo(before);
       }
     }
@@ -137,15 +134,6 @@ class LiveLogIT {
         .sum();
   }
 
-  private static JsonObject isOk(TestTerminal terminal, Path data) {
-    TestTerminal.Finished verify =
-        terminal.run("log", "verify", data.toString(), "--output", "json", "--quiet");
-    assertThat(verify.exitCode()).as(verify.out() + verify.err()).isEqualTo(ExitCodes.OK);
-    JsonObject result = JsonParser.parseString(verify.out()).getAsJsonObject();
-    assertThat(result.get("errors").getAsInt()).isZero();
-    assertThat(result.get("logs").getAsInt()).isEqualTo(PARTITIONS + 1);
-    return result;
-  }
 
   private static void dumpsToTheEnd(TestTerminal terminal, Path data) {
     TestTerminal.Finished dump = terminal.run("log", "dump", data.toString(), "--output", "plain");

@@ -7,7 +7,7 @@ import io.millrace.broker.net.RawClient;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.client.internal.admin.ClusterOperations;
+import io.millrace.inspect.ClusterOperations;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;

@@ -8,7 +8,7 @@ import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.client.internal.admin.ClusterOperations;
+import io.millrace.inspect.ClusterOperations;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;

@@ -6,7 +6,7 @@ import io.millrace.broker.Broker;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.client.internal.admin.ClusterOperations;
+import io.millrace.inspect.ClusterOperations;
 import io.millrace.protocol.message.Gauge;
 import java.io.IOException;
 import java.nio.file.Path;

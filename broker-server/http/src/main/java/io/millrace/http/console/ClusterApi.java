@@ -1,10 +1,10 @@
 package io.millrace.http.console;
 
 import io.millrace.client.admin.Admin;
-import io.millrace.client.internal.admin.ClusterOperations;
+import io.millrace.inspect.ClusterOperations;
 import io.millrace.client.internal.admin.Conversions;
-import io.millrace.client.internal.inspect.ClusterHealth;
-import io.millrace.client.internal.inspect.RaftGroupView;
+import io.millrace.inspect.ClusterHealth;
+import io.millrace.inspect.RaftGroupView;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.FsyncPolicy;

@@ -84,28 +84,29 @@ export const ConsumersPage = ({ cluster, groups, queues, backlog }) => html`
   <${Queues} queues=${queues} />`;
 
 export function GroupPage({ params: { name }, backlog }) {
-  const offsetLink = ({ topic, partition, committed: { offset = '' } = {} }) =>
+  const offsetLink = ({ topic, partition, committed: offset = '' }) =>
     html`<a href=${link('partition', { topic, partition, offset })}>${count(offset)}</a>`;
   const partitionColumns = [
     column('Partition', row => partitionLink(row.topic, row.partition), 'narrow'),
     column('Committed offset', offsetLink, 'number'),
-    numberColumn('Lag', row => row.committed?.lagRecords),
-    numberColumn('Oldest unprocessed', row => row.committed?.lagMillis || undefined, duration),
+    numberColumn('Lag', row => row.lagRecords),
+    numberColumn('Oldest unprocessed', row => row.lagMillis || undefined, duration),
     column('Why', row => lines(row.reasons), 'content'),
   ];
   const memberColumns = [
-    column('Member', member => member.id, 'wrap'),
-    column('Client', member => member.clientId, 'wrap'),
+    column('Member', member => member.member, 'wrap'),
+    column('Client', member => member.client, 'wrap'),
     column('Host', member => member.host),
-    numberColumn('Partitions', member => member.partitions),
+    numberColumn('Partitions', member => member.assigned.length),
     column('Notes', member => lines(member.reasons), 'wrap'),
   ];
   // Stuck partitions come first. Lag below ten seconds is ignored, so that rows keep their order.
-  const isStuck = row => !row.committed || row.committed.lagMillis > 10_000;
+  const isStuck = row => row.committed === undefined || row.lagMillis > 10_000;
   return html`
     <${Feed} feed=${useApi('group', { name }, 2000)}>${group => html`
-      <h1>Group ${name} ${groupState(group.state)} ${group.kafka && html`<${Badge}>Kafka<//>`}</h1>
-      <${Warnings} messages=${group.brokerErrors} />
+      <h1>Group ${name} ${groupState(group.state)}
+        ${group.protocol === 'kafka' && html`<${Badge}>Kafka<//>`}</h1>
+      <${Warnings} messages=${group.errors} />
       <${LagChart} backlog=${backlog} names=${[name]} />
       <${Card} title="Partitions">
         <${Table} columns=${partitionColumns} empty="The group has no committed offsets."

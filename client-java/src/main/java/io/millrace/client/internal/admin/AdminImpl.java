@@ -46,7 +46,7 @@ import java.util.concurrent.CompletableFuture;
 /** Implements {@link Admin} on top of the {@link RequestDriver}. */
 public final class AdminImpl implements Admin {
 
-  static final PartitionCall.Format<DeleteRecordsPartition, ?, DeleteRecordsResult> DELETE_RECORDS =
+  public static final PartitionCall.Format<DeleteRecordsPartition, ?, DeleteRecordsResult> DELETE_RECORDS =
       new PartitionCall.Format<>(
           Api.DELETE_RECORDS,
           (ctx, entries) ->
@@ -62,6 +62,11 @@ public final class AdminImpl implements Admin {
     this.context = context;
     this.requests = context.requests();
     this.groups = new GroupAdminImpl(context);
+  }
+
+  /** Returns the threads and connections of the client, for the diagnosis module. */
+  public ClientContext context() {
+    return context;
   }
 
   @Override
@@ -201,7 +206,7 @@ public final class AdminImpl implements Admin {
   }
 
   @Override
-  public GroupAdmin groups() {
+  public GroupAdminImpl groups() {
     return groups;
   }
 
@@ -216,14 +221,14 @@ public final class AdminImpl implements Admin {
   }
 
   /** Later requests are served only by brokers whose metadata is as recent as this response. */
-  <R extends Message> CompletableFuture<R> toAnyBroker(
+  public <R extends Message> CompletableFuture<R> toAnyBroker(
       Api<R> api, Deadline deadline, RequestDriver.Request request) {
     return requests.toAnyBroker(
         api,
         deadline,
         request,
         response -> {
-          context.metadata().advanceIndex(api.context().apply(response).getMetadataIndex());
+          context.metadata().advanceIndex(Api.contextOf(response).getMetadataIndex());
           return response;
         });
   }

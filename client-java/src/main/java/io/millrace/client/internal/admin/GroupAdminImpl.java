@@ -64,7 +64,7 @@ import org.slf4j.LoggerFactory;
  * Implements {@link GroupAdmin}. The coordinator knows a group's members and each partition leader
  * stores its offsets, so most operations combine several requests. They share one {@link Deadline}.
  */
-final class GroupAdminImpl implements GroupAdmin {
+public final class GroupAdminImpl implements GroupAdmin {
 
   private static final Logger LOG = LoggerFactory.getLogger(GroupAdminImpl.class);
 
@@ -126,7 +126,8 @@ final class GroupAdminImpl implements GroupAdmin {
     return context.callbacks().deliver(details(group).thenApply(Conversions::description));
   }
 
-  CompletableFuture<GroupDetails> details(String group) {
+  /** Returns everything that the brokers report about a group. Completes on the event loop. */
+  public CompletableFuture<GroupDetails> details(String group) {
     var request = GroupDescribeRequest.newBuilder().setGroup(Checks.groupName(group));
     Deadline deadline = context.newDeadline();
     return requests
@@ -442,7 +443,7 @@ final class GroupAdminImpl implements GroupAdmin {
   }
 
   /** Reads the state of all groups in one partition, page by page, into {@code found}. */
-  CompletableFuture<List<OffsetFetchResult>> groupsAt(
+  public CompletableFuture<List<OffsetFetchResult>> groupsAt(
       TopicPartition partition, List<OffsetFetchResult> found, Deadline deadline) {
     String after = found.isEmpty() ? "" : found.get(found.size() - 1).getGroup();
     var request = OffsetFetchRequest.newBuilder().setAfterGroup(after);

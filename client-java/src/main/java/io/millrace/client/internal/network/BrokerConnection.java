@@ -285,7 +285,7 @@ final class BrokerConnection {
   private <R extends Message> void complete(PendingRequest<R> request, Frame frame) {
     // A malformed header throws here. The request is still pending and fails with the connection.
     R response = frame.header(request.api.parser());
-    ResponseContext context = request.api.context().apply(response);
+    ResponseContext context = Api.contextOf(response);
     pending.remove(request.correlation);
     liveness.responseRead(!pending.isEmpty());
     if (isReady()) {

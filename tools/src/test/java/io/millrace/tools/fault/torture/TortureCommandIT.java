@@ -2,7 +2,7 @@ package io.millrace.tools.fault.torture;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.client.internal.inspect.ProcessState;
+import io.millrace.inspect.ProcessState;
 import io.millrace.tools.FreePorts;
 import io.millrace.tools.TestTerminal;
 import io.millrace.tools.cli.ClusterHome;

@@ -1,0 +1,253 @@
+package io.millrace.inspect;
+
+import io.millrace.client.internal.admin.GroupDetails;
+import io.millrace.client.internal.admin.AdminImpl;
+import com.google.protobuf.ByteString;
+import com.google.protobuf.Message;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.metadata.ClusterView;
+import io.millrace.client.internal.metadata.PartitionCall;
+import io.millrace.client.internal.metadata.RequestDriver;
+import io.millrace.client.internal.network.Api;
+import io.millrace.client.internal.network.BrokerAddress;
+import io.millrace.client.internal.network.Connections;
+import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.Deadline;
+import io.millrace.client.internal.util.Futures;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
+import io.millrace.protocol.message.BrokerStatusRequest;
+import io.millrace.protocol.message.BrokerStatusResponse;
+import io.millrace.protocol.message.DecommissionAction;
+import io.millrace.protocol.message.DecommissionRequest;
+import io.millrace.protocol.message.DeleteRecordsPartition;
+import io.millrace.protocol.message.FaultsAction;
+import io.millrace.protocol.message.MetadataRequest;
+import io.millrace.protocol.message.MetadataResponse;
+import io.millrace.protocol.message.NetworkFaultsRequest;
+import io.millrace.protocol.message.NetworkFaultsResponse;
+import io.millrace.protocol.message.OffsetFetchResult;
+import io.millrace.protocol.message.PartitionDigestsRequest;
+import io.millrace.protocol.message.PartitionDigestsResponse;
+import io.millrace.protocol.message.PartitionMove;
+import io.millrace.protocol.message.PartitionSalvageRequest;
+import io.millrace.protocol.message.PartitionSalvageResponse;
+import io.millrace.protocol.message.PeerFaults;
+import io.millrace.protocol.message.ReassignAction;
+import io.millrace.protocol.message.ReassignRequest;
+import io.millrace.protocol.message.ReassignResponse;
+import io.millrace.protocol.message.RebuildReplicaRequest;
+import io.millrace.protocol.message.RecoverGroupRequest;
+import io.millrace.protocol.message.RecoverGroupResponse;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+
+/**
+ * Diagnosis, reassignment, repair and fault injection for the command-line tools. These operations
+ * use protobuf messages directly and are not part of the public API. Threading and errors are as in
+ * {@link Admin}. A request to a specific broker is not retried.
+ */
+public final class ClusterOperations {
+
+  private final AdminImpl admin;
+ private final ClientContext context;
+
+  private ClusterOperations(AdminImpl admin) {
+ this.admin = admin;
+ this.context = admin.context();
+  }
+
+  /** Returns the operations for the client that {@code admin} belongs to. */
+  public static ClusterOperations of(Admin admin) {
+    return new ClusterOperations((AdminImpl) admin);
+  }
+
+  /** Returns the client's connections, for requests that the client itself would never send. */
+  public Connections connections() {
+    return context.connections();
+  }
+
+  public CompletableFuture<BrokerStatusResponse> brokerStatus(int brokerId) {
+    return brokerStatus(brokerId, "");
+  }
+
+  /** Returns a broker's status, including the segments of its replicas of one topic. */
+  public CompletableFuture<BrokerStatusResponse> brokerStatus(int brokerId, String topic) {
+    var request = BrokerStatusRequest.newBuilder().setSegmentsOf(topic);
+    return toBroker(brokerId, Api.BROKER_STATUS, ctx -> request.setContext(ctx).build());
+  }
+
+  /** Returns one broker's view of all brokers and topics, even if it is older than the client's. */
+  public CompletableFuture<MetadataResponse> brokerMetadata(int brokerId) {
+    var request = MetadataRequest.newBuilder();
+    return toBroker(
+        brokerId,
+        Api.METADATA,
+        ctx -> request.setContext(ctx.toBuilder().clearMetadataIndex()).build());
+  }
+
+  /** Returns a consumer group's members, their notes and the state of its partitions. */
+  public CompletableFuture<GroupDetails> describeGroup(String group) {
+    return context.callbacks().deliver(admin.groups().details(group));
+  }
+
+  /** Returns the state of every consumer group in one partition, sorted by group name. */
+  public CompletableFuture<List<OffsetFetchResult>> groupsAt(TopicPartition partition) {
+    var groups =
+        admin.groups().groupsAt(partition, new ArrayList<>(), context.newDeadline());
+    return context.callbacks().deliver(groups);
+  }
+
+  /** Makes every partition of a topic forget the producers that have been idle for this long. */
+  public CompletableFuture<Void> expireProducers(TopicDescription topic, Duration idle) {
+    var template =
+        DeleteRecordsPartition.newBuilder().setProducersIdleMillis(idle.toMillis()).build();
+    var results =
+        context
+            .requests()
+            .toLeaders(
+                AdminImpl.DELETE_RECORDS,
+                topic.partitions().stream()
+                    .map(each -> new TopicPartition(topic.name(), each.partition()))
+                    .toList(),
+                context.newDeadline(),
+                (tp, id) ->
+                    template.toBuilder().setTopicId(id).setPartition(tp.partition()).build());
+    return context.callbacks().deliver(Futures.all(results).thenApply(all -> null));
+  }
+
+  /** Asks a broker to read its replica and return digests for comparison with other replicas. */
+  public CompletableFuture<PartitionDigestsResponse> digests(
+      int brokerId, PartitionDigestsRequest request) {
+    return toBroker(
+        brokerId, Api.PARTITION_DIGESTS, ctx -> request.toBuilder().setContext(ctx).build());
+  }
+
+  /** Reports how much of a corrupt replica is intact, or discards the rest. */
+  public CompletableFuture<PartitionSalvageResponse> salvage(
+      int brokerId, PartitionSalvageRequest request) {
+    return toBroker(
+        brokerId, Api.PARTITION_SALVAGE, ctx -> request.toBuilder().setContext(ctx).build());
+  }
+
+  /**
+   * Reports on a Raft group that has lost its majority or, if the request names the cluster id,
+   * restarts it from this broker's replica. Records stored only on the failed brokers are lost.
+   */
+  public CompletableFuture<RecoverGroupResponse> recoverGroup(
+      int brokerId, RecoverGroupRequest request) {
+    return toBroker(
+        brokerId, Api.RECOVER_GROUP, ctx -> request.toBuilder().setContext(ctx).build());
+  }
+
+  /** Quarantines a replica's data and starts a resync. The other replicas must form a majority. */
+  public CompletableFuture<Void> rebuildReplica(TopicPartition tp, int brokerId) {
+    var request =
+        RebuildReplicaRequest.newBuilder().setTopic(tp.topic()).setPartition(tp.partition());
+    return toBroker(brokerId, Api.REBUILD_REPLICA, ctx -> request.setContext(ctx).build())
+        .thenApply(response -> null);
+  }
+
+  /** Returns the faults that a broker injects into peer traffic. Needs {@code faults.allowed}. */
+  public CompletableFuture<List<PeerFaults>> networkFaults(int brokerId) {
+    return networkFaults(brokerId, NetworkFaultsRequest.newBuilder());
+  }
+
+  /** Replaces a broker's injected faults until it restarts. An empty collection removes them. */
+  public CompletableFuture<List<PeerFaults>> setNetworkFaults(
+      int brokerId, Collection<PeerFaults> faults) {
+    var request = NetworkFaultsRequest.newBuilder().setAction(FaultsAction.FAULTS_REPLACE);
+    return networkFaults(brokerId, request.addAllFaults(faults));
+  }
+
+  public CompletableFuture<List<PeerFaults>> networkFaults(
+      int brokerId, NetworkFaultsRequest.Builder request) {
+    return toBroker(brokerId, Api.NETWORK_FAULTS, ctx -> request.setContext(ctx).build())
+        .thenApply(NetworkFaultsResponse::getFaultsList);
+  }
+
+  /** Sends any request to a partition's leader. {@code entry} receives the topic id. */
+  public <E, T> CompletableFuture<T> toLeader(
+      TopicPartition partition,
+      PartitionCall.Format<E, ?, T> format,
+      Function<ByteString, E> entry) {
+    var results =
+        context
+            .requests()
+            .toLeaders(
+                format, List.of(partition), context.newDeadline(), (tp, id) -> entry.apply(id));
+    return context.callbacks().deliver(results.get(partition));
+  }
+
+  /** Computes moves that would balance the given topics, or all topics if none is given. */
+  public CompletableFuture<List<PartitionMove>> planReassignment(Collection<String> topics) {
+    return reassign(
+        ReassignRequest.newBuilder().setAction(ReassignAction.REASSIGN_PLAN).addAllTopics(topics));
+  }
+
+  /** Records new target brokers for partitions. The replicas move in the background. */
+  public CompletableFuture<List<PartitionMove>> reassign(Collection<PartitionMove> moves) {
+    var request = ReassignRequest.newBuilder().setAction(ReassignAction.REASSIGN_APPLY);
+    return reassign(request.addAllPartitions(moves));
+  }
+
+  /** Cancels the unfinished moves of the given partitions, or all moves if none is given. */
+  public CompletableFuture<Void> cancelReassignment(Collection<TopicPartition> partitions) {
+    var request = ReassignRequest.newBuilder().setAction(ReassignAction.REASSIGN_CANCEL);
+    for (TopicPartition tp : partitions) {
+      request.addPartitionsBuilder().setTopic(tp.topic()).setPartition(tp.partition());
+    }
+    return reassign(request).thenApply(moves -> null);
+  }
+
+  private CompletableFuture<List<PartitionMove>> reassign(ReassignRequest.Builder request) {
+    return changeMetadata(Api.REASSIGN, ctx -> request.setContext(ctx).build())
+        .thenApply(ReassignResponse::getPartitionsList);
+  }
+
+  /** Starts draining a broker, cancels the drain, or removes a drained, stopped broker. */
+  public CompletableFuture<Void> decommission(int brokerId, DecommissionAction action) {
+    Checks.atLeast("brokerId", brokerId, 1);
+    var request = DecommissionRequest.newBuilder().setBroker(brokerId).setAction(action);
+    return changeMetadata(Api.DECOMMISSION, ctx -> request.setContext(ctx).build())
+        .thenApply(response -> null);
+  }
+
+  private <R extends Message> CompletableFuture<R> changeMetadata(
+      Api<R> api, RequestDriver.Request request) {
+    return context.callbacks().deliver(admin.toAnyBroker(api, context.newDeadline(), request));
+  }
+
+  private <R extends Message> CompletableFuture<R> toBroker(
+      int id, Api<R> api, RequestDriver.Request request) {
+    Checks.atLeast("brokerId", id, 1);
+    Deadline deadline = context.newDeadline();
+    ClusterView cached = context.metadata().view();
+    CompletableFuture<ClusterView> view =
+        cached.broker(id) != null
+            ? CompletableFuture.completedFuture(cached)
+            : context.metadata().refresh();
+    CompletableFuture<R> result =
+        view.thenCompose(
+            known -> context.requests().toBroker(id, address(known, id), api, deadline, request));
+    return context.callbacks().deliver(result);
+  }
+
+  private static BrokerAddress address(ClusterView view, int id) {
+    if (view.broker(id) == null) {
+      // Not necessarily misuse: the broker may still be registering.
+      throw new MillraceException(
+          ErrorCode.UNREACHABLE,
+          "no broker has id " + id + "; the ids are " + new TreeSet<>(view.brokers().keySet()));
+    }
+    return view.broker(id);
+  }
+}

@@ -1,0 +1,45 @@
+package io.millrace.inspect;
+
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.CommittedOffset;
+import io.millrace.client.admin.ProcessedRange;
+import io.millrace.common.DeadLetterNames;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+
+/**
+ * Finds dead letters. A dead letter is <i>open</i> until it is redriven or purged. The methods take
+ * a partition's <i>mark</i>, which is the committed offset of {@link #PROGRESS_GROUP} or null.
+ */
+public final class DeadLetterTopics {
+
+  public static final String SUFFIX = DeadLetterNames.SUFFIX;
+
+  /** The consumer group whose offsets mark redriven and purged records. */
+  public static final String PROGRESS_GROUP = "millrace-dlq";
+
+  private DeadLetterTopics() {}
+
+  /** Returns the sorted names of all dead-letter topics. */
+  public static CompletableFuture<List<String>> list(Admin admin) {
+    return admin
+        .listTopics()
+        .thenApply(topics -> topics.stream().filter(topic -> topic.endsWith(SUFFIX)).toList());
+  }
+
+  /** Returns the offset below which no record is open. */
+  public static long firstOpen(long logStartOffset, CommittedOffset mark) {
+    return mark == null ? logStartOffset : Math.max(logStartOffset, mark.offset());
+  }
+
+  public static long countOpen(long logStartOffset, long highWatermark, CommittedOffset mark) {
+    long from = firstOpen(logStartOffset, mark);
+    long open = Math.max(0, highWatermark - from);
+    if (mark != null) {
+      for (ProcessedRange range : mark.processedAbove()) {
+        open -= Math.max(0, range.end() - Math.max(range.first(), from));
+      }
+    }
+    return open;
+  }
+}

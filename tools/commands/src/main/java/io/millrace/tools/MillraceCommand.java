@@ -1,0 +1,189 @@
+package io.millrace.tools;
+
+import io.millrace.tools.cli.CommandModule;
+import io.millrace.tools.cli.BaseCommand;
+import java.util.ServiceLoader;
+import java.util.ArrayList;
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.millrace.tools.cli.ClusterHome;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ErrorReporter;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.Terminal;
+import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.dlq.DlqCommand;
+import io.millrace.tools.group.GroupCommand;
+import io.millrace.tools.local.BrokerCommand;
+import io.millrace.tools.local.ClusterCommand;
+import io.millrace.tools.log.LogCommand;
+import io.millrace.tools.partition.PartitionCommand;
+import io.millrace.tools.partition.ReplicaCommand;
+import io.millrace.tools.queue.QueueCommand;
+import io.millrace.tools.records.ConsumeCommand;
+import io.millrace.tools.records.ProduceCommand;
+import io.millrace.tools.topic.TopicCommand;
+import io.millrace.tools.user.AclCommand;
+import io.millrace.tools.user.UserCommand;
+import io.millrace.tools.where.WhereCommand;
+import java.io.PrintWriter;
+import java.lang.reflect.Constructor;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import picocli.AutoComplete;
+import picocli.CommandLine;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.IFactory;
+import picocli.CommandLine.IVersionProvider;
+import picocli.CommandLine.Model.CommandSpec;
+import picocli.CommandLine.ScopeType;
+import picocli.CommandLine.Spec;
+
+/** The root of the command tree and the entry point of {@code bin/millrace}. */
+@Command(
+    name = "bin/millrace",
+    description = "A small, standalone, log-structured message broker.",
+    mixinStandardHelpOptions = true,
+    versionProvider = MillraceCommand.Version.class,
+    scope = ScopeType.INHERIT,
+    synopsisSubcommandLabel = "COMMAND")
+public final class MillraceCommand {
+  private static final List<Class<?>> COMMANDS =
+      List.of(
+          ClusterCommand.class,
+          BrokerCommand.class,
+          TopicCommand.class,
+          GroupCommand.class,
+          QueueCommand.class,
+          UserCommand.class,
+          AclCommand.class,
+          PartitionCommand.class,
+          ReplicaCommand.class,
+          ProduceCommand.class,
+          ConsumeCommand.class,
+          DlqCommand.class,
+          WhereCommand.class,
+          LogCommand.class,
+          ExamplePlaceholder.class);
+
+ private static final List<CommandModule> MODULES = ServiceLoader.load(CommandModule.class).stream().map(ServiceLoader.Provider::get).toList();
+
+  private MillraceCommand() {}
+
+  public static void main(String[] args) {
+    boolean broker = args.length > 1 && args[0].equals("broker") && args[1].equals("start");
+    if (!broker) {
+      LogConfigurator.useCommandLogging();
+    }
+    System.exit(execute(Terminal.system(), args));
+  }
+
+  /** Runs one command line and returns one of the {@link ExitCodes}. */
+  public static int execute(Terminal terminal, String... args) {
+    var context = new CommandContext(terminal);
+    var errors = new ErrorReporter(terminal, ClusterHome.locate(null, terminal.environment()));
+    CommandLine commandLine =
+        commandLine(context, args)
+            .setExecutionExceptionHandler(errors)
+            .setParameterExceptionHandler(errors);
+    int exitCode;
+    try {
+      requireDecoded(args);
+      exitCode = commandLine.execute(args);
+      terminal.out().flush();
+      if (exitCode == ExitCodes.OK) {
+        terminal.requireOutputWritten();
+      }
+    } catch (RuntimeException | Error e) {
+      // The last-resort handler: the process must exit even if non-daemon threads are running.
+      exitCode = errors.report(e, commandLine.getCommandName());
+    }
+    context.exitCode().complete(exitCode);
+    return exitCode;
+  }
+
+  /**
+   * Builds the part of the command tree that the arguments need. The whole tree is slow to build.
+   */
+  static CommandLine commandLine(CommandContext context, String... args) {
+    var factory = new CommandFactory(context);
+    var root = new CommandLine(new MillraceCommand(), factory);
+    for (Class<?> type : commandsFor(args)) {
+      var command = new CommandLine(type, factory);
+      if (type == ClusterCommand.class) {
+        MODULES.forEach(module -> module.clusterCommands().forEach(command::addSubcommand));
+      }
+      root.addSubcommand(command);
+    }
+    return root.addMixin("context", context)
+        .registerConverter(Duration.class, Quantities::duration)
+        .registerConverter(Double.class, Quantities::finiteNumber)
+        .registerConverter(double.class, Quantities::finiteNumber)
+        .setCaseInsensitiveEnumValuesAllowed(true)
+        .setExpandAtFiles(false)
+        .setOut(new PrintWriter(context.terminal().out(), true, UTF_8))
+        .setErr(new PrintWriter(context.terminal().err(), true, UTF_8));
+  }
+
+  private static List<Class<?>> commandsFor(String[] args) {
+    List<Class<?>> all = new ArrayList<>(COMMANDS);
+    MODULES.forEach(module -> all.addAll(module.commands()));
+    String name = args.length == 0 ? "" : args[0];
+    for (Class<?> type : all) {
+      if (type.getAnnotation(Command.class).name().equals(name)) {
+        return List.of(type);
+      }
+    }
+    all.add(Completion.class); // It describes the whole tree, so it never runs alone.
+    return all;
+  }
+
+  /**
+   * The JVM replaces undecodable bytes with U+FFFD, which would silently change a key or header.
+   */
+  private static void requireDecoded(String[] args) {
+    for (String argument : args) {
+      if (argument.indexOf('\uFFFD') >= 0) {
+        throw new UsageException(
+            "argument '%s' is not valid %s text; pass UTF-8 and set LC_ALL=C.UTF-8",
+            argument, System.getProperty("native.encoding"));
+      }
+    }
+  }
+
+  /** Passes the context to each command that picocli creates. */
+  private record CommandFactory(CommandContext context) implements IFactory {
+    @Override
+    public <K> K create(Class<K> type) throws Exception {
+      K created = CommandLine.defaultFactory().create(type);
+      if (created instanceof BaseCommand command) {
+        command.setContext(context);
+      }
+      return created;
+    }
+  }
+
+  @Command(name = "completion", description = "Print the completion script for Bash and Zsh.")
+  static final class Completion implements Runnable {
+    @Spec private CommandSpec spec;
+
+    @Override
+    public void run() {
+      CommandLine root = spec.root().commandLine();
+      root.getOut().println(AutoComplete.bash("millrace", root));
+    }
+  }
+
+  static final class Version implements IVersionProvider {
+    @Override
+    public String[] getVersion() {
+      String version = Version.class.getPackage().getImplementationVersion();
+      return new String[] {
+        "millrace " + Objects.requireNonNullElse(version, "development build"),
+        "Java ${java.version} (${java.vendor})"
+      };
+    }
+  }
+}

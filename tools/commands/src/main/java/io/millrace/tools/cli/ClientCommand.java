@@ -1,0 +1,64 @@
+package io.millrace.tools.cli;
+
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.inspect.ClusterOperations;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.Future;
+import picocli.CommandLine.Mixin;
+
+/**
+ * A command that talks to brokers. It connects when it first needs the client, so that it can
+ * reject invalid arguments without a cluster, and disconnects when it ends.
+ */
+public abstract class ClientCommand extends Subcommand {
+  @Mixin protected ConnectOptions connect;
+  private MillraceClient client;
+
+  protected ClientCommand() {}
+
+  /** Returns the connected client, or throws {@link CommandException} if no broker responds. */
+  protected final MillraceClient client() {
+    if (client == null) {
+      client = connect.connect(context);
+    }
+    return client;
+  }
+
+  protected final Admin admin() {
+    return client().admin();
+  }
+
+  protected final ClusterOperations operations() {
+    return ClusterOperations.of(admin());
+  }
+
+  protected final Duration requestTimeout() {
+    return connect.requestTimeout();
+  }
+
+  /** Returns the result of a call, or rethrows the exception that it failed with. */
+  protected final <T> T await(Future<T> call) throws InterruptedException {
+    return Calls.await(call, requestTimeout());
+  }
+
+  /** Fails a command that has printed a partial result because some brokers did not respond. */
+  protected static void failIfIncomplete(List<String> errors) {
+    if (!errors.isEmpty()) {
+      throw new CommandException("incomplete: %s", String.join("; ", errors));
+    }
+  }
+
+  @Override
+  public final Integer call() throws IOException, InterruptedException {
+    try {
+      return super.call();
+    } finally {
+      if (client != null) {
+        client.close();
+      }
+    }
+  }
+}

@@ -1,0 +1,276 @@
+package io.millrace.tools.cli;
+
+import java.util.stream.Stream;
+import java.time.Duration;
+import java.lang.reflect.RecordComponent;
+import com.google.gson.Gson;
+import com.google.gson.GsonBuilder;
+import java.io.PrintStream;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.regex.MatchResult;
+import java.util.regex.Pattern;
+
+/**
+ * Prints a command's results as aligned tables, JSON or tab-separated values.
+ *
+ * <p>Field names are camelCase. They are used as JSON keys and converted to table headings: {@code
+ * highWatermark} becomes "HIGH WATERMARK". A record is printed by the names of its components, so
+ * the command line shows the same views that the web console serves.
+ */
+public final class Output {
+  /** The values of {@code --output}. */
+  public enum Format {
+    table,
+    json,
+    plain
+  }
+
+  /** A table. Cells are numbers, booleans, strings, lists of these, or null. */
+  public record Rows(List<String> columns, List<List<Object>> lines) {
+    public Rows(List<String> columns) {
+      this(columns, new ArrayList<>());
+    }
+
+    public static Rows of(String... columns) {
+      return Rows.of(columns);
+    }
+
+    /** Builds a table from maps that have the same keys in the same order. */
+    public static Rows from(List<Map<String, Object>> objects) {
+      var rows = new Rows(objects.isEmpty() ? List.of() : List.copyOf(objects.get(0).keySet()));
+      objects.forEach(object -> rows.add(object.values().toArray()));
+      return rows;
+    }
+
+    /** Builds a table with a column for each component of the record type. */
+    public static <R extends Record> Rows of(Class<R> type, List<R> records) {
+      var rows = new Rows(Stream.of(type.getRecordComponents()).map(Output::nameOf).toList());
+      records.forEach(record -> rows.add(fieldsOf(record).values().toArray()));
+      return rows;
+    }
+
+    /** Returns a copy without the given column. */
+    public Rows without(String column) {
+      int index = columns.indexOf(column);
+      return new Rows(without(columns, index), lines.stream().map(line -> without(line, index)).toList());
+    }
+
+    private static <T> List<T> without(List<T> cells, int index) {
+      List<T> copy = new ArrayList<>(cells);
+      copy.remove(index);
+      return copy;
+    }
+
+    public Rows add(Object... values) {
+      if (values.length != columns.size()) {
+        throw new IllegalArgumentException(
+            values.length + " values for the columns " + columns + "; expected one per column");
+      }
+      lines.add(Arrays.asList(values));
+      return this;
+    }
+  }
+
+  private static final Gson JSON =
+      new GsonBuilder().disableHtmlEscaping().serializeNulls().setPrettyPrinting().create();
+  private static final Gson JSON_LINE =
+      new GsonBuilder().disableHtmlEscaping().serializeNulls().create();
+
+  /**
+   * Control characters are escaped, so that a cell cannot break the layout or control the terminal.
+   */
+  private static final Pattern CONTROL_CHARACTER = Pattern.compile("\\p{Cntrl}");
+
+  private final Format format;
+  private final PrintStream out;
+
+  public Output(Format format, PrintStream out) {
+    this.format = format;
+    this.out = out;
+  }
+
+  public Format format() {
+    return format;
+  }
+
+  /** Returns whether the output is meant for a person rather than a script. */
+  public boolean isTable() {
+    return format == Format.table;
+  }
+
+  /** Prints a table. In JSON it is an array of objects. */
+  public void rows(Rows rows) {
+    switch (format) {
+      case table -> table(rows);
+      case plain -> plain(rows);
+      case json -> out.println(JSON.toJson(objects(rows)));
+    }
+    out.flush();
+  }
+
+  /** Prints named values, which may be {@link Rows}. In JSON they form one object. */
+  public void fields(Map<String, Object> fields) {
+    switch (format) {
+      case json -> {
+        var object = new LinkedHashMap<String, Object>();
+        fields.forEach(
+            (name, value) -> object.put(name, value instanceof Rows rows ? objects(rows) : value));
+        out.println(JSON.toJson(object));
+      }
+      case plain ->
+          fields.forEach(
+              (name, value) -> {
+                if (value instanceof Rows rows) {
+                  plain(rows);
+                } else {
+                  out.println(name + "\t" + text(value));
+                }
+              });
+      case table -> fieldTable(fields);
+    }
+    out.flush();
+  }
+
+  /** Prints a message in table format only, so that scripts never see it. */
+  public void message(String text) {
+    if (format == Format.table) {
+      out.println(text);
+      out.flush();
+    }
+  }
+
+  /**
+   * Returns the components of a public record by name, in a mutable map. A duration becomes
+   * milliseconds, and its name ends in "Millis".
+   */
+  public static Map<String, Object> fieldsOf(Record record) {
+    Map<String, Object> fields = new LinkedHashMap<>();
+    for (RecordComponent component : record.getClass().getRecordComponents()) {
+      try {
+        Object value = component.getAccessor().invoke(record);
+        fields.put(nameOf(component), value instanceof Duration time ? time.toMillis() : value);
+      } catch (ReflectiveOperationException e) {
+        throw new IllegalStateException("cannot print " + component, e);
+      }
+    }
+    return fields;
+  }
+
+  private static String nameOf(RecordComponent component) {
+    return component.getName() + (component.getType() == Duration.class ? "Millis" : "");
+  }
+
+  /** Formats an object as a single line of JSON. */
+  public static String jsonLine(Map<String, Object> object) {
+    return JSON_LINE.toJson(object);
+  }
+
+  private void fieldTable(Map<String, Object> fields) {
+    int width =
+        fields.entrySet().stream()
+            .filter(field -> !(field.getValue() instanceof Rows))
+            .mapToInt(field -> words(field.getKey()).length())
+            .max()
+            .orElse(0);
+    boolean any = false;
+    for (var field : fields.entrySet()) {
+      if (field.getValue() instanceof Rows rows) {
+        if (rows.lines().isEmpty()) {
+          continue;
+        }
+        if (any) {
+          out.println();
+        }
+        table(rows);
+      } else {
+        out.println(pad(words(field.getKey()), width, false) + "  " + text(field.getValue()));
+      }
+      any = true;
+    }
+  }
+
+  private void table(Rows rows) {
+    int columns = rows.columns().size();
+    int[] widths = new int[columns];
+    boolean[] numeric = new boolean[columns];
+    for (int i = 0; i < columns; i++) {
+      widths[i] = heading(rows, i).length();
+      numeric[i] = !rows.lines().isEmpty();
+      for (List<Object> line : rows.lines()) {
+        widths[i] = Math.max(widths[i], text(line.get(i)).length());
+        numeric[i] &= line.get(i) instanceof Number || line.get(i) == null;
+      }
+    }
+    var line = new ArrayList<String>();
+    for (int i = 0; i < columns; i++) {
+      line.add(pad(heading(rows, i), widths[i], numeric[i]));
+    }
+    out.println(String.join("  ", line).stripTrailing());
+    for (List<Object> values : rows.lines()) {
+      line.clear();
+      for (int i = 0; i < columns; i++) {
+        line.add(pad(text(values.get(i)), widths[i], numeric[i]));
+      }
+      out.println(String.join("  ", line).stripTrailing());
+    }
+  }
+
+  private void plain(Rows rows) {
+    for (List<Object> values : rows.lines()) {
+      out.println(String.join("\t", values.stream().map(Output::text).toList()));
+    }
+  }
+
+  private static List<Map<String, Object>> objects(Rows rows) {
+    var objects = new ArrayList<Map<String, Object>>();
+    for (List<Object> values : rows.lines()) {
+      var object = new LinkedHashMap<String, Object>();
+      for (int i = 0; i < values.size(); i++) {
+        object.put(rows.columns().get(i), values.get(i));
+      }
+      objects.add(object);
+    }
+    return objects;
+  }
+
+  private static String heading(Rows rows, int column) {
+    return words(rows.columns().get(column)).toUpperCase(Locale.ROOT);
+  }
+
+  private static String words(String camelCase) {
+    return camelCase.replaceAll("(?<=[a-z0-9])(?=[A-Z])", " ").toLowerCase(Locale.ROOT);
+  }
+
+  private static String text(Object value) {
+    if (value == null) {
+      return "-";
+    }
+    if (value instanceof List<?> list) {
+      return String.join(",", list.stream().map(Output::text).toList());
+    }
+    if (value instanceof Double || value instanceof Float) {
+      return String.format(Locale.ROOT, "%.2f", ((Number) value).doubleValue());
+    }
+    return CONTROL_CHARACTER.matcher(value.toString()).replaceAll(Output::escaped);
+  }
+
+  private static String escaped(MatchResult control) {
+    char c = control.group().charAt(0);
+    return switch (c) {
+      case '\n' -> "\\\\n";
+      case '\r' -> "\\\\r";
+      case '\t' -> "\\\\t";
+      default -> String.format("\\\\x%02x", (int) c);
+    };
+  }
+
+  private static String pad(String text, int width, boolean right) {
+    String padding = " ".repeat(Math.max(0, width - text.length()));
+    return right ? padding + text : text + padding;
+  }
+}

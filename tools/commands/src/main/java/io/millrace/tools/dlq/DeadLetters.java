@@ -1,0 +1,210 @@
+package io.millrace.tools.dlq;
+
+import static io.millrace.inspect.DeadLetterTopics.PROGRESS_GROUP;
+import static io.millrace.inspect.DeadLetterTopics.SUFFIX;
+
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.Admin.OffsetAndTime;
+import io.millrace.client.admin.CommittedOffset;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.ProcessedRange;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.DataLossPolicy;
+import io.millrace.inspect.DeadLetterTopics;
+import io.millrace.inspect.Formats;
+import io.millrace.inspect.RecordScanner;
+import io.millrace.common.TopicPartition;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.topic.Topics;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.LongStream;
+
+/**
+ * A snapshot of a dead-letter topic. A dead letter is <i>open</i> until it is redriven or purged.
+ * It is then marked as processed in the offsets of an internal consumer group, so that repeated
+ * commands skip it. Not thread-safe.
+ */
+public final class DeadLetters {
+
+  /** The broker's limit on processed ranges above a committed offset. */
+  private static final int MAX_RANGES = 1_000;
+
+  private final MillraceClient client;
+  private final Admin admin;
+  private final Duration timeout;
+  private final String topic;
+  private final List<TopicPartition> partitions = new ArrayList<>();
+  private final Map<TopicPartition, Long> starts = new LinkedHashMap<>();
+  private final Map<TopicPartition, Long> ends = new LinkedHashMap<>();
+  private final Map<TopicPartition, CommittedOffset> marks = new LinkedHashMap<>();
+
+  public DeadLetters(MillraceClient client, String topic, Duration timeout)
+      throws InterruptedException {
+    if (!topic.endsWith(SUFFIX)) {
+      throw new UsageException(
+          "'"
+              + topic
+              + "' does not end in "
+              + SUFFIX
+              + "; 'dlq list' shows the dead-letter topics");
+    }
+    this.client = client;
+    this.admin = client.admin();
+    this.timeout = timeout;
+    this.topic = topic;
+    int count = Topics.existing(admin, topic, timeout).partitions().size();
+    for (int p = 0; p < count; p++) {
+      partitions.add(new TopicPartition(topic, p));
+    }
+    listOffsets(OffsetSpec.earliest(), starts);
+    listOffsets(OffsetSpec.latest(), ends);
+    marks.putAll(Calls.await(admin.committedOffsets(PROGRESS_GROUP, partitions), timeout));
+  }
+
+  private void listOffsets(OffsetSpec spec, Map<TopicPartition, Long> into)
+      throws InterruptedException {
+    Map<TopicPartition, OffsetAndTime> found =
+        Calls.await(admin.listOffsets(partitions, spec), timeout);
+    partitions.forEach(tp -> into.put(tp, found.get(tp).offset()));
+  }
+
+  String topic() {
+    return topic;
+  }
+
+  public List<TopicPartition> partitions() {
+    return partitions;
+  }
+
+  /** Returns the number of records in the topic, including marked ones. */
+  long stored() {
+    return partitions.stream().mapToLong(tp -> ends.get(tp) - starts.get(tp)).sum();
+  }
+
+  /** Returns the number of records that are neither redriven nor purged. */
+  public long open() {
+    return partitions.stream()
+        .mapToLong(tp -> DeadLetterTopics.countOpen(starts.get(tp), ends.get(tp), marks.get(tp)))
+        .sum();
+  }
+
+  long end(TopicPartition partition) {
+    return ends.get(partition);
+  }
+
+  /** Receives dead letters until it returns false. */
+  interface Visitor {
+    boolean visit(ConsumerRecord<byte[], byte[]> letter) throws InterruptedException;
+  }
+
+  /** Visits the selected open records of this snapshot, in offset order in each partition. */
+  void forEachOpen(DeadLetterOptions.Selection selection, Visitor visitor)
+      throws InterruptedException {
+    long left = selection.maxRecords();
+    Map<TopicPartition, Long> from = new LinkedHashMap<>();
+    for (TopicPartition tp : partitions) {
+      from.put(tp, DeadLetterTopics.firstOpen(starts.get(tp), marks.get(tp)));
+    }
+    try (RecordScanner scanner = new RecordScanner(client, from, ends, DataLossPolicy.FAIL)) {
+      for (var letter = scanner.next(timeout); letter != null; letter = scanner.next(timeout)) {
+        if (isOpen(letter)
+            && selection.matches(letter)
+            && (!visitor.visit(letter) || --left == 0)) {
+          return;
+        }
+      }
+    }
+  }
+
+  public boolean isOpen(ConsumerRecord<byte[], byte[]> letter) {
+    TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
+    CommittedOffset mark = marks.get(tp);
+    return mark == null || !mark.isProcessed(letter.offset());
+  }
+
+  /** Collects redriven or purged records and marks them in batches. */
+  final class Marker {
+    private final Map<TopicPartition, List<ProcessedRange>> pending = new LinkedHashMap<>();
+
+    /** Throws if marking the record would exceed the range limit. Call before acting on it. */
+    void checkCanMark(ConsumerRecord<byte[], byte[]> letter) {
+      TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
+      List<ProcessedRange> ranges = new ArrayList<>(pending.getOrDefault(tp, List.of()));
+      append(ranges, letter.offset());
+      CommittedOffset mark = marks.get(tp);
+      dropBelow(tp, ranges);
+      if (ranges.size() + (mark == null ? 0 : mark.processedAbove().size()) > MAX_RANGES) {
+        throw new CommandException(
+            "more than "
+                + MAX_RANGES
+                + " separate ranges of "
+                + tp
+                + " would be marked out of order; redrive or purge the oldest ones first");
+      }
+    }
+
+    void add(ConsumerRecord<byte[], byte[]> letter) {
+      TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
+      append(pending.computeIfAbsent(tp, p -> new ArrayList<>()), letter.offset());
+    }
+
+    private void append(List<ProcessedRange> ranges, long offset) {
+      ProcessedRange last = ranges.isEmpty() ? null : ranges.get(ranges.size() - 1);
+      if (last != null && last.end() == offset) {
+        ranges.set(ranges.size() - 1, new ProcessedRange(last.first(), offset + 1));
+      } else {
+        ranges.add(new ProcessedRange(offset, offset + 1));
+      }
+    }
+
+    /** Removes the ranges that adjoin the committed offset and returns the new committed offset. */
+    private long dropBelow(TopicPartition tp, List<ProcessedRange> ranges) {
+      CommittedOffset mark = marks.get(tp);
+      long below = mark == null ? starts.get(tp) : Math.max(starts.get(tp), mark.offset());
+      while (!ranges.isEmpty() && ranges.get(0).first() <= below) {
+        below = Math.max(below, ranges.remove(0).end());
+      }
+      return below;
+    }
+
+    void store() throws InterruptedException {
+      for (Map.Entry<TopicPartition, List<ProcessedRange>> each : pending.entrySet()) {
+        List<ProcessedRange> ranges = new ArrayList<>(each.getValue());
+        long below = dropBelow(each.getKey(), ranges);
+        Calls.await(admin.markProcessed(PROGRESS_GROUP, each.getKey(), below, ranges), timeout);
+      }
+      marks.putAll(Calls.await(admin.committedOffsets(PROGRESS_GROUP, partitions), timeout));
+      pending.forEach((tp, ranges) -> requireMarked(tp, ranges, marks.get(tp)));
+      pending.clear();
+    }
+  }
+
+  /** Verifies a commit. A broker that is out of group memory drops ranges without an error. */
+  static void requireMarked(
+      TopicPartition tp, List<ProcessedRange> ranges, CommittedOffset markOrNull) {
+    long lost =
+        ranges.stream()
+            .flatMapToLong(range -> LongStream.range(range.first(), range.end()))
+            .filter(offset -> markOrNull == null || !markOrNull.isProcessed(offset))
+            .count();
+    if (lost > 0) {
+      throw new CommandException(
+          Formats.count(lost, "dead letter")
+              + " of "
+              + tp
+              + " could not be marked and would be redriven again: the broker has no memory"
+              + " left for out-of-order ranges; redrive or purge the oldest ones first");
+    }
+  }
+
+  Marker marker() {
+    return new Marker();
+  }
+}

@@ -1,0 +1,188 @@
+package io.millrace.tools.local;
+
+import io.millrace.tools.cli.Subcommand;
+import io.millrace.tools.cli.BaseCommand;
+import io.millrace.broker.BrokerMain;
+import io.millrace.broker.auth.AdminFile;
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.datadir.DataDirectory;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.replica.BrokerStorage;
+import io.millrace.broker.security.ClusterSecretFile;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.partition.DecommissionCommand;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code millrace broker}: runs one broker from its own configuration file. */
+@Command(
+    name = "broker",
+    description = "Format, run or decommission one broker of a multi-machine cluster.",
+    subcommands = {BrokerCommand.Format.class, DecommissionCommand.class})
+public final class BrokerCommand extends BaseCommand {
+
+  static final class ConfigFile {
+    @Option(
+        names = "--config",
+        required = true,
+        paramLabel = "FILE",
+        description = "Properties file with broker.id, listen, data.dir, cluster.brokers, etc.")
+    Path path;
+  }
+
+  @Command(
+      name = "start",
+      description = {
+        "Run a broker in the foreground until SIGTERM or Ctrl-C.",
+        "Before the first start, create its data directory with: bin/millrace broker format"
+      })
+  void start(@Mixin ConfigFile file) throws Exception {
+    // Validate here, so that configuration errors are reported like those of other commands.
+    BrokerConfig.load(file.path);
+    BrokerMain.main(new String[] {"--config", file.path.toString()});
+  }
+
+  @Command(
+      name = "reset-admin",
+      description = {
+        "Create a cluster administrator, or replace a lost password, without logging in.",
+        "Reads the password from standard input. Takes effect at this broker's next start."
+      })
+  void resetAdmin(
+      @Mixin ConfigFile file,
+      @Parameters(paramLabel = "USER", description = "User name.") String user)
+      throws IOException {
+    Path data = BrokerConfig.load(file.path).get(BrokerConfig.DATA_DIR);
+    var disk = new LocalDisk();
+    if (!DataDirectory.isFormatted(disk, data)) {
+      throw new CommandException("%s is not formatted; use broker format --admin", data);
+    }
+    new AdminFile(disk, data)
+        .write(user, context.terminal().readNewPassword(user).toCharArray(), true);
+    output().fields(Map.of("admin", user));
+    progress().step("restart this broker to apply the change");
+  }
+
+  @Command(
+      name = "format",
+      description = {
+        "Create a broker's data directory before its first start.",
+        "Format all brokers with the same --cluster-id and cluster.brokers. A missing"
+            + " cluster.secret.file is generated; copy it to the others before formatting them."
+      })
+  static final class Format extends Subcommand {
+
+    @Mixin private ConfigFile file;
+
+    @Option(
+        names = "--cluster-id",
+        paramLabel = "ID",
+        description = "Permanent id of the cluster. Default: generate and print a new one")
+    private String clusterId;
+
+    @Option(
+        names = "--join",
+        description =
+            "Join an existing cluster, as a new broker or to replace a lost data directory."
+                + " Requires --cluster-id and the cluster's secret.")
+    private boolean join;
+
+    @Option(
+        names = "--admin",
+        paramLabel = "USER",
+        description =
+            "First administrator, for auth.enabled=true. Reads the password from standard input."
+                + " Use the same on all initial brokers.")
+    private String admin;
+
+    @Override
+    protected void run() throws IOException {
+      if (join && clusterId == null) {
+        throw new UsageException("--join requires the --cluster-id of the existing cluster");
+      }
+      String id = clusterId == null ? UUID.randomUUID().toString() : clusterId;
+      if (!id.matches("[A-Za-z0-9._-]{1,64}")) {
+        throw new UsageException(
+            "invalid --cluster-id '%s'; use 1 to 64 letters, digits, '.', '_' or '-'", id);
+      }
+      BrokerConfig config = BrokerConfig.load(file.path);
+      var disk = new LocalDisk();
+      validate(config, disk);
+      char[] password = admin == null ? null : readAdminPassword();
+
+      Path secret = config.get(BrokerConfig.CLUSTER_SECRET_FILE);
+      boolean secretCreated = secret != null && ClusterSecretFile.createIfMissing(secret);
+      List<Integer> voters =
+          join ? List.of() : List.copyOf(config.get(BrokerConfig.CLUSTER_BROKERS).keySet());
+      BrokerStorage.format(
+          disk, config.get(BrokerConfig.DATA_DIR), id, config.get(BrokerConfig.BROKER_ID), voters);
+      if (admin != null) {
+        new AdminFile(disk, config.get(BrokerConfig.DATA_DIR)).write(admin, password, false);
+      }
+
+      var fields = new LinkedHashMap<String, Object>();
+      fields.put("clusterId", id);
+      fields.put("brokerId", config.get(BrokerConfig.BROKER_ID));
+      fields.put("dataDirectory", config.get(BrokerConfig.DATA_DIR).toString());
+      if (secret != null) {
+        fields.put("secretFile", secret.toAbsolutePath().toString());
+        fields.put("secret", secretCreated ? "new" : "existing");
+      }
+      output().fields(fields);
+      if (secretCreated && voters.size() > 1) {
+        progress()
+            .step("copy %s to the other brokers (mode 600) before formatting them", secret);
+      }
+}
+
+    private char[] readAdminPassword() throws IOException {
+      char[] password = context.terminal().readNewPassword(admin).toCharArray();
+      AdminFile.validate(admin, password);
+      return password;
+    }
+
+    private void validate(BrokerConfig config, Disk disk) {
+      if ((admin != null) != (config.get(BrokerConfig.AUTH_ENABLED) && !join)) {
+        throw new UsageException(
+            admin == null
+                ? "auth.enabled=true requires --admin USER"
+                : "--admin requires auth.enabled=true and cannot be used with --join");
+      }
+      if (!config
+          .get(BrokerConfig.CLUSTER_BROKERS)
+          .containsKey(config.get(BrokerConfig.BROKER_ID))) {
+        throw new CommandException(
+            "%s: cluster.brokers must include this broker as %d@host:port",
+            file.path, config.get(BrokerConfig.BROKER_ID));
+      }
+      if (DataDirectory.isFormatted(disk, config.get(BrokerConfig.DATA_DIR))) {
+        throw new CommandException(
+            "%s is already formatted; start the broker or change data.dir",
+            config.get(BrokerConfig.DATA_DIR));
+      }
+      Path secret = config.get(BrokerConfig.CLUSTER_SECRET_FILE);
+      if (secret == null && config.get(BrokerConfig.CLUSTER_BROKERS).size() > 1) {
+        throw new CommandException(
+            "%s: cluster.secret.file is required for more than one broker", file.path);
+      }
+      if (join && (secret == null || !Files.exists(secret))) {
+        throw new CommandException(
+            "--join requires the cluster's secret; copy cluster.secret.file from another broker");
+      }
+    }
+  }
+}

@@ -1,0 +1,222 @@
+package io.millrace.tools.local;
+
+import io.millrace.tools.cli.Subcommand;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.errors.AuthenticationException;
+import io.millrace.inspect.ClusterHealth;
+import io.millrace.inspect.Formats;
+import io.millrace.inspect.ProcessState;
+import io.millrace.inspect.RaftGroupView;
+import io.millrace.common.MillraceException;
+import io.millrace.protocol.message.BrokerStatusResponse;
+import io.millrace.protocol.message.FlowFaults;
+import io.millrace.protocol.message.PossibleLoss;
+import io.millrace.protocol.message.ReplicaStatus;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.Output.Rows;
+import java.io.IOException;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.concurrent.Callable;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/** {@code millrace cluster status}. */
+@Command(
+    name = "status",
+    description = {
+      "Show the health of brokers and partitions, and any injected network faults.",
+      "LAG lists how many records each replica is behind its leader, in the order of REPLICAS.",
+      "Exits with 0 only if all brokers are healthy, every replica is present, voting and in sync,",
+      "and no partition has stopped committing."
+    })
+final class StatusCommand extends Subcommand {
+  private static final int MAX_ROWS = 40;
+
+
+  @Option(
+      names = "--bootstrap",
+      paramLabel = "HOST:PORT,...",
+      description = "Bootstrap brokers. Default: $MILLRACE_BOOTSTRAP or the cluster in --home")
+  private String bootstrap;
+
+  @Option(names = "--all", description = "List all partitions, even more than " + MAX_ROWS + ".")
+  private boolean all;
+
+  @Override
+  protected void run() throws IOException, InterruptedException {
+    var connect = new ConnectOptions(bootstrap, ClusterProbe.REQUEST_TIMEOUT);
+    ClusterHealth view = connect.hasBootstrap(context) ? probeRemote(connect) : probeLocal();
+    print(view, output(), all);
+    failIf(!view.problems().isEmpty());
+  }
+
+  private ClusterHealth probeLocal() throws IOException, InterruptedException {
+    LocalCluster cluster = LocalCluster.open(context.home());
+    List<ClusterHealth.Broker> brokers = ClusterProbe.brokersOf(cluster);
+    if (brokers.stream().noneMatch(broker -> broker.state() == ProcessState.RUNNING)) {
+      return new ClusterHealth(brokers, Map.of(), Map.of(), Map.of(), null);
+    }
+    try (MillraceClient client = cluster.connect(ClusterProbe.REQUEST_TIMEOUT)) {
+      if (cluster.file().secure()) {
+        awaitLogin(client);
+      }
+      return probe(client, brokers);
+    }
+  }
+
+  /**
+   * Throws if the login is rejected. The first TLS handshake of a JVM can take seconds on a busy
+   * machine, and must not count against the brokers' time to respond.
+   */
+  private static void awaitLogin(MillraceClient client) {
+    try {
+      client.awaitConnected(ClusterProbe.REQUEST_TIMEOUT);
+    } catch (AuthenticationException e) {
+      throw e;
+    } catch (MillraceException ignored) {
+      // The probe reports the cause for each broker.
+    }
+  }
+
+  private ClusterHealth probeRemote(ConnectOptions connect) throws InterruptedException {
+    try (MillraceClient client = connect.connect(context)) {
+      var cluster = Calls.await(client.admin().describeCluster(), connect.requestTimeout());
+      return probe(client, ClusterHealth.brokersOf(cluster));
+    }
+  }
+
+  private static ClusterHealth probe(MillraceClient client, List<ClusterHealth.Broker> brokers)
+      throws InterruptedException {
+    return new ClusterProbe(client, brokers).diagnose();
+  }
+
+  static void print(ClusterHealth view, Output output, boolean all) {
+    List<RaftGroupView> groups = view.groups();
+    boolean summarize = output.isTable() && !all && groups.size() > MAX_ROWS;
+    var fields = new LinkedHashMap<String, Object>();
+    fields.put("brokers", brokerRows(view, output.isTable()));
+    if (summarize) {
+      fields.put("topics", topicRows(view));
+      groups =
+          groups.stream().filter(group -> !view.problems(group).isEmpty()).limit(MAX_ROWS).toList();
+    }
+    fields.put("partitions", partitionRows(view, groups));
+    fields.put("networkFaults", faultRows(view));
+    if (!view.acceptedLosses().isEmpty()) {
+      fields.put("possibleLosses", lossRows(view));
+    }
+    output.fields(fields);
+    if (summarize) {
+      output.message("\nOnly unhealthy partitions are listed, up to " + MAX_ROWS + "; see --all.");
+    }
+  }
+
+  private static Rows brokerRows(ClusterHealth view, boolean table) {
+    String uptimeColumn = table ? "uptime" : "uptimeMillis";
+    var rows =
+        Rows.of("broker", "state", "address", "pid", uptimeColumn, "replicas", "leads", "note");
+    Map<Integer, Long> leaders = countLeaders(view.groups());
+    for (ClusterHealth.Broker broker : view.brokers()) {
+      Optional<BrokerStatusResponse> status = view.status(broker.id());
+      Optional<Long> uptime = status.map(BrokerStatusResponse::getUptimeMillis);
+      boolean unreachable = status.isEmpty() && broker.state() == ProcessState.RUNNING;
+      rows.add(
+          broker.id(),
+          unreachable ? "unreachable" : Formats.of(broker.state()),
+          broker.address(),
+          status.map(BrokerStatusResponse::getPid).orElse(null),
+          table ? uptime.map(Formats::millis).orElse(null) : uptime.orElse(null),
+          status.map(BrokerStatusResponse::getReplicasCount).orElse(null),
+          status.isEmpty() ? null : leaders.getOrDefault(broker.id(), 0L),
+          view.problem(broker).orElse(null));
+    }
+    return rows;
+  }
+
+  private static Rows partitionRows(ClusterHealth view, List<RaftGroupView> groups) {
+    var rows =
+        Rows.of(
+            "topic",
+            "partition",
+            "leader",
+            "term",
+            "replicas",
+            "logEndOffset",
+            "highWatermark",
+            "lag",
+            "health");
+    for (RaftGroupView group : groups) {
+      Optional<ReplicaStatus> offsets = group.isMetadata() ? Optional.empty() : group.leader();
+      List<String> problems = view.problems(group);
+      rows.add(
+          group.topic(),
+          group.partition(),
+          group.leaderId(),
+          group.term(),
+          group.brokers(),
+          offsets.map(ReplicaStatus::getLogEndOffset).orElse(null),
+          offsets.map(ReplicaStatus::getHighWatermark).orElse(null),
+          group.lags(),
+          problems.isEmpty() ? "ok" : String.join("; ", problems));
+    }
+    return rows;
+  }
+
+  private static Rows topicRows(ClusterHealth view) {
+    var rows = Rows.of("topic", "partitions", "leadersPerBroker", "maxLag", "unhealthy");
+    var topics = view.groups().stream().collect(Collectors.groupingBy(RaftGroupView::topic));
+    for (List<RaftGroupView> groups : new TreeMap<>(topics).values()) {
+      Stream<Long> lags = groups.stream().flatMap(group -> group.lags().stream());
+      rows.add(
+          groups.get(0).topic(),
+          groups.size(),
+          List.copyOf(countLeaders(groups).entrySet()),
+          lags.filter(Objects::nonNull).max(Long::compare).orElse(null),
+          groups.stream().filter(group -> !view.problems(group).isEmpty()).count());
+    }
+    return rows;
+  }
+
+  private static Map<Integer, Long> countLeaders(List<RaftGroupView> groups) {
+    return groups.stream()
+        .filter(group -> group.leaderId() != null)
+        .collect(Collectors.groupingBy(RaftGroupView::leaderId, Collectors.counting()));
+  }
+
+  private static Rows faultRows(ClusterHealth view) {
+    var rows =
+        Rows.of("broker", "from", "to", "dropped", "latencyMillis", "jitterMillis", "lossPercent");
+    for (ClusterHealth.Fault fault : view.faults()) {
+      FlowFaults flow = fault.flow();
+      rows.add(
+          fault.broker(),
+          fault.from(),
+          fault.to(),
+          flow.getDropped(),
+          flow.getLatencyMillis(),
+          flow.getJitterMillis(),
+          flow.getLossPercent());
+    }
+    return rows;
+  }
+
+  private static Rows lossRows(ClusterHealth view) {
+    var rows = Rows.of("partition", "loss");
+    for (PossibleLoss loss : view.acceptedLosses()) {
+      String partition = loss.getTopic() + "/" + loss.getPartition();
+      rows.add(loss.getTopic().isEmpty() ? loss.getGroup() : partition, loss.getText());
+    }
+    return rows;
+  }
+}

@@ -1,0 +1,97 @@
+package io.millrace.tools.partition;
+
+import io.millrace.tools.cli.ClientCommand;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.inspect.ClusterOperations;
+import io.millrace.inspect.Formats;
+import io.millrace.protocol.message.BrokerInfo;
+import io.millrace.protocol.message.DecommissionAction;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.UsageException;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code millrace broker decommission}. */
+@Command(
+    name = "decommission",
+    description = {
+      "Move all replicas off a broker and wait until it can be stopped.",
+      "Fails if too few brokers would remain. Also use this to replace the replicas of a"
+          + " permanently lost broker."
+    })
+public final class DecommissionCommand extends ClientCommand {
+
+  @Mixin private WaitOptions wait;
+
+  @Parameters(paramLabel = "N", description = "Broker id.")
+  private int broker;
+
+  @Option(
+      names = "--cancel",
+      description = "Cancel decommissioning. Moved replicas do not move back.")
+  private boolean cancel;
+
+  @Option(
+      names = "--forget",
+      description = "Remove a decommissioned and stopped broker from the cluster.")
+  private boolean forget;
+
+  @Override
+  protected void run() throws InterruptedException {
+    if (cancel && forget) {
+      throw new UsageException("--cancel and --forget are mutually exclusive");
+    }
+      if (cancel || forget) {
+        await(
+            operations()
+                .decommission(
+                    broker,
+                    cancel
+                        ? DecommissionAction.DECOMMISSION_CANCEL
+                        : DecommissionAction.DECOMMISSION_FORGET));
+        progress()
+            .step(
+                cancel
+                    ? "broker " + broker + " is no longer being decommissioned"
+                    : "broker " + broker + " was removed from the cluster");
+        return;
+      }
+      await(
+          operations().decommission(broker, DecommissionAction.DECOMMISSION_BEGIN));
+      if (wait.await(() -> remaining(), progress())) {
+        progress()
+            .step(
+                "broker "
+                    + broker
+                    + " has no replicas left. For a local cluster, run: bin/millrace"
+                    + " cluster remove "
+                    + broker
+                    + ". Otherwise stop the broker and run: bin/millrace broker decommission "
+                    + broker
+                    + " --forget");
+      }
+}
+
+  private String remaining() throws InterruptedException {
+    BrokerInfo info =
+        Reassignments.metadata(admin(), requestTimeout()).getBrokersList().stream()
+            .filter(each -> each.getId() == broker)
+            .findFirst()
+            .orElse(null);
+    if (info == null || info.getReplicas() == 0 && !info.getMetadataVoter()) {
+      return "";
+    }
+    return "broker "
+        + broker
+        + " still has "
+        + Formats.count(info.getReplicas(), "replica")
+        + (info.getMetadataVoter() ? " and a vote in the metadata group" : "");
+  }
+}

@@ -1,0 +1,225 @@
+package io.millrace.tools.partition;
+
+import io.millrace.tools.cli.ClientCommand;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.inspect.ClusterOperations;
+import io.millrace.inspect.Formats;
+import io.millrace.common.MillraceException;
+import io.millrace.protocol.message.EntryRange;
+import io.millrace.protocol.message.PartitionSalvageRequest;
+import io.millrace.protocol.message.PartitionSalvageResponse;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.topic.Topics;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/**
+ * {@code millrace partition salvage}: reports records that are corrupt on all replicas and lets an
+ * operator accept their loss.
+ */
+@Command(
+    name = "salvage",
+    description = {
+      "Show which records can be kept when no replica can repair a corrupt partition.",
+      "With --accept-loss-from, the replicas combine their readable records, truncate at"
+          + " the first unrecoverable one and quarantine the old files. Each broker remembers"
+          + " the decision until its replica is healthy. Repeat the command for brokers that"
+          + " were down.",
+      "If retention has removed the start of the log, sometimes only the records after"
+          + " the corruption can be kept (keptFromOffset). To accept that, pass the value of"
+          + " keptToOffset."
+    })
+final class PartitionSalvageCommand extends ClientCommand {
+
+  private static final List<String> COLUMNS =
+      List.of("broker", "state", "corruptOffsets", "keptToOffset", "readableToOffset", "waitsFor");
+
+
+
+  @Parameters(paramLabel = "TOPIC", description = "Topic name.")
+  private String topic;
+
+  @Option(
+      names = "--partition",
+      paramLabel = "P",
+      required = true,
+      description = "Partition number.")
+  private int partition;
+
+  @Option(
+      names = "--accept-loss-from",
+      paramLabel = "OFFSET",
+      description = "Accept the loss of records at or after this offset. Default: report only")
+  private Long acceptLossFrom;
+
+  @Override
+  protected void run() throws InterruptedException {
+    if (acceptLossFrom != null && acceptLossFrom < 0) {
+      throw new UsageException("--accept-loss-from " + acceptLossFrom + " must not be negative");
+    }
+      TopicDescription described = Topics.existing(admin(), topic, requestTimeout());
+      Topics.requirePartition(topic, partition, described.partitions().size());
+      TopicDescription.Partition replicas = described.partitions().get(partition);
+      String group = "t-" + described.id() + "-" + partition;
+      Map<Integer, PartitionSalvageResponse> plans = request(replicas, group, null);
+      Loss loss = Loss.of(plans);
+      var fields = new LinkedHashMap<String, Object>();
+      fields.put("topic", topic);
+      fields.put("partition", partition);
+      fields.put("replicas", rows(replicas, plans));
+      fields.put("keptToOffset", loss == null ? null : loss.keptNextOffset());
+      fields.put(
+          "keptFromOffset", loss == null || !loss.atLogStart() ? null : loss.keptFromOffset());
+      fields.put("lostOffsets", loss == null || loss.records() == 0 ? null : loss.text());
+      if (acceptLossFrom != null) {
+        fields.put("salvaging", execute(replicas, group, plans));
+      }
+      output().fields(fields);
+      failIf(loss == null);
+  }
+
+  /** The offsets that salvage would discard, combined over all replicas. */
+  record Loss(long keptNextOffset, long keptFromOffset, long knownNextOffset) {
+
+    /** Returns null if no replica is waiting for repair. */
+    static Loss of(Map<Integer, PartitionSalvageResponse> plans) {
+      long kept = -1;
+      long from = 0;
+      long known = -1;
+      for (PartitionSalvageResponse each : plans.values()) {
+        if (each.getWaiting()) {
+          kept = Math.max(kept, each.getKeptNextOffset());
+          from = Math.max(from, each.getKeptFromOffset());
+          known = Math.max(known, each.getKnownNextOffset());
+        }
+      }
+      return kept < 0 ? null : new Loss(kept, from, known);
+    }
+
+    /** Returns whether the start of the log is discarded instead of its end. */
+    boolean atLogStart() {
+      return keptFromOffset > keptNextOffset;
+    }
+
+    long records() {
+      return Math.max(0, (atLogStart() ? keptFromOffset : knownNextOffset) - keptNextOffset);
+    }
+
+    String text() {
+      if (atLogStart()) {
+        return keptNextOffset + " to " + (keptFromOffset - 1);
+      }
+      return keptNextOffset + " to " + (knownNextOffset - 1) + ", and possibly later offsets";
+    }
+  }
+
+  private boolean execute(TopicDescription.Partition replicas,
+      String group,
+      Map<Integer, PartitionSalvageResponse> plans)
+      throws InterruptedException {
+    Loss loss = Loss.of(plans);
+    if (loss == null) {
+      throw new CommandException(
+          "no replica of " + topic + "-" + partition + " is waiting for repair; nothing to do");
+    }
+    if (loss.keptNextOffset() < acceptLossFrom) {
+      throw new CommandException(
+          "only records "
+              + (loss.atLogStart()
+                  ? "after the corruption, from offset " + loss.keptFromOffset() + ","
+                  : "before offset " + loss.keptNextOffset())
+              + " can be kept, but --accept-loss-from is "
+              + acceptLossFrom
+              + "; nothing was changed");
+    }
+    List<Integer> missed = notAcceptedBy(plans, request(replicas, group, acceptLossFrom));
+    if (!missed.isEmpty()) {
+      throw new CommandException(
+          "salvage was not confirmed by "
+              + Formats.brokers(missed)
+              + " (unreachable or busy); repeat the command if replicas are still waiting");
+    }
+    return true;
+  }
+
+  /** Returns the brokers that had a waiting replica but did not confirm the salvage. */
+  static List<Integer> notAcceptedBy(
+      Map<Integer, PartitionSalvageResponse> plans,
+      Map<Integer, PartitionSalvageResponse> responses) {
+    return plans.keySet().stream()
+        .filter(broker -> plans.get(broker).getWaiting())
+        .filter(broker -> !responses.containsKey(broker) || !responses.get(broker).getWaiting())
+        .toList();
+  }
+
+  /** Sends the request to every replica. A null {@code lossFrom} requests only a report. */
+  private Map<Integer, PartitionSalvageResponse> request(TopicDescription.Partition replicas, String group, Long lossFrom)
+      throws InterruptedException {
+    var requests = new TreeMap<Integer, CompletableFuture<PartitionSalvageResponse>>();
+    replicas
+        .replicas()
+        .forEach(
+            each ->
+                requests.put(
+                    each.broker(),
+                    operations()
+                        .salvage(
+                            each.broker(),
+                            PartitionSalvageRequest.newBuilder()
+                                .setGroup(group)
+                                .setExecute(lossFrom != null)
+                                .setAcceptLossFrom(lossFrom == null ? 0 : lossFrom)
+                                .build())));
+    var responses = new TreeMap<Integer, PartitionSalvageResponse>();
+    for (var each : requests.entrySet()) {
+      try {
+        responses.put(each.getKey(), await(each.getValue()));
+      } catch (MillraceException e) {
+        progress().step("broker " + each.getKey() + " is unreachable: " + e.getMessage());
+      }
+    }
+    return responses;
+  }
+
+  private static Rows rows(
+      TopicDescription.Partition replicas, Map<Integer, PartitionSalvageResponse> plans) {
+    var rows = new Rows(COLUMNS);
+    for (TopicDescription.Replica replica : replicas.replicas()) {
+      PartitionSalvageResponse plan = plans.get(replica.broker());
+      if (plan == null) {
+        rows.add(replica.broker(), "unreachable", null, null, null, null);
+      } else if (!plan.getWaiting()) {
+        rows.add(replica.broker(), "not waiting", null, null, null, null);
+      } else {
+        rows.add(
+            replica.broker(),
+            "waiting",
+            plan.getCorruptList().stream().map(PartitionSalvageCommand::text).toList(),
+            plan.getKeptNextOffset(),
+            plan.getKnownNextOffset(),
+            plan.getStep());
+      }
+    }
+    return rows;
+  }
+
+  private static String text(EntryRange range) {
+    return range.getFirstOffset() + " to " + (range.getNextOffset() - 1);
+  }
+}

@@ -1,0 +1,72 @@
+package io.millrace.tools.partition;
+
+import io.millrace.tools.cli.ClientCommand;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.topic.Topics;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code millrace partition verify}. */
+@Command(
+    name = "verify",
+    description = {
+      "Compare a topic's replicas up to the last entry that all of them have applied.",
+      "Each broker reads its whole log and returns only digests. Exits with 1 if replicas"
+          + " differ, are unreadable or are unavailable."
+    })
+final class PartitionVerifyCommand extends ClientCommand {
+
+
+
+  @Parameters(paramLabel = "TOPIC", description = "Topic name.")
+  private String topic;
+
+  @Option(
+      names = "--partition",
+      paramLabel = "P",
+      description = "Partition to verify. Default: all")
+  private Integer partition;
+
+  @Override
+  protected void run() throws InterruptedException {
+    var rows = Rows.of("partition", "brokers", "firstEntry", "lastEntry", "result");
+    boolean equal = true;
+    Admin admin = admin();
+      TopicDescription described = Topics.existing(admin, topic, requestTimeout());
+      if (partition != null) {
+        Topics.requirePartition(topic, partition, described.partitions().size());
+      }
+      var verifier =
+          new ReplicaVerifier(admin, topic, requestTimeout(), progress()::step);
+      for (TopicDescription.Partition each : described.partitions()) {
+        if (partition == null || partition == each.partition()) {
+          ReplicaVerifier.Verdict verdict = verifier.verify(each);
+          equal &= verdict.isEqual();
+          DigestComparison compared = verdict.compared();
+          boolean nothing = compared == null || compared.comparedTo() == 0;
+          rows.add(
+              each.partition(),
+              verdict.brokers(),
+              nothing ? null : compared.comparedFrom(),
+              nothing ? null : compared.comparedTo() - 1,
+              verdict.isEqual() ? "equal" : verdict.problem());
+        }
+      }
+    var fields = new LinkedHashMap<String, Object>();
+    fields.put("topic", topic);
+    fields.put("partitions", rows);
+    output().fields(fields);
+    failIf(!equal);
+  }
+}

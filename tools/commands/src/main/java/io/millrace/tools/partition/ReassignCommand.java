@@ -1,0 +1,264 @@
+package io.millrace.tools.partition;
+
+import io.millrace.tools.cli.ClientCommand;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.ClusterDescription;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.inspect.ClusterOperations;
+import io.millrace.inspect.Formats;
+import io.millrace.common.TopicPartition;
+import io.millrace.protocol.message.MetadataResponse;
+import io.millrace.protocol.message.PartitionMove;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.topic.Topics;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.ArgGroup;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code millrace partition reassign}. */
+@Command(
+    name = "reassign",
+    description = {
+      "Move replicas to other brokers. Prints the plan; --apply executes it.",
+      "Partitions stay available. Each new replica catches up before the old one is" + " removed."
+    })
+final class ReassignCommand extends ClientCommand {
+
+  @Mixin private WaitOptions wait;
+
+  @Parameters(
+      paramLabel = "TOPIC",
+      arity = "0..*",
+      description = "Topics. Default with --rebalance and --cancel: all.")
+  private List<String> topics = List.of();
+
+  /** The mutually exclusive actions. */
+  private static final class Task {
+    @Option(
+        names = "--rebalance",
+        description = "Balance replicas across brokers with as few moves as possible.")
+    private boolean rebalance;
+
+    @Option(
+        names = "--brokers",
+        paramLabel = "N,...",
+        split = ",",
+        description =
+            "Target brokers, preferred leader first. Applies to all partitions of TOPIC"
+                + " unless --partition is given.")
+    private List<Integer> brokers;
+
+    @Option(names = "--progress", description = "Show reassignments in progress.")
+    private boolean progress;
+
+    @Option(
+        names = "--cancel",
+        description = "Cancel reassignments in progress and restore the previous assignment.")
+    private boolean cancel;
+  }
+
+  @ArgGroup(multiplicity = "1")
+  private Task task;
+
+  @Option(
+      names = "--partition",
+      paramLabel = "P",
+      description = "Partition to move; requires --brokers.")
+  private Integer partition;
+
+  @Option(names = "--apply", description = "Execute the plan and wait for completion.")
+  private boolean apply;
+
+  @Override
+  protected void run() throws InterruptedException {
+    if (task.brokers != null && topics.size() != 1) {
+      throw new UsageException("--brokers needs exactly one TOPIC");
+    }
+    if (task.brokers != null
+        && (task.brokers.isEmpty() || new HashSet<>(task.brokers).size() < task.brokers.size())) {
+      throw new UsageException(
+          task.brokers.isEmpty()
+              ? "--brokers is empty; use a list such as 1,2,3"
+              : "--brokers "
+                  + Formats.list(task.brokers)
+                  + " contains a duplicate; list each broker once");
+    }
+    if (partition != null && task.brokers == null) {
+      throw new UsageException("--partition " + partition + " requires --brokers");
+    }
+      if (task.progress) {
+        var changing = Reassignments.partitions(Reassignments.metadata(admin(), requestTimeout()));
+        output().rows(Reassignments.rows(admin(), changing, requestTimeout()));
+        return;
+      }
+      if (task.cancel) {
+        cancel();
+        return;
+      }
+      List<PartitionMove> plan =
+          task.rebalance
+              ? await(operations().planReassignment(topics))
+              : explicit();
+      print(plan);
+      if (apply && !plan.isEmpty()) {
+        await(operations().reassign(plan));
+        if (wait.await(() -> remaining(plan), progress())) {
+          requireDone(plan, Reassignments.metadata(admin(), requestTimeout()));
+          progress().step("reassignment complete");
+        }
+      }
+}
+
+
+  private List<PartitionMove> explicit() throws InterruptedException {
+    TopicDescription topic = Topics.existing(admin(), topics.get(0), requestTimeout());
+    validateBrokers(topic);
+    if (partition != null) {
+      Topics.requirePartition(topic.name(), partition, topic.partitions().size());
+    }
+    List<PartitionMove> plan = new ArrayList<>();
+    for (TopicDescription.Partition each : topic.partitions()) {
+      if (partition == null || each.partition() == partition) {
+        plan.add(
+            PartitionMove.newBuilder()
+                .setTopic(topic.name())
+                .setPartition(each.partition())
+                .addAllFrom(each.replicas().stream().map(TopicDescription.Replica::broker).toList())
+                .addAllTo(task.brokers)
+                .build());
+      }
+    }
+    return plan;
+  }
+
+  /** Validates locally, so that a dry run reports the same errors as {@code --apply}. */
+  private void validateBrokers(TopicDescription topic) throws InterruptedException {
+    if (task.brokers.size() != topic.replicas()) {
+      throw new CommandException(
+          "--brokers "
+              + Formats.list(task.brokers)
+              + " names "
+              + Formats.count(task.brokers.size(), "broker")
+              + ", but topic "
+              + topic.name()
+              + " has "
+              + Formats.count(topic.replicas(), "replica")
+              + "; list one broker per replica");
+    }
+    List<Integer> known =
+        await(admin().describeCluster()).brokers().stream()
+            .map(ClusterDescription.Broker::id)
+            .sorted()
+            .toList();
+    for (int broker : task.brokers) {
+      if (!known.contains(broker)) {
+        throw new CommandException(
+            "there is no broker " + broker + "; this cluster has " + Formats.list(known));
+      }
+    }
+  }
+
+  private void print(List<PartitionMove> plan) {
+    var rows = Rows.of("topic", "partition", "from", "to");
+    plan.forEach(
+        move ->
+            rows.add(move.getTopic(), move.getPartition(), move.getFromList(), move.getToList()));
+    output().rows(rows);
+    if (plan.isEmpty()) {
+      progress().step("no replicas need to move");
+    } else if (!apply) {
+      progress()
+          .step(
+              "the plan moves "
+                  + Formats.count(plan.size(), "partition")
+                  + "; execute it with --apply");
+    }
+  }
+
+  private String remaining(List<PartitionMove> plan) throws InterruptedException {
+    long remaining =
+        Reassignments.partitions(Reassignments.metadata(admin(), requestTimeout())).stream()
+            .filter(
+                each ->
+                    plan.stream()
+                        .anyMatch(
+                            move ->
+                                move.getTopic().equals(each.topic())
+                                    && move.getPartition() == each.partition()))
+            .count();
+    return remaining == 0
+        ? ""
+        : remaining + " of " + Formats.count(plan.size(), "partition") + " still moving";
+  }
+
+  /** Verifies the final assignment, because cancellation or topic deletion also ends a move. */
+  static void requireDone(List<PartitionMove> plan, MetadataResponse metadata) {
+    List<String> elsewhere =
+        plan.stream()
+            .filter(
+                move ->
+                    !Set.copyOf(move.getToList())
+                        .equals(
+                            Set.copyOf(
+                                Reassignments.wanted(
+                                    metadata, move.getTopic(), move.getPartition()))))
+            .map(move -> move.getTopic() + "-" + move.getPartition())
+            .toList();
+    if (!elsewhere.isEmpty()) {
+      throw new CommandException(
+          "assignment differs from the plan for "
+              + String.join(", ", elsewhere)
+              + "; the partitions were reassigned or deleted concurrently");
+    }
+  }
+
+  private void cancel() throws InterruptedException {
+    List<Reassignments.Partition> changing =
+        Reassignments.partitions(Reassignments.metadata(admin(), requestTimeout())).stream()
+            .filter(each -> topics.isEmpty() || topics.contains(each.topic()))
+            .toList();
+    if (changing.isEmpty()) {
+      progress().step("no reassignments in progress");
+      return;
+    }
+    await(
+        operations()
+            .cancelReassignment(
+                changing.stream()
+                    .map(each -> new TopicPartition(each.topic(), each.partition()))
+                    .toList()));
+    progress()
+        .step(describeCancellation(changing, Reassignments.metadata(admin(), requestTimeout())));
+  }
+
+  /** Summarizes a cancellation. A move cannot be reverted if its original broker was removed. */
+  static String describeCancellation(
+      List<Reassignments.Partition> changing, MetadataResponse after) {
+    long back =
+        changing.stream()
+            .filter(
+                each ->
+                    !each.wanted()
+                        .equals(Reassignments.wanted(after, each.topic(), each.partition())))
+            .count();
+    long remaining = changing.size() - back;
+    return "reverting "
+        + Formats.count(back, "partition")
+        + (remaining == 0 ? "" : "; cannot revert " + Formats.count(remaining, "partition"));
+  }
+}

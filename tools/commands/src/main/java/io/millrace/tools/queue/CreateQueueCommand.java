@@ -1,0 +1,149 @@
+package io.millrace.tools.queue;
+
+import io.millrace.tools.cli.ClientCommand;
+import io.millrace.client.admin.QueueAdmin;
+import io.millrace.client.admin.QueueSpec;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.UsageException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code millrace queue create}. */
+@Command(
+    name = "create",
+    description = {
+      "Create a queue on an existing topic, and its dead-letter topic TOPIC.NAME.dlq.",
+      "A filter pattern consists of words separated by dots; * matches one word and # any number."
+          + " Patterns for the key, or for one header, are alternatives."
+    })
+final class CreateQueueCommand extends ClientCommand {
+  enum Start {
+    earliest,
+    latest
+  }
+
+  @Parameters(index = "0", paramLabel = "NAME", description = "Queue name.")
+  private String name;
+
+  @Option(
+      names = "--topic",
+      paramLabel = "TOPIC",
+      required = true,
+      description = "Topic to consume.")
+  private String topic;
+
+  @Option(
+      names = "--from",
+      paramLabel = "START",
+      defaultValue = "earliest",
+      description = "earliest or latest. Default: ${DEFAULT-VALUE}")
+  private Start from;
+
+  @Option(
+      names = "--lease",
+      paramLabel = "TIME",
+      defaultValue = "30s",
+      description = "Visibility timeout of a delivered record. Default: ${DEFAULT-VALUE}")
+  private Duration lease;
+
+  @Option(
+      names = "--max-attempts",
+      paramLabel = "N",
+      defaultValue = "5",
+      description = "Failed attempts before a record is dead-lettered. Default: ${DEFAULT-VALUE}")
+  private int maxAttempts;
+
+  @Option(
+      names = "--backoff",
+      paramLabel = "TIME",
+      defaultValue = "1s",
+      description = "Delay before the first retry; it then doubles. Default: ${DEFAULT-VALUE}")
+  private Duration backoff;
+
+  @Option(
+      names = "--max-backoff",
+      paramLabel = "TIME",
+      description = "Maximum retry delay. Default: 5m, or --backoff if that is longer")
+  private Duration maxBackoff;
+
+  @Option(names = "--ordered", description = "Deliver the records of each key in order.")
+  private boolean ordered;
+
+  @Option(
+      names = "--block-key",
+      description = "With --ordered: a failed record blocks its key until queue retry or skip.")
+  private boolean blockKey;
+
+  @Option(
+      names = "--ttl",
+      paramLabel = "TIME",
+      description = "Expire records this long after they become due. Default: never")
+  private Duration ttl = Duration.ZERO;
+
+  @Option(names = "--dead-letter-expired", description = "Dead-letter expired records.")
+  private boolean deadLetterExpired;
+
+  @Option(
+      names = "--dedup-window",
+      paramLabel = "TIME",
+      description = "Skip records whose message-id header occurred within this time. Default: off")
+  private Duration dedupWindow = Duration.ZERO;
+
+  @Option(
+      names = "--filter",
+      paramLabel = "PATTERN",
+      description = "Deliver only records whose key matches, such as order.*.created (repeatable).")
+  private String[] keyPatterns;
+
+  @Option(
+      names = "--filter-header",
+      paramLabel = "NAME=PATTERN",
+      description = "Deliver only records whose header matches (repeatable).")
+  private List<String> headerFilters = List.of();
+
+  @Override
+  protected void run() throws InterruptedException {
+    if (maxBackoff == null) {
+      maxBackoff = Collections.max(List.of(backoff, QueueSpec.of(name, topic).maxBackoff()));
+    }
+    QueueSpec.Builder spec =
+        QueueSpec.builder(name, topic)
+            .startAtLatest(from == Start.latest)
+            .lease(lease)
+            .maxAttempts(maxAttempts)
+            .backoff(backoff, maxBackoff)
+            .ordered(ordered)
+            .blockKeyOnFailure(blockKey)
+            .ttl(ttl)
+            .deadLetterExpired(deadLetterExpired)
+            .dedupWindow(dedupWindow);
+    if (keyPatterns != null) {
+      spec.filterKey(keyPatterns);
+    }
+    headerPatterns()
+        .forEach((header, any) -> spec.filterHeader(header, any.toArray(String[]::new)));
+    QueueAdmin.Description created = await(admin().queues().create(spec.build()));
+    output().fields(QueueFields.settings(created.spec()));
+    failIfIncomplete(created.errors());
+  }
+
+  private Map<String, List<String>> headerPatterns() {
+    Map<String, List<String>> patterns = new LinkedHashMap<>();
+    for (String filter : headerFilters) {
+      String[] parts = filter.split("=", 2);
+      if (parts.length < 2 || parts[0].isEmpty()) {
+        throw new UsageException("--filter-header '%s' is not NAME=PATTERN", filter);
+      }
+      patterns.computeIfAbsent(parts[0], header -> new ArrayList<>()).add(parts[1]);
+    }
+    return patterns;
+  }
+}

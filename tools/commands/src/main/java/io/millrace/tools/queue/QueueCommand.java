@@ -1,0 +1,159 @@
+package io.millrace.tools.queue;
+
+import io.millrace.tools.cli.ClientCommand;
+import io.millrace.client.admin.QueueAdmin;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.Deletion;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.Output.Rows;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code millrace queue}. */
+@Command(
+    name = "queue",
+    description = {
+      "Create, inspect, purge and delete work queues.",
+      "A queue leases the records of a topic to any number of consumers; see consume --queue."
+    },
+    subcommands = {
+      CreateQueueCommand.class,
+      QueueCommand.ListQueues.class,
+      QueueCommand.Describe.class,
+      QueueCommand.Retry.class,
+      QueueCommand.Skip.class,
+      QueueCommand.Purge.class,
+      QueueCommand.Delete.class
+    })
+public final class QueueCommand {
+
+  @Command(name = "list", description = "List queues with their record counts.")
+  static final class ListQueues extends ClientCommand {
+    @Override
+    protected void run() throws InterruptedException {
+      var calls = await(admin().queues().list()).stream().map(spec -> admin().queues().describe(spec.name())).toList();
+      List<Map<String, Object>> lines = new ArrayList<>();
+      List<String> errors = new ArrayList<>();
+      for (var call : calls) {
+        QueueAdmin.Description queue = await(call);
+        lines.add(QueueFields.summary(queue));
+        queue.errors().forEach(error -> errors.add(queue.spec().name() + ", " + error));
+      }
+      if (lines.isEmpty() && output().isTable()) {
+        output().message("no queues");
+      } else {
+        output().rows(Rows.from(lines));
+      }
+      failIfIncomplete(errors);
+    }
+  }
+
+  @Command(
+      name = "describe",
+      description = {
+        "Show a queue's settings and its records by state.",
+        "Blocked records wait for an earlier record with their key. Dead records have failed and are"
+            + " still in the queue; dead-lettered ones have left it."
+      })
+  static final class Describe extends ClientCommand {
+    @Parameters(index = "0", paramLabel = "NAME", description = "Queue name.")
+    private String name;
+
+    @Override
+    protected void run() throws InterruptedException {
+      QueueAdmin.Description queue = await(admin().queues().describe(name));
+      output().fields(QueueFields.details(queue));
+      if (queue.spec().blockKeyOnFailure() && queue.counts().dead() > 0) {
+        output().message(
+            "\nunblock a key with: queue retry|skip " + name + " --partition P --offset N");
+      }
+      failIfIncomplete(queue.errors());
+    }
+  }
+
+  /** The record to retry or skip. */
+  static final class Target {
+    @Parameters(index = "0", paramLabel = "NAME", description = "Queue name.")
+    private String name;
+
+    @Option(
+        names = "--partition",
+        paramLabel = "P",
+        required = true,
+        description = "Partition of the record.")
+    private int partition;
+
+    @Option(
+        names = "--offset",
+        paramLabel = "N",
+        required = true,
+        description = "Offset of the record.")
+    private long offset;
+  }
+
+  @Command(
+      name = "retry",
+      description = "Deliver a failed record again now, with its attempts reset.")
+  static final class Retry extends ClientCommand {
+    @Mixin private Target target;
+
+    @Override
+    protected void run() throws InterruptedException {
+      await(admin().queues().retry(target.name, target.partition, target.offset));
+      output().fields(Map.of("retriedOffset", target.offset));
+    }
+  }
+
+  @Command(name = "skip", description = "Dead-letter a failed record, so that its key continues.")
+  static final class Skip extends ClientCommand {
+    @Mixin private Target target;
+
+    @Override
+    protected void run() throws InterruptedException {
+      await(admin().queues().skip(target.name, target.partition, target.offset));
+      output().fields(Map.of("skippedOffset", target.offset));
+    }
+  }
+
+  @Command(name = "purge", description = "Discard all unfinished records. They stay in the topic.")
+  static final class Purge extends ClientCommand {
+    @Parameters(index = "0", paramLabel = "NAME", description = "Queue name.")
+    private String name;
+
+    @Override
+    protected void run() throws InterruptedException {
+      output().fields(Map.of("purged", await(admin().queues().purge(name))));
+    }
+  }
+
+  @Command(name = "delete", description = "Delete a queue. Its topic and dead letters are kept.")
+  static final class Delete extends ClientCommand {
+    @Mixin private Deletion deletion;
+
+    @Override
+    protected void run() throws InterruptedException {
+      if (deletion.isByPrefix()) {
+        deletion.deleteMatching(
+            context,
+            connect,
+            admin ->
+                admin
+                    .queues()
+                    .list()
+                    .thenApply(queues -> queues.stream().map(queue -> queue.name()).toList()),
+            (admin, name) -> admin.queues().delete(name));
+      } else {
+        await(admin().queues().delete(deletion.name()));
+        output().fields(Map.of("deleted", deletion.name()));
+      }
+}
+  }
+}

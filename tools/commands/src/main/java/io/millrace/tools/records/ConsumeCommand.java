@@ -1,0 +1,207 @@
+package io.millrace.tools.records;
+
+import io.millrace.tools.cli.ClientCommand;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.QueueSpec;
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.Prefetch;
+import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.inspect.Formats;
+import io.millrace.common.TopicPartition;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.topic.Topics;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.ZoneId;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.ArgGroup;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code millrace consume}. */
+@Command(
+    name = "consume",
+    description = {
+      "Print the records of a topic, up to its current end.",
+      "Records are ordered within each partition, or within each key with --group."
+    })
+public final class ConsumeCommand extends ClientCommand {
+  /** Long enough for a group member to finish its records and commit. */
+  private static final Duration SIGNAL_GRACE = Duration.ofSeconds(15);
+
+  /** Large enough that the network limits the throughput, not the prefetch. */
+  private static final Prefetch PREFETCH = Prefetch.of(50_000).withMaxPollRecords(5_000);
+
+
+
+  @Parameters(paramLabel = "TOPIC", description = "Topic to read.")
+  private String topic;
+
+  @Option(
+      names = "--from",
+      paramLabel = "START",
+      description =
+          "earliest, latest, an offset, a time (2026-01-31T08:00:00Z), a date (2026-01-31) or"
+              + " @EPOCH_MILLIS. Times without a zone are local. Default: earliest")
+  private String from;
+
+  @Option(names = "--partition", paramLabel = "N", description = "Partition to read (repeatable).")
+  private Set<Integer> partitions = Set.of();
+
+  @Option(names = "--max", paramLabel = "N", description = "Stop after N records.")
+  private Long max;
+
+  @Option(names = "--follow", description = "Keep waiting for new records.")
+  private boolean follow;
+
+  @Option(
+      names = "--timeout",
+      paramLabel = "TIME",
+      description =
+          "Stop if no record arrives for this long. Unless following the topic, that is an error,"
+              + " and the default is --request-timeout.")
+  private Duration timeout;
+
+  @Option(
+      names = "--format",
+      paramLabel = "FORMAT",
+      description =
+          "value, key-value, json, or a template with %%k (key), %%v (value), %%o (offset), %%p"
+              + " (partition), %%t (timestamp), %%T (topic) and %%h (headers). Default: value")
+  private String format;
+
+  @Option(
+      names = "--key-separator",
+      paramLabel = "TEXT",
+      description = "Separator for --format key-value. Default: ${DEFAULT-VALUE}")
+  private String keySeparator = "\\t";
+
+  @Option(
+      names = "--delimiter",
+      paramLabel = "TEXT",
+      description = "Text to print after each record; may be empty. Default: ${DEFAULT-VALUE}")
+  private String delimiter = "\\n";
+
+  @Option(names = "--null", paramLabel = "TEXT", description = "Text for null keys and values.")
+  private String nullMarker = "";
+
+  @ArgGroup(exclusive = false, heading = "Consumer group and queue options:%n")
+  private GroupOptions group;
+
+  @Override
+  protected void run() throws IOException, InterruptedException {
+    Quantities.requireAtLeast("--max", max, 1L);
+    StartPoint start = StartPoint.parse(from == null ? "earliest" : from, ZoneId.systemDefault());
+    if (format == null) {
+      format = output().format() == Output.Format.json ? "json" : "value";
+    }
+    if (timeout == null) {
+      timeout = follow || group != null ? Duration.ZERO : requestTimeout();
+    }
+    var recordFormat = new RecordFormat(format, keySeparator, delimiter, nullMarker);
+    if (group == null) {
+      read(start, recordFormat);
+      return;
+    }
+    group.validate();
+    var behaviour =
+        new PrintingHandler.Behaviour(
+            group.workNanos(), group.failureProbability(), max == null ? 0 : max, timeout);
+    var handler = new PrintingHandler(recordFormat, context.terminal().out(), behaviour);
+    if (group.queue() == null) {
+      consumeInGroup(start, handler);
+    } else {
+      consumeQueue(handler);
+    }
+}
+
+  private void consumeQueue(PrintingHandler handler) throws InterruptedException {
+    if (!partitions.isEmpty() || from != null) {
+      throw new UsageException("--queue cannot be used with --partition or --from");
+    }
+    for (QueueSpec queue :
+          await(admin().queues().list())) {
+        if (queue.name().equals(group.queue()) && !queue.topic().equals(topic)) {
+          throw new CommandException(
+              "queue %s consumes topic %s, not %s", queue.name(), queue.topic(), topic);
+        }
+      }
+      context.onSignal(handler::stop, SIGNAL_GRACE);
+      new QueueConsumeRun(handler, progress()).run(client(), group.queueConfig());
+  }
+
+  private void consumeInGroup(StartPoint start, PrintingHandler handler)
+      throws InterruptedException {
+    if (!partitions.isEmpty() || start.offset() != null) {
+      throw new UsageException(
+          "--group cannot be used with --partition or an offset; set offsets with group reset");
+    }
+    ConsumerConfig.Builder config = group.config(topic, start.lookup());
+    if (config.build().ackMode() == AckMode.AT_MOST_ONCE && max != null) {
+      throw new UsageException(
+          "--max with --ack before would lose the prefetched records; use --timeout instead");
+    }
+    Topics.existing(admin(), topic, requestTimeout());
+      var run = new GroupConsumeRun(client(), config, handler);
+      context.onSignal(handler::stop, SIGNAL_GRACE);
+      progress().step(run.summary(run.run(progress())));
+  }
+
+  private void read(StartPoint start, RecordFormat recordFormat)
+      throws IOException, InterruptedException {
+    try (var reader = client().reader(ReaderConfig.builder().prefetch(PREFETCH).build())) {
+      List<TopicPartition> selected = selectPartitions(admin());
+      // Look up the end before the start, so that --from latest without --follow prints nothing.
+      var endOffsets = follow ? null : Offsets.list(client(), selected, OffsetSpec.latest());
+      if (follow && partitions.isEmpty()) {
+        reader.assignAll(topic);
+      } else {
+        reader.assign(selected);
+      }
+      if (start.offset() == null) {
+        reader.seek(selected, start.lookup());
+      } else {
+        requireValidOffset(start.offset(), selected, endOffsets);
+        reader.seek(selected.get(0), start.offset());
+      }
+      var limits = new ConsumeRun.Limits(endOffsets, max == null ? 0 : max, timeout);
+      var run = new ConsumeRun(reader, recordFormat, context.terminal().out(), limits);
+      context.onSignal(run::stop, SIGNAL_GRACE);
+      progress().step(Formats.count(run.run(progress()), "record") + " read");
+    }
+  }
+
+  private List<TopicPartition> selectPartitions(Admin admin) throws InterruptedException {
+    var all = Offsets.partitions(Topics.existing(admin, topic, requestTimeout()));
+    partitions.forEach(partition -> Topics.requirePartition(topic, partition, all.size()));
+    return partitions.isEmpty() ? all : partitions.stream().map(all::get).toList();
+  }
+
+  private void requireValidOffset(
+      long offset, List<TopicPartition> selected, Map<TopicPartition, Long> endOffsets) {
+    if (selected.size() > 1) {
+      throw new UsageException("--from with an offset requires exactly one --partition");
+    }
+    TopicPartition partition = selected.get(0);
+    if (!follow && offset > endOffsets.get(partition)) {
+      throw new CommandException(
+          "--from %d is beyond the high watermark %d of %s",
+          offset, endOffsets.get(partition), partition);
+    }
+  }
+}

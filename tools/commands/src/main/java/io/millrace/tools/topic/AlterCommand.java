@@ -1,0 +1,62 @@
+package io.millrace.tools.topic;
+
+import io.millrace.tools.cli.ClientCommand;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.TopicChange;
+import io.millrace.common.MillraceException;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.UsageException;
+import java.util.concurrent.Callable;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code millrace topic alter}. */
+@Command(
+    name = "alter",
+    description = {
+      "Add partitions, or change retention and size limits. A value of 0 removes a limit.",
+      "Segment limits shrink automatically to fit the new retention."
+    })
+final class AlterCommand extends ClientCommand {
+
+
+
+  @Parameters(paramLabel = "TOPIC", description = "Topic name.")
+  private String topic;
+
+  @Option(
+      names = "--partitions",
+      paramLabel = "N",
+      description = "Grow the topic to N partitions. Keys keep their order for Millrace clients.")
+  private Integer partitions;
+
+  @Mixin private RetentionOptions retention;
+
+  @Override
+  protected void run() throws InterruptedException {
+    if (partitions == null && retention.isEmpty()) {
+      throw new UsageException(
+          "Nothing to change. Specify --partitions, --retention-time, --retention-bytes,"
+              + " --segment-bytes, --segment-time or --max-partition-bytes");
+    }
+    TopicChange.Builder change = retention.change();
+    if (partitions != null) {
+      change.partitions(partitions);
+      progress().step("Changing " + topic + " to " + partitions + " partitions");
+    }
+    try {
+        output()
+            .fields(
+                TopicCommand.described(
+                    await(
+                        admin().alterTopic(topic, change.build()))));
+      } catch (MillraceException e) {
+        throw Topics.explained(e, admin(), topic, requestTimeout());
+      }
+}
+}

@@ -1,0 +1,107 @@
+package io.millrace.tools.topic;
+
+import io.millrace.tools.cli.ClientCommand;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.common.TopicPartition;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.UsageException;
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import picocli.CommandLine.ArgGroup;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code millrace topic delete-records}. */
+@Command(
+    name = "delete-records",
+    description = {
+      "Permanently delete the oldest records of a topic.",
+      "The records become unreadable at once. Their files are deleted later."
+    })
+final class DeleteRecordsCommand extends ClientCommand {
+
+
+
+  @Parameters(paramLabel = "TOPIC", description = "Topic name.")
+  private String topic;
+
+  @Option(
+      names = "--partition",
+      paramLabel = "P",
+      description = "Partition number. Required with --before. Default: all partitions")
+  private Integer partition;
+
+  private static final class Bound {
+    @Option(
+        names = "--before",
+        paramLabel = "OFFSET",
+        description = "Delete the records below this offset.")
+    private Long before;
+
+    @Option(names = "--all", description = "Delete all current records.")
+    private boolean all;
+  }
+
+  @ArgGroup(multiplicity = "1")
+  private Bound bound;
+
+  @Override
+  protected void run() throws InterruptedException {
+    checkUsage();
+      TopicDescription described = Topics.existing(admin(), topic, requestTimeout());
+      Map<TopicPartition, CompletableFuture<Long>> deletions = new LinkedHashMap<>();
+      ends(described)
+          .forEach((each, end) -> deletions.put(each, admin().deleteRecords(each, end)));
+      var rows = Rows.of("topic", "partition", "logStartOffset");
+      for (var deletion : deletions.entrySet()) {
+        rows.add(topic, deletion.getKey().partition(), await(deletion.getValue()));
+      }
+      output().rows(rows);
+}
+
+  private void checkUsage() {
+    if (!bound.all && partition == null) {
+      throw new UsageException(
+          "--before " + bound.before + " needs --partition: each partition has its own offsets");
+    }
+    if (!bound.all && bound.before < 0) {
+      throw new UsageException("--before " + bound.before + " must not be negative");
+    }
+    if (partition != null && partition < 0) {
+      throw new UsageException("--partition " + partition + " must not be negative");
+    }
+  }
+
+  /** Returns the first offset to keep in each partition. */
+  private Map<TopicPartition, Long> ends(TopicDescription described)
+      throws InterruptedException {
+    if (!bound.all) {
+      return Map.of(new TopicPartition(topic, partition), bound.before);
+    }
+    List<TopicPartition> partitions =
+        partition != null
+            ? List.of(new TopicPartition(topic, partition))
+            : described.partitions().stream()
+                .map(each -> new TopicPartition(topic, each.partition()))
+                .toList();
+    Map<TopicPartition, Long> ends = new LinkedHashMap<>();
+    // Resolve the offsets first, so that a retried request cannot delete newer records.
+    Map<TopicPartition, Admin.OffsetAndTime> latest =
+        await(admin().listOffsets(partitions, OffsetSpec.latest()));
+    partitions.forEach(each -> ends.put(each, latest.get(each).offset()));
+    return ends;
+  }
+}

@@ -1,0 +1,237 @@
+package io.millrace.tools.topic;
+
+import io.millrace.tools.cli.ClientCommand;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.ClusterDescription;
+import io.millrace.inspect.ClusterOperations;
+import io.millrace.common.MillraceException;
+import io.millrace.protocol.message.BrokerStatusResponse;
+import io.millrace.protocol.message.CompactedInfo;
+import io.millrace.protocol.message.ReplicaRole;
+import io.millrace.protocol.message.ReplicaStatus;
+import io.millrace.protocol.message.SegmentStatus;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.UsageException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.UUID;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code millrace topic sizes}. */
+@Command(
+    name = "sizes",
+    description = {
+      "Show disk usage per topic, or per replica of one topic.",
+      "DIRECTORY is relative to the broker's data.dir, or absolute for a local cluster.",
+      "Exits with code 1 if a broker is unreachable."
+    })
+final class SizesCommand extends ClientCommand {
+
+
+  @Parameters(paramLabel = "TOPIC", arity = "0..1", description = "Topic to show per replica.")
+  private String topic;
+
+  @Option(names = "--segments", description = "List every segment of the topic's replicas.")
+  private boolean segments;
+
+  record BrokerReplica(int broker, ReplicaStatus status) {}
+
+  @Override
+  protected void run() throws InterruptedException {
+    if (segments && topic == null) {
+      throw new UsageException("--segments needs a TOPIC");
+    }
+    Function<BrokerReplica, String> directories =
+          topic == null
+              ? each -> null
+              : directories(Topics.existing(admin(), topic, requestTimeout()).id());
+      var unreachable = new ArrayList<Integer>();
+      List<BrokerReplica> held = fetchReplicas(unreachable);
+      var fields = new LinkedHashMap<String, Object>();
+      if (topic == null) {
+        fields.put("topics", topicRows(held));
+      } else {
+        fields.put("topic", topic);
+        fields.put("replicas", replicaRows(held, topic, directories));
+        if (of(held, topic).stream()
+            .anyMatch(each -> each.status().getCompacted().getEndOffset() > 0)) {
+          fields.put("compacted", compactedRows(held, topic));
+        }
+        if (segments) {
+          fields.put("segments", segmentRows(held, topic));
+        }
+      }
+      if (!unreachable.isEmpty()) {
+        fields.put("unreachableBrokers", unreachable);
+      }
+      output().fields(fields);
+      failIf(!unreachable.isEmpty());
+  }
+
+  private List<BrokerReplica> fetchReplicas(List<Integer> unreachable)
+      throws InterruptedException {
+    var responses = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
+    ClusterDescription cluster = await(admin().describeCluster());
+    for (ClusterDescription.Broker broker : cluster.brokers()) {
+      responses.put(
+          broker.id(),
+          operations().brokerStatus(broker.id(), segments ? topic : ""));
+    }
+    var held = new ArrayList<BrokerReplica>();
+    for (Map.Entry<Integer, CompletableFuture<BrokerStatusResponse>> response :
+        responses.entrySet()) {
+      try {
+        await(response.getValue())
+            .getReplicasList()
+            .forEach(status -> held.add(new BrokerReplica(response.getKey(), status)));
+      } catch (MillraceException e) {
+        unreachable.add(response.getKey());
+        progress()
+            .step("Broker " + response.getKey() + " is unreachable: " + e.getMessage());
+      }
+    }
+    held.sort(
+        Comparator.comparing((BrokerReplica each) -> each.status().getTopic())
+            .thenComparingInt(each -> each.status().getPartition())
+            .thenComparingInt(BrokerReplica::broker));
+    return held;
+  }
+
+  /** Returns one row per topic, including the metadata log. */
+  static Rows topicRows(List<BrokerReplica> held) {
+    var rows =
+        Rows.of("topic", "partitions", "replicas", "segments", "bytes", "leaderBytes");
+    var byTopic = new LinkedHashMap<String, List<BrokerReplica>>();
+    for (BrokerReplica each : held) {
+      byTopic.computeIfAbsent(each.status().getTopic(), name -> new ArrayList<>()).add(each);
+    }
+    byTopic.forEach(
+        (name, all) ->
+            rows.add(
+                name.isEmpty() ? "(metadata)" : name,
+                all.stream().map(each -> each.status().getPartition()).distinct().count(),
+                all.size(),
+                all.stream().mapToInt(each -> each.status().getSegments()).sum(),
+                all.stream().mapToLong(each -> each.status().getBytes()).sum(),
+                all.stream()
+                    .filter(SizesCommand::leads)
+                    .mapToLong(each -> each.status().getBytes())
+                    .sum()));
+    return rows;
+  }
+
+  private static boolean leads(BrokerReplica held) {
+    return held.status().getRole() == ReplicaRole.ROLE_LEADER;
+  }
+
+  /** Maps a replica to its directory, as an absolute path if it belongs to the local cluster. */
+  private Function<BrokerReplica, String> directories(UUID topicId) {
+    return held -> {
+      Path relative = Path.of("topics", topicId + "-" + held.status().getPartition());
+      Path whole = context.home().dataDirectory(held.broker()).resolve(relative);
+      return (Files.isDirectory(whole) ? whole : relative).toString();
+    };
+  }
+
+  static Rows replicaRows(
+      List<BrokerReplica> held, String topic, Function<BrokerReplica, String> directory) {
+    var rows =
+        Rows.of(
+                "partition",
+                "broker",
+                "leads",
+                "segments",
+                "bytes",
+                "logStartOffset",
+                "logEndOffset",
+                "directory");
+    for (BrokerReplica each : of(held, topic)) {
+      ReplicaStatus status = each.status();
+      rows.add(
+          status.getPartition(),
+          each.broker(),
+          leads(each),
+          status.getSegments(),
+          status.getBytes(),
+          status.getLogStartOffset(),
+          status.getLogEndOffset(),
+          directory.apply(each));
+    }
+    return rows;
+  }
+
+  private static Rows compactedRows(List<BrokerReplica> held, String topic) {
+    var rows =
+        Rows.of("partition", "broker", "compactedBelow", "records", "tombstones", "bytes");
+    for (BrokerReplica each : of(held, topic)) {
+      CompactedInfo file = each.status().getCompacted();
+      rows.add(
+          each.status().getPartition(),
+          each.broker(),
+          file.getEndOffset(),
+          file.getRecords(),
+          file.getTombstones(),
+          file.getBytes());
+    }
+    return rows;
+  }
+
+  static Rows segmentRows(List<BrokerReplica> held, String topic) {
+    var rows =
+        Rows.of(
+                "partition",
+                "broker",
+                "firstOffset",
+                "nextOffset",
+                "firstIndex",
+                "lastIndex",
+                "bytes",
+                "closed",
+                "firstLogTime",
+                "lastLogTime",
+                "maxTimestamp");
+    for (BrokerReplica each : of(held, topic)) {
+      for (SegmentStatus segment : each.status().getSegmentListList()) {
+        rows.add(
+            each.status().getPartition(),
+            each.broker(),
+            segment.getBaseOffset(),
+            segment.getNextOffset(),
+            segment.getFirstIndex(),
+            segment.getLastIndex(),
+            segment.getBytes(),
+            segment.getClosed(),
+            time(segment.getFirstLogTime()),
+            time(segment.getLastLogTime()),
+            time(segment.getMaxTimestamp()));
+      }
+    }
+    return rows;
+  }
+
+  private static List<BrokerReplica> of(List<BrokerReplica> held, String topic) {
+    return held.stream().filter(each -> each.status().getTopic().equals(topic)).toList();
+  }
+
+  private static String time(long millis) {
+    return millis < 0 ? null : Instant.ofEpochMilli(millis).toString();
+  }
+}

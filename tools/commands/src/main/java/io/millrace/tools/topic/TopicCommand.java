@@ -1,0 +1,204 @@
+package io.millrace.tools.topic;
+
+import io.millrace.tools.cli.ClientCommand;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.CleanupPolicy;
+import io.millrace.client.admin.QueueAdmin;
+import io.millrace.client.admin.QueueSpec;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.inspect.Formats;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.Deletion;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output.Rows;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import java.util.regex.Pattern;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code millrace topic ...}. */
+@Command(
+    name = "topic",
+    description = "Create, inspect, alter and delete topics.",
+    subcommands = {
+      TopicCommand.Create.class,
+      TopicCommand.ListTopics.class,
+      TopicCommand.Describe.class,
+      SizesCommand.class,
+      RouteCommand.class,
+      AlterCommand.class,
+      TopicCommand.Delete.class,
+      DeleteRecordsCommand.class,
+      ExpireProducersCommand.class
+    })
+public final class TopicCommand {
+
+
+  @Command(name = "create", description = "Create a topic and wait for its leaders.")
+  static final class Create extends ClientCommand {
+    @Parameters(paramLabel = "TOPIC", description = "Topic name.")
+    private String topic;
+
+    @Mixin private TopicSettingsOptions settings;
+
+    @Override
+    protected void run() throws InterruptedException {
+      TopicSpec spec = settings.spec(topic);
+      output().fields(described(await(admin().createTopic(spec))));
+}
+  }
+
+  @Command(name = "list", description = "List the topics.")
+  static final class ListTopics extends ClientCommand {
+    @Override
+    protected void run() throws InterruptedException {
+      var rows = Rows.of("topic", "partitions", "replicas", "fsync");
+      for (TopicDescription topic : await(Topics.all(admin()))) {
+        rows.add(
+            topic.name(), topic.partitions().size(), topic.replicas(), Formats.of(topic.fsync()));
+      }
+      output().rows(rows);
+}
+  }
+
+  @Command(name = "describe", description = "Show a topic's settings, durability and partitions.")
+  static final class Describe extends ClientCommand {
+    @Parameters(paramLabel = "TOPIC", description = "Topic name.")
+    private String topic;
+
+    @Override
+    protected void run() throws InterruptedException {
+      output()
+          .fields(described(Topics.existing(admin(), topic, requestTimeout())));
+}
+  }
+
+  @Command(name = "delete", description = "Permanently delete a topic, its records and its queues.")
+  static final class Delete extends ClientCommand {
+    @Mixin private Deletion deletion;
+
+    @Option(names = "--force", description = "Also if a queue of the topic has unfinished records.")
+    private boolean force;
+
+    @Override
+    protected void run() throws InterruptedException {
+      if (deletion.isByPrefix()) {
+        deletion.deleteMatching(context, connect, Admin::listTopics, this::delete);
+        return;
+      }
+      String topic = deletion.name();
+      try {
+ await(delete(admin(), topic));
+ } catch (MillraceException e) {
+ throw Topics.explained(e, admin(), topic, requestTimeout());
+ }
+ // The deletion has succeeded even if the listing fails.
+ List<String> others = await(admin().listTopics().exceptionally(e -> List.of()));
+      progress().step("topic " + topic + " deleted");
+      Pattern ofGroups = Pattern.compile(Pattern.quote(topic) + "\\..+\\.dlq");
+      List<String> left = others.stream().filter(ofGroups.asMatchPredicate()).toList();
+      if (!left.isEmpty()) {
+        progress().step("Its dead-letter topics were kept: " + String.join(", ", left));
+      }
+}
+
+    /** Deletes a topic, and names the queues that are removed with it. */
+    private CompletableFuture<Void> delete(Admin admin, String topic) {
+      return admin
+          .queues()
+          .list()
+          .thenCompose(
+              all -> {
+                List<String> queues =
+                    all.stream()
+                        .filter(queue -> queue.topic().equals(topic))
+                        .map(QueueSpec::name)
+                        .toList();
+                return requireFinished(admin, force ? List.of() : queues)
+                    .thenCompose(finished -> admin.deleteTopic(topic))
+                    .thenRun(
+                        () ->
+                            queues.forEach(
+                                queue ->
+                                    progress()
+                                        .step("queue " + queue + " deleted with its topic")));
+              });
+    }
+
+    private static CompletableFuture<Void> requireFinished(Admin admin, List<String> queues) {
+      return CompletableFuture.allOf(
+          queues.stream()
+              .map(queue -> admin.queues().describe(queue).thenAccept(Delete::requireFinished))
+              .toArray(CompletableFuture<?>[]::new));
+    }
+
+    private static void requireFinished(QueueAdmin.Description queue) {
+      long unfinished = queue.counts().unfinished();
+      if (unfinished > 0 || !queue.errors().isEmpty()) {
+        String state =
+            unfinished > 0
+                ? "has " + Formats.count(unfinished, "unfinished record")
+                : "may have unfinished records (" + queue.errors().get(0) + ")";
+        throw new MillraceException(
+            ErrorCode.REJECTED,
+            "queue %s of topic %s %s; let its workers finish, or use --force"
+                .formatted(queue.spec().name(), queue.spec().topic(), state));
+      }
+    }
+  }
+
+  private static Long orNull(long limit) {
+    return limit == 0 ? null : limit;
+  }
+
+  static Map<String, Object> described(TopicDescription topic) {
+    var fields = new LinkedHashMap<String, Object>();
+    fields.put("topic", topic.name());
+    fields.put("id", topic.id().toString());
+    fields.put("replicas", topic.replicas());
+    fields.put("fsync", Formats.of(topic.fsync()));
+    fields.put("fsyncIntervalMillis", topic.fsyncInterval().toMillis());
+    fields.put("segmentBytes", topic.segmentBytes());
+    fields.put("maxRecordBytes", topic.maxRecordBytes());
+    fields.put("retentionMillis", orNull(topic.retention().toMillis()));
+    fields.put("retentionBytes", orNull(topic.retentionBytes()));
+    fields.put("segmentMillis", orNull(topic.segmentAge().toMillis()));
+    fields.put("maxPartitionBytes", orNull(topic.maxPartitionBytes()));
+    fields.put("cleanupPolicy", CompactionOptions.format(topic.cleanupPolicy()));
+    if (topic.cleanupPolicy() != CleanupPolicy.DELETE) {
+      fields.put("tombstoneRetentionMillis", topic.tombstoneRetention().toMillis());
+      fields.put("minCompactionLagMillis", topic.minCompactionLag().toMillis());
+      fields.put("maxCompactionLagMillis", orNull(topic.maxCompactionLag().toMillis()));
+    }
+    fields.put("durability", topic.durability());
+    fields.put("records", RetentionSummary.of(topic));
+    if (topic.pendingPartitions() > 0) {
+      fields.put("pendingPartitions", topic.pendingPartitions());
+    }
+    var rows = Rows.of("partition", "leader", "term", "replicas");
+    topic
+        .partitions()
+        .forEach(
+            partition ->
+                rows.add(
+                    partition.partition(),
+                    partition.leader() == 0 ? null : partition.leader(),
+                    partition.term(),
+                    partition.replicas().stream().map(TopicDescription.Replica::broker).toList()));
+    fields.put("partitions", rows);
+    return fields;
+  }
+}

@@ -1,0 +1,149 @@
+package io.millrace.tools.topic;
+
+import io.millrace.broker.config.EditDistance;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.inspect.Formats;
+import io.millrace.client.internal.util.Checks;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.IntFunction;
+
+/** Topic lookups that several commands share. */
+public final class Topics {
+  private static final long RETRY_MILLIS = 200;
+
+  private Topics() {}
+
+  /** Describes all topics, sorted by name. Skips topics that are deleted concurrently. */
+  public static CompletableFuture<List<TopicDescription>> all(Admin admin) {
+    return admin
+        .listTopics()
+        .thenCompose(
+            names -> {
+              List<CompletableFuture<TopicDescription>> each =
+                  names.stream().map(name -> orNull(admin.describeTopic(name))).toList();
+              return CompletableFuture.allOf(each.toArray(CompletableFuture[]::new))
+                  .thenApply(
+                      done ->
+                          each.stream()
+                              .map(CompletableFuture::join)
+                              .filter(Objects::nonNull)
+                              .toList());
+            });
+  }
+
+  /** Describes a topic, or fails the command and suggests a similar name. */
+  public static TopicDescription existing(Admin admin, String topic, Duration requestTimeout)
+      throws InterruptedException {
+    Checks.topicName(topic);
+    try {
+      return Calls.await(admin.describeTopic(topic), requestTimeout);
+    } catch (MillraceException e) {
+      throw explained(e, admin, topic, requestTimeout);
+    }
+  }
+
+  /** Fails the command if the partition does not exist. */
+  public static void requirePartition(String topic, int partition, int partitions) {
+    if (partition < 0 || partition >= partitions) {
+      throw new CommandException(
+          "topic "
+              + topic
+              + " has no partition "
+              + partition
+              + "; its "
+              + Formats.count(partitions, "partition")
+              + (partitions == 1 ? " is 0" : " are 0 to " + (partitions - 1)));
+    }
+  }
+
+  /** Adds a name suggestion to an UNKNOWN_TOPIC failure. Returns other failures unchanged. */
+  static RuntimeException explained(
+      MillraceException failure, Admin admin, String topic, Duration requestTimeout)
+      throws InterruptedException {
+    if (failure.code() != ErrorCode.UNKNOWN_TOPIC) {
+      return failure;
+    }
+    List<String> names;
+    try {
+      names = Calls.await(admin.listTopics(), requestTimeout);
+    } catch (MillraceException unlisted) {
+      failure.addSuppressed(unlisted);
+      return failure;
+    }
+    return new CommandException(unknown(failure.getMessage(), topic, names), failure);
+  }
+
+  static String unknown(String message, String topic, List<String> names) {
+    return message
+        + nearest(topic, names).map(name -> "; did you mean " + name + "?").orElse("")
+        + " (see: bin/millrace topic list)";
+  }
+
+  /** Returns the existing name that is closest to a likely typo. */
+  static Optional<String> nearest(String topic, List<String> names) {
+
+    return names.stream()
+        .filter(
+            name ->
+                EditDistance.between(topic, name)
+                    <= Math.max(1, Math.min(topic.length(), name.length()) / 3))
+        .min(Comparator.comparingInt(name -> EditDistance.between(topic, name)));
+  }
+
+  /**
+   * Describes a topic and creates it if necessary. Retries transient failures until the timeout.
+   *
+   * @param spec builds the new topic's specification from the number of brokers
+   */
+  public static TopicDescription ensure(
+      Admin admin, String topic, IntFunction<TopicSpec> spec, Duration requestTimeout)
+      throws InterruptedException {
+    long deadline = System.nanoTime() + requestTimeout.toNanos();
+    while (true) {
+      try {
+        return Calls.await(admin.describeTopic(topic), requestTimeout);
+      } catch (MillraceException e) {
+        if (e.code() != ErrorCode.UNKNOWN_TOPIC) {
+          throw e;
+        }
+      }
+      try {
+        int brokers = Calls.await(admin.describeCluster(), requestTimeout).brokers().size();
+        return Calls.await(admin.createTopic(spec.apply(brokers)), requestTimeout);
+      } catch (MillraceException e) {
+        // The topic may exist now, created by another client or by this attempt.
+        boolean retriable =
+            e.code() == ErrorCode.TOPIC_EXISTS || e.retriable() || e.outcome() == Outcome.UNKNOWN;
+        if (!retriable || System.nanoTime() - deadline >= 0) {
+          throw e;
+        }
+        Thread.sleep(RETRY_MILLIS);
+      }
+    }
+  }
+
+  private static CompletableFuture<TopicDescription> orNull(
+      CompletableFuture<TopicDescription> description) {
+    return description.exceptionally(
+        failure -> {
+          Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
+          if (cause instanceof MillraceException typed && typed.code() == ErrorCode.UNKNOWN_TOPIC) {
+            return null;
+          }
+          throw new CompletionException(cause);
+        });
+  }
+}

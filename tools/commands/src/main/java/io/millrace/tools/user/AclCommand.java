@@ -1,0 +1,102 @@
+package io.millrace.tools.user;
+
+import io.millrace.tools.cli.BaseCommand;
+import io.millrace.client.admin.Acl;
+import io.millrace.inspect.Formats;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.UsageException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Stream;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code millrace acl}. Each annotated method is a subcommand. */
+@Command(
+    name = "acl",
+    description = {
+      "Grant, revoke and list permissions. Anything not granted is denied.",
+      "Example: acl grant billing read --topic orders --group 'billing-*'"
+    })
+public final class AclCommand extends BaseCommand {
+
+  /** Describes one ACL for each combination of an operation and a resource. */
+  static final class AclOptions {
+    @Parameters(index = "0", paramLabel = "USER", description = "User name.")
+    private String user;
+
+    @Parameters(
+        index = "1",
+        arity = "1",
+        split = ",",
+        paramLabel = "OPERATION",
+        description = "read, write (topics only) or admin, which includes both.")
+    private List<Acl.Operation> operations;
+
+    @Option(
+        names = "--topic",
+        paramLabel = "NAME",
+        description = "Topic, or a prefix followed by * (repeatable).")
+    private List<String> topics = new ArrayList<>();
+
+    @Option(
+        names = "--group",
+        paramLabel = "NAME",
+        description = "Consumer group or queue, or a prefix followed by * (repeatable).")
+    private List<String> groups = new ArrayList<>();
+
+    @Option(
+        names = "--cluster",
+        description = "The cluster: read allows monitoring, and admin allows everything.")
+    private boolean cluster;
+
+    Acl[] toAcls() {
+      var acls = new ArrayList<Acl>();
+      for (Acl.Operation operation : operations) {
+        topics.forEach(topic -> acls.add(Acl.topic(user, operation, topic)));
+        groups.forEach(group -> acls.add(Acl.group(user, operation, group)));
+        if (cluster) {
+          acls.add(Acl.cluster(user, operation));
+        }
+      }
+      if (acls.isEmpty()) {
+        throw new UsageException("specify --topic, --group or --cluster");
+      }
+      return acls.toArray(Acl[]::new);
+    }
+  }
+
+  @Command(name = "grant", description = "Add ACLs to a user.")
+  void grant(@Mixin AclOptions options, @Mixin ConnectOptions connect) throws InterruptedException {
+    Acl[] acls = options.toAcls();
+    connect.call(context, admin -> admin.security().grant(acls));
+    print(Stream.of(acls));
+  }
+
+  @Command(name = "revoke", description = "Remove ACLs from a user, on open connections too.")
+  void revoke(@Mixin AclOptions options, @Mixin ConnectOptions connect)
+      throws InterruptedException {
+    Acl[] acls = options.toAcls();
+    connect.call(context, admin -> admin.security().revoke(acls));
+    print(Stream.of(acls));
+  }
+
+  @Command(name = "list", description = "List ACLs. Only an administrator sees those of others.")
+  void list(@Mixin ConnectOptions connect) throws InterruptedException {
+    var users = connect.call(context, admin -> admin.security().listUsers());
+    print(users.stream().flatMap(user -> user.acls().stream()));
+  }
+
+  private void print(Stream<Acl> acls) {
+    var rows = Rows.of("user", "operation", "resource", "name");
+    acls.forEach(
+        acl ->
+            rows.add(
+                acl.user(), Formats.of(acl.operation()), Formats.of(acl.resource()), acl.name()));
+    output().rows(rows);
+  }
+}

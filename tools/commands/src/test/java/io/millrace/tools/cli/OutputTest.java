@@ -1,0 +1,123 @@
+package io.millrace.tools.cli;
+
+import java.time.Duration;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.gson.JsonParser;
+import io.millrace.tools.cli.Output.Rows;
+import java.io.ByteArrayOutputStream;
+import java.io.PrintStream;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+
+class OutputTest {
+  private static final Rows ROWS =
+      new Rows(List.of("topic", "maxLag", "replicas", "note"))
+          .add("a", 7L, List.of(1, 2, 3), null)
+          .add("longer", 12_345L, List.of(1), "x y");
+
+  private final ByteArrayOutputStream out = new ByteArrayOutputStream();
+
+  private Output output(Output.Format form) {
+    return new Output(form, new PrintStream(out, true));
+  }
+
+  @Test
+  void tableRightAlignsNumbers() {
+    output(Output.Format.table).rows(ROWS);
+
+    assertThat(out.toString())
+        .isEqualTo(
+            """
+            TOPIC   MAX LAG  REPLICAS  NOTE
+            a             7  1,2,3     -
+            longer    12345  1         x y
+            """);
+  }
+
+  @Test
+  void plainHasTabsAndNoHeading() {
+    output(Output.Format.plain).rows(ROWS);
+
+    assertThat(out.toString()).isEqualTo("a\t7\t1,2,3\t-\nlonger\t12345\t1\tx y\n");
+  }
+
+  @Test
+  void escapesControlCharacters() {
+    var rows = new Rows(List.of("key", "value")).add("a\tb", "one\r\ntwo\u001b[2J");
+
+    output(Output.Format.plain).rows(rows);
+    assertThat(out.toString()).isEqualTo("a\\tb\tone\\r\\ntwo\\x1b[2J\n");
+
+    out.reset();
+    output(Output.Format.table).rows(rows);
+    assertThat(out.toString().lines()).hasSize(2);
+  }
+
+  @Test
+  void jsonKeepsTypes() {
+    output(Output.Format.json).rows(ROWS);
+
+    assertThat(JsonParser.parseString(out.toString()))
+        .isEqualTo(
+            JsonParser.parseString(
+                """
+                [{"topic":"a","maxLag":7,"replicas":[1,2,3],"note":null},
+                 {"topic":"longer","maxLag":12345,"replicas":[1],"note":"x y"}]
+                """));
+  }
+
+  @Test
+  void fieldsMayHoldRows() {
+    Map<String, Object> fields = new LinkedHashMap<>();
+    fields.put("topic", "<a>");
+    fields.put("maxMillis", 1.5);
+    fields.put("errors", new Rows(List.of("code")).add("X"));
+
+    output(Output.Format.json).fields(fields);
+
+    assertThat(JsonParser.parseString(out.toString()))
+        .isEqualTo(
+            JsonParser.parseString(
+                "{\"topic\":\"<a>\",\"maxMillis\":1.5,\"errors\":[{\"code\":\"X\"}]}"));
+    assertThat(out.toString()).contains("<a>");
+
+    fields.put("none", new Rows(List.of("heading")));
+    out.reset();
+    output(Output.Format.table).fields(fields);
+
+    assertThat(out.toString())
+        .isEqualTo(
+            """
+            topic       <a>
+            max millis  1.50
+
+            CODE
+            X
+            """);
+  }
+
+  @Test
+  void printsMessagesOnlyInTableFormat() {
+    output(Output.Format.json).message("hello");
+    output(Output.Format.plain).message("hello");
+    assertThat(out.toString()).isEmpty();
+
+    output(Output.Format.table).message("hello");
+    assertThat(out.toString()).isEqualToIgnoringNewLines("hello");
+  }
+
+  public record Lag(String topic, Long records, Duration age) {}
+
+  @Test
+  void printsRecordsByTheirComponents() {
+    var rows = Output.Rows.of(Lag.class, List.of(new Lag("orders", null, Duration.ofSeconds(2))));
+
+    assertThat(rows.columns()).containsExactly("topic", "records", "ageMillis");
+    assertThat(rows.lines().get(0)).containsExactly("orders", null, 2000L);
+    assertThat(rows.without("records").lines()).containsExactly(List.of("orders", 2000L));
+    assertThat(Output.Rows.of(Lag.class, List.of()).columns()).isEqualTo(rows.columns());
+  }
+}

@@ -1,0 +1,207 @@
+package io.millrace.tools.bench;
+
+import io.millrace.tools.cli.ClientCommand;
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.millrace.client.MillraceClient;
+import io.millrace.inspect.Formats;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.SignalException;
+import io.millrace.tools.cli.Stopwatch;
+import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.local.LocalCluster;
+import io.millrace.tools.records.ProducerOptions;
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.io.PrintStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.Callable;
+import org.apache.kafka.common.KafkaException;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+
+/** {@code millrace bench compare}. The method is described in docs/reference/performance.md. */
+@Command(
+    name = "compare",
+    description = {
+      "Run the same workloads against Millrace and Kafka, in alternating pairs.",
+      "Every combination of the listed values is measured. Ratios are Millrace's median divided by Kafka's."
+    })
+final class CompareBench extends ClientCommand {
+  private static final Duration SIGNAL_GRACE = Duration.ofSeconds(30);
+
+  private final List<Comparison> finished = new ArrayList<>();
+  private volatile boolean stopped;
+
+  @Mixin private ProducerOptions producerOptions;
+  @Mixin private ScenarioOptions scenarioOptions;
+
+  @Option(
+      names = "--kafka",
+      required = true,
+      paramLabel = "HOST:PORT,...",
+      description = "Kafka's bootstrap servers.")
+  private String kafkaBootstrap;
+
+  @Option(
+      names = "--kafka-property",
+      paramLabel = "KEY=VALUE",
+      description = "Setting of Kafka's clients (repeatable).")
+  private Map<String, String> kafkaProperties = new HashMap<>();
+
+  @Option(
+      names = "--kafka-pids",
+      split = ",",
+      paramLabel = "PID",
+      description = "Kafka's local processes. Compares their CPU time with the cluster in --home.")
+  private List<Long> kafkaPids = List.of();
+
+  @Option(names = "--pairs", paramLabel = "N", description = "Runs per side. Default: 5")
+  private int pairs = 5;
+
+  @Option(names = "--duration", paramLabel = "TIME", description = "Time per run. Default: 5s")
+  private Duration duration = Duration.ofSeconds(5);
+
+  @Option(
+      names = "--warm-up",
+      paramLabel = "TIME",
+      description = "Time for unmeasured pairs at the start. Default: 60s")
+  private Duration warmUp = Duration.ofSeconds(60);
+
+  @Option(
+      names = "--report",
+      paramLabel = "DIR",
+      description = "Directory for results.json, which is updated after each scenario.")
+  private Path report;
+
+  @Override
+  protected void run() throws IOException, InterruptedException {
+    Quantities.requireAtLeast("--pairs", pairs, 1);
+    Quantities.requireAtLeast("--duration", duration, Duration.ofMillis(100));
+    try {
+      compareAll(scenarioOptions.scenarios(), producerOptions.config(requestTimeout()));
+    } catch (KafkaException e) {
+      Throwable cause = Objects.requireNonNullElse(e.getCause(), e);
+      throw new CommandException("Kafka at %s: %s", kafkaBootstrap, cause.getMessage());
+    } finally {
+      if (!finished.isEmpty()) {
+        print(output());
+      }
+    }
+}
+
+  private void compareAll(List<Scenario> scenarios, ProducerConfig config)
+      throws IOException, InterruptedException {
+    var kafkaMeter =
+        new CpuMeter(kafkaPids.stream().map(CompareBench::process).toList(), localBrokers());
+    var millraceMeter = new CpuMeter(kafkaMeter.others(), kafkaMeter.brokers());
+    MillraceClient client = client();
+ try (var kafka = new KafkaDriver(kafkaBootstrap, kafkaProperties, requestTimeout())) {
+      var millrace = new MillraceDriver(client, requestTimeout());
+      if (report != null) {
+        Files.createDirectories(report);
+      }
+      context.onSignal(() -> stopped = true, SIGNAL_GRACE);
+      for (Scenario scenario : scenarios) {
+        progress().step("%d of %d: %s", finished.size() + 1, scenarios.size(), scenario);
+        try (var theirs = new Contender(kafka, kafkaMeter, scenario, config, this::checkSignal);
+            var ours = new Contender(millrace, millraceMeter, scenario, config, this::checkSignal)) {
+          warmUp(ours, theirs);
+          finished.add(measure(scenario, ours, theirs));
+          writeReport();
+        }
+      }
+    }
+  }
+
+  private List<ProcessHandle> localBrokers() throws IOException {
+    if (kafkaPids.isEmpty()) {
+      return List.of();
+    }
+    if (connect.hasBootstrap(context)) {
+      throw new UsageException("--kafka-pids needs the local cluster; use --home, not --bootstrap");
+    }
+    LocalCluster cluster = LocalCluster.open(context.home());
+    cluster.requireAllRunning(1);
+    List<ProcessHandle> brokers = new ArrayList<>();
+    for (int id : cluster.file().ids()) {
+      brokers.add(process(cluster.broker(id).pid()));
+    }
+    return brokers;
+  }
+
+  private static ProcessHandle process(long pid) {
+    return ProcessHandle.of(pid)
+        .orElseThrow(() -> new UsageException("there is no process %d on this machine", pid));
+  }
+
+  /** Discards one pair, or as many as the warm-up takes if this is the first scenario. */
+  private void warmUp(Contender millrace, Contender kafka) throws InterruptedException {
+    millrace.prepare();
+    kafka.prepare();
+    Progress progress = progress();
+    Stopwatch elapsed = Stopwatch.start();
+    do {
+      progress.show("warming up: %s", elapsed);
+      millrace.run(duration);
+      kafka.run(duration);
+    } while (finished.isEmpty() && !elapsed.hasElapsed(warmUp));
+    progress.clear();
+  }
+
+  private Comparison measure(Scenario scenario, Contender millrace, Contender kafka)
+      throws InterruptedException {
+    Progress progress = progress();
+    List<Map<Metric, Double>> ours = new ArrayList<>();
+    List<Map<Metric, Double>> theirs = new ArrayList<>();
+    for (int pair = 1; pair <= pairs; pair++) {
+      progress.show("pair %d of %d", pair, pairs);
+      // The order alternates, so that a trend such as JIT compilation favors neither side.
+      if (pair % 2 == 1) {
+        ours.add(millrace.run(duration));
+        theirs.add(kafka.run(duration));
+      } else {
+        theirs.add(kafka.run(duration));
+        ours.add(millrace.run(duration));
+      }
+    }
+    progress.clear();
+    return new Comparison(scenario, new Comparison.Runs(ours), new Comparison.Runs(theirs));
+  }
+
+  private void checkSignal() {
+    if (stopped) {
+      throw new SignalException("after %s", Formats.count(finished.size(), "scenario"));
+    }
+  }
+
+  private void print(Output output) {
+    boolean withRuns = output.format() == Output.Format.json;
+    var rows = finished.stream().flatMap(each -> each.rows(withRuns).stream()).toList();
+    output.rows(Output.Rows.from(rows));
+  }
+
+  private void writeReport() throws IOException {
+    if (report == null) {
+      return;
+    }
+    var json = new ByteArrayOutputStream();
+    print(new Output(Output.Format.json, new PrintStream(json, false, UTF_8)));
+    Files.write(report.resolve("results.json"), json.toByteArray());
+  }
+}

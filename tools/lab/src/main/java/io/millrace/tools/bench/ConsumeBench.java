@@ -1,0 +1,70 @@
+package io.millrace.tools.bench;
+
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.consumer.Prefetch;
+import io.millrace.client.consumer.Reader;
+import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.Stopwatch;
+import io.millrace.tools.records.Offsets;
+import io.millrace.tools.topic.Topics;
+import java.time.Duration;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/**
+ * {@code millrace bench consume}. A record's latency is the duration of the poll that returns it.
+ */
+@Command(name = "consume", description = "Measure read throughput from the start of a topic.")
+final class ConsumeBench extends ThroughputBench {
+
+  @Option(names = "--records", paramLabel = "N", description = "Number of records. Default: all")
+  private Long records;
+
+  @Option(
+      names = "--prefetch",
+      paramLabel = "N",
+      description = "Number of records to fetch ahead. Default: ${DEFAULT-VALUE}")
+  private int prefetch = 100_000;
+
+
+  @Override
+  void measure() throws InterruptedException {
+    Quantities.requireAtLeast("--records", records, 1L);
+    Quantities.requireAtLeast("--prefetch", prefetch, 1);
+    var config =
+        ReaderConfig.builder()
+            .prefetch(Prefetch.of(prefetch).withMaxPollRecords(prefetch / 4 + 1))
+            .build();
+    var target = Topics.existing(admin(), topic, requestTimeout());
+    var partitions = Offsets.partitions(target);
+    var starts = Offsets.list(client(), partitions, OffsetSpec.earliest());
+    var ends = Offsets.list(client(), partitions, OffsetSpec.latest());
+    long available = partitions.stream().mapToLong(p -> ends.get(p) - starts.get(p)).sum();
+    long count = records == null ? available : records;
+    if (count > available || available == 0) {
+      throw new CommandException(
+          "topic %s has only %,d records; fill it with: bin/millrace bench produce %s",
+          topic, available, topic);
+    }
+    try (Trial trial = newTrial(ProducerConfig.builder().build());
+        var reader = client().reader(config)) {
+      reader.assign(partitions);
+      Driver.Receiver receiver =
+          (timeout, action) -> {
+            var polled = reader.poll(timeout);
+            polled.forEach(record -> action.accept(record.value()));
+            return polled.size();
+          };
+      Trial.Phase measured = readAfterWarmUp(receiver, count);
+      output().fields(fields("consume", target, measured, measured.latencyMicros()));
+    }
+  }
+
+
+}

@@ -1,0 +1,88 @@
+package io.millrace.tools.bench;
+
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.tools.cli.Stopwatch;
+import java.time.Duration;
+import java.util.Map;
+import java.util.UUID;
+
+/** Runs one {@link Scenario} repeatedly against one system, on a topic that it creates and deletes. */
+final class Contender implements AutoCloseable {
+  /** A backlog must span several polls, because the first one is not measured. */
+  static final int MIN_BACKLOG_RECORDS = 2_000;
+
+  /** The rest is not read, because fetches of exhausted partitions wait for new records. */
+  private static final double MEASURED_BACKLOG = 0.8;
+
+  private final String topic = uniqueName();
+  private final Driver driver;
+  private final CpuMeter meter;
+  private final Scenario scenario;
+  private final ProducerConfig config;
+  private final Trial trial;
+
+  /** Creates the topic. {@code checkSignal} is called often, and throws to end the run. */
+  Contender(
+      Driver driver, CpuMeter meter, Scenario scenario, ProducerConfig config, Runnable checkSignal)
+      throws InterruptedException {
+    this.driver = driver;
+    this.meter = meter;
+    this.scenario = scenario;
+    this.config = config;
+    trial = new Trial(driver.name(), config, checkSignal);
+    driver.createTopic(topic, scenario);
+  }
+
+  private static String uniqueName() {
+    return "bench-compare-" + UUID.randomUUID();
+  }
+
+  /** Passes a record through every partition, then stores the backlog if there is one. */
+  void prepare() throws InterruptedException {
+    trial.startSending(
+        driver.sender(topic, scenario.partitions(), config),
+        new Trial.Load(scenario.valueBytes(), scenario.keyed() ? Long.MAX_VALUE : 0));
+    trial.sendToEach(scenario.partitions());
+    if (scenario.backlog() == 0) {
+      trial.consumeInBackground(() -> driver.receiver(topic, uniqueName()));
+    }
+    trial.send(scenario.backlog() - trial.acked(), ThroughputBench.NO_TIME_LIMIT, Scenario.PEAK);
+  }
+
+  /** Measures one run. Reading a backlog takes as long as it needs, regardless of the duration. */
+  Map<Metric, Double> run(Duration duration) throws InterruptedException {
+    return scenario.backlog() > 0 ? readBacklog() : stream(duration);
+  }
+
+  private Map<Metric, Double> stream(Duration duration) throws InterruptedException {
+    CpuMeter.Sample start = meter.sample();
+    Trial.Phase run = trial.send(Long.MAX_VALUE, duration, scenario.rate());
+    Map<Metric, Double> metrics = meter.since(start, run.records());
+    if (scenario.rate() != Scenario.PEAK) { // At peak, latency only reflects the buffer size.
+      metrics.put(Metric.ACK_P50, run.latencyMicros().getValueAtPercentile(50) / 1e3);
+      metrics.put(Metric.ACK_P99, run.latencyMicros().getValueAtPercentile(99) / 1e3);
+      metrics.put(Metric.END_TO_END_P50, run.endToEndMicros().getValueAtPercentile(50) / 1e3);
+      metrics.put(Metric.END_TO_END_P99, run.endToEndMicros().getValueAtPercentile(99) / 1e3);
+    }
+    return metrics;
+  }
+
+  private Map<Metric, Double> readBacklog() {
+    Stopwatch joining = Stopwatch.start();
+    try (Driver.Receiver receiver = driver.receiver(topic, uniqueName())) {
+      long first = trial.read(receiver, 1).records();
+      double joinMillis = joining.nanos() / 1e6;
+      CpuMeter.Sample start = meter.sample();
+      long wanted = Math.max(1, (long) (trial.acked() * MEASURED_BACKLOG) - first);
+      Map<Metric, Double> metrics = meter.since(start, trial.read(receiver, wanted).records());
+      metrics.put(Metric.JOIN, joinMillis);
+      return metrics;
+    }
+  }
+
+  @Override
+  public void close() throws InterruptedException {
+    trial.close();
+    driver.deleteTopic(topic);
+  }
+}

@@ -1,0 +1,29 @@
+package io.millrace.tools.bench;
+
+/** The quantities that {@code bench compare} measures in a run. */
+enum Metric {
+  /** Records per second (higher is better). */
+  THROUGHPUT("recordsPerSecond"),
+  /** Ack latency, p50, in ms. */
+  ACK_P50("ackP50Millis"),
+  /** Ack latency, p99, in ms. */
+  ACK_P99("ackP99Millis"),
+  /** End-to-end latency, p50, in ms. */
+  END_TO_END_P50("endToEndP50Millis"),
+  /** End-to-end latency, p99, in ms. */
+  END_TO_END_P99("endToEndP99Millis"),
+  /** Time to a new group's first record, in ms. */
+  JOIN("joinMillis"),
+  /** CPU time of all brokers per record, in microseconds. */
+  BROKER_CPU("brokerCpuMicros"),
+  /** CPU time of the clients per record, in microseconds. */
+  CLIENT_CPU("clientCpuMicros"),
+  /** Cores used by the other, idle cluster during the run. */
+  OTHER_CLUSTER("otherClusterCores");
+
+  final String key;
+
+  Metric(String key) {
+    this.key = key;
+  }
+}

@@ -1,0 +1,77 @@
+package io.millrace.tools.bench;
+
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.topic.Topics;
+import java.time.Duration;
+import java.util.function.Consumer;
+
+/** Drives Millrace through its native client. */
+record MillraceDriver(MillraceClient client, Duration requestTimeout) implements Driver {
+  @Override
+  public String name() {
+    return "Millrace";
+  }
+
+  @Override
+  public void createTopic(String topic, Scenario scenario) throws InterruptedException {
+    TopicSpec spec =
+        TopicSpec.builder(topic)
+            .partitions(scenario.partitions())
+            .replicas(scenario.replicas())
+            .fsync(scenario.fsync() ? FsyncPolicy.ALWAYS : FsyncPolicy.OS)
+            .build();
+    Topics.ensure(client.admin(), topic, brokers -> spec, requestTimeout);
+  }
+
+  @Override
+  public void deleteTopic(String topic) throws InterruptedException {
+    Calls.await(client.admin().deleteTopic(topic), requestTimeout);
+  }
+
+  @Override
+  public Sender sender(String topic, int partitions, ProducerConfig config) {
+    var producer = client.producer(config);
+    return new Sender() {
+      @Override
+      public void send(Integer partition, byte[] key, byte[] value, Consumer<Throwable> done)
+          throws InterruptedException {
+        var record = ProducerRecord.of(topic, key, value);
+        if (partition != null) {
+          record = record.withPartition(partition);
+        }
+        producer
+            .sendBlocking(record, config.deliveryTimeout())
+            .whenComplete((ack, error) -> done.accept(error));
+      }
+
+      @Override
+      public void close() {
+        producer.close(Duration.ZERO);
+      }
+    };
+  }
+
+  @Override
+  public Receiver receiver(String topic, String group) {
+    var consumer = client.consumer(ConsumerConfig.builder(group, topic).build());
+    return new Receiver() {
+      @Override
+      public int poll(Duration timeout, Consumer<byte[]> action) {
+        var records = consumer.poll(timeout);
+        records.forEach(record -> action.accept(record.value()));
+        return records.size();
+      }
+
+      @Override
+      public void close() {
+        consumer.close(requestTimeout);
+      }
+    };
+  }
+}

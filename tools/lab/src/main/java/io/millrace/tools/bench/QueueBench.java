@@ -1,0 +1,156 @@
+package io.millrace.tools.bench;
+
+import java.util.function.Consumer;
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.QueueSpec;
+import io.millrace.client.admin.TopicDescription;
+import io.millrace.inspect.Formats;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.queue.QueueConsumerConfig;
+import io.millrace.client.queue.QueueRecord;
+import io.millrace.client.queue.QueueSubscription;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.Waits;
+import io.millrace.tools.records.Outcomes;
+import io.millrace.tools.records.ProducerOptions;
+import io.millrace.tools.topic.TopicSettingsOptions;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.concurrent.Future;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+
+/**
+ * {@code millrace bench queue}. One consumer polls and acknowledges each record. Its credit returns
+ * only with the acks, so it cannot get ahead of them by more than the prefetch.
+ */
+@Command(
+    name = "queue",
+    description = {
+      "Measure how fast one consumer drains a queue, acknowledging each record.",
+      "Uses a temporary topic whose name starts with TOPIC, with one partition by default. Latency"
+          + " is that of the poll, or with --lone from the send to the consumer."
+    })
+final class QueueBench extends ThroughputBench {
+  private static final int REPLICAS = 3;
+
+
+  private final Outcomes acks = new Outcomes();
+
+  @Mixin private TopicSettingsOptions settings;
+
+  @Option(
+      names = "--records",
+      paramLabel = "N",
+      description = "Number of records. Default: 300 times the prefetch, from 2000 to 300000")
+  private Long records;
+
+  @Option(
+      names = "--size",
+      paramLabel = "SIZE",
+      converter = Quantities.BytesConverter.class,
+      description = "Value size. Default: ${DEFAULT-VALUE}")
+  private long size = 1_024;
+
+  @Option(
+      names = "--prefetch",
+      paramLabel = "N",
+      description = "Maximum unacknowledged records. Default: ${DEFAULT-VALUE}")
+  private int prefetch = 1_000;
+
+  @Option(names = "--ordered", description = "Use a queue that keeps each key in order.")
+  private boolean ordered;
+
+  @Option(
+      names = "--keys",
+      paramLabel = "N",
+      description = "Number of keys with --ordered. Default: ${DEFAULT-VALUE}")
+  private int keys = 10_000;
+
+  @Option(
+      names = "--lone",
+      description = "Send one record at a time, to an empty queue and a waiting consumer.")
+  private boolean lone;
+
+
+  @Override
+  void measure() throws InterruptedException {
+    settings.validate();
+    Quantities.requireAtLeast("--records", records, 1L);
+    Quantities.requireAtLeast("--keys", keys, 1);
+    Quantities.requireInRange("--prefetch", prefetch, 1, 100_000);
+    Quantities.requireInRange("--size", size, lone ? Long.BYTES : 0L, (long) ProducerOptions.MAX_RECORD_BYTES);
+    if (records == null) {
+      records = lone || prefetch < 100 ? 2_000L : 300_000L;
+    }
+    topic += "-" + System.currentTimeMillis();
+    QueueSpec queue = QueueSpec.builder(topic, topic).ordered(ordered).build();
+    int brokers = await(admin().describeCluster()).brokers().size();
+    var target = await(admin().createTopic(settings.spec(topic, 1, brokers >= REPLICAS ? REPLICAS : 1)));
+    try {
+      await(admin().queues().create(queue));
+      Trial.Phase measured = sendAndDrain();
+      var latency = lone ? measured.endToEndMicros() : measured.latencyMicros();
+      Map<String, Object> fields = fields("queue", target, measured, latency);
+      fields.put("prefetch", prefetch);
+      fields.put("ordered", ordered);
+      fields.put("lone", lone);
+      output().fields(fields);
+    } finally {
+      for (String name : await(admin().listTopics())) {
+        if (name.equals(topic) || name.equals(queue.deadLetterTopic())) {
+          await(admin().deleteTopic(name));
+        }
+      }
+    }
+  }
+
+  private Trial.Phase sendAndDrain() throws InterruptedException {
+    var builder = ProducerConfig.builder();
+    ProducerConfig config = (lone ? builder.linger(Duration.ZERO) : builder).build();
+    try (var consumer = client().queueConsumer(QueueConsumerConfig.builder(topic).prefetch(prefetch).build());
+        Trial trial = newTrial(config)) {
+      Driver.Receiver receiver = (timeout, action) -> acknowledge(consumer.poll(timeout), action);
+      trial.startSending(sender(config), new Trial.Load((int) size, ordered ? keys : 0));
+      Trial.Phase measured;
+      if (lone) {
+        trial.consumeInBackground(() -> receiver);
+        trial.sendOneByOne(warmUpRecords(records));
+        measured = trial.sendOneByOne(records - trial.acked());
+      } else {
+        trial.send(records, NO_TIME_LIMIT, 0);
+        measured = readAfterWarmUp(receiver, records);
+      }
+      acks.awaitAll(requestTimeout());
+      if (acks.failed() > 0) {
+        throw new CommandException("the run is not valid: %s", acks.failures().get(0).text());
+      }
+      return measured;
+    }
+  }
+
+  private int acknowledge(List<QueueRecord<byte[], byte[]>> polled, Consumer<byte[]> action) {
+    for (QueueRecord<byte[], byte[]> record : polled) {
+      action.accept(record.value());
+      acks.track(record.ack(), (done, error) -> {});
+    }
+    return polled.size();
+  }
+
+
+
+
+
+
+
+}

@@ -1,0 +1,32 @@
+package io.millrace.tools.bench;
+
+import io.millrace.inspect.Formats;
+
+/**
+ * One workload of {@code bench compare}.
+ *
+ * @param rate records per second, or {@link #PEAK}
+ * @param backlog the number of records to store and then read, or 0 to read while producing
+ */
+record Scenario(
+    int rate,
+    long backlog,
+    int valueBytes,
+    int partitions,
+    int replicas,
+    boolean keyed,
+    boolean fsync) {
+  static final int PEAK = 0;
+
+  @Override
+  public String toString() {
+    String load = rate == PEAK ? "peak" : Formats.count(rate) + "/s";
+    return String.join(
+        ", ",
+        backlog > 0 ? "backlog" : load,
+        Formats.bytes(valueBytes),
+        Formats.count(partitions, "partition"),
+        keyed ? "keyed" : "keyless",
+        fsync ? "fsync" : "no fsync");
+  }
+}

@@ -1,0 +1,242 @@
+package io.millrace.tools.bench;
+
+import io.millrace.inspect.Formats;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Stopwatch;
+import io.millrace.tools.cli.Threads;
+import io.millrace.tools.cli.Throttler;
+import io.millrace.tools.cli.Waits;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.Random;
+import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Supplier;
+import org.HdrHistogram.Histogram;
+import org.HdrHistogram.Recorder;
+
+/**
+ * The load generator of every throughput benchmark. It sends and reads records in phases, and
+ * reports each phase separately, so a caller warms up by discarding the first.
+ *
+ * <p>The load is an open loop. Each value starts with the time at which it was due, and latency is
+ * measured from that time, so a stall counts against every record that it delays (Tene, <i>How NOT
+ * to Measure Latency</i>). The caller's thread sends, and a background thread may consume.
+ */
+final class Trial implements AutoCloseable {
+  private static final Duration POLL_TIMEOUT = Duration.ofMillis(200);
+  private static final Duration MAX_OVERRUN = Duration.ofSeconds(1);
+  private static final int RECORD_OVERHEAD_BYTES = 100;
+  private static final int RANDOM_BYTES = 1 << 20;
+
+  /**
+   * The records to send.
+   *
+   * @param keys the number of different keys, or 0 for records without a key
+   */
+  record Load(int valueBytes, long keys) {}
+
+  /**
+   * The result of one phase.
+   *
+   * @param bytes the total size of the values
+   * @param latencyMicros the time to each record's ack, or of the poll that returned it
+   * @param endToEndMicros the time until the background consumer had each record
+   */
+  record Phase(
+      long records, long bytes, long nanos, Histogram latencyMicros, Histogram endToEndMicros) {}
+
+  private final String system;
+  private final ProducerConfig config;
+  private final Runnable onProgress;
+  private final Recorder latencyMicros = new Recorder(3);
+  private final Recorder endToEndMicros = new Recorder(3);
+  private final AtomicLong acked = new AtomicLong();
+  private final AtomicLong received = new AtomicLong();
+  private Driver.Sender sender;
+  private Load load;
+  private byte[] random;
+  private long sent;
+  private long readBytes;
+  private Future<Void> consumer;
+  private volatile Throwable sendError;
+  private volatile boolean closed;
+
+  /**
+   * @param system the name of the system under test, for error messages
+   * @param config supplies the buffer size and the timeouts
+   * @param onProgress called often on the caller's thread; throws to end the trial
+   */
+  Trial(String system, ProducerConfig config, Runnable onProgress) {
+    this.system = system;
+    this.config = config;
+    this.onProgress = onProgress;
+  }
+
+  /** Takes ownership of the sender. Call this once, before sending. */
+  void startSending(Driver.Sender sender, Load load) {
+    this.sender = sender;
+    this.load = load;
+    random = new byte[RANDOM_BYTES + load.valueBytes()];
+    new Random(0).nextBytes(random);
+  }
+
+  /** From now on, a record is in flight until this consumer has it. */
+  void consumeInBackground(Supplier<Driver.Receiver> receivers) {
+    consumer = Threads.start("millrace-bench-consumer", () -> consume(receivers));
+  }
+
+  long acked() {
+    return acked.get();
+  }
+
+  long received() {
+    return received.get();
+  }
+
+  /** Sends a record to each partition, so that no later record waits for a connection. */
+  void sendToEach(int partitions) throws InterruptedException {
+    for (int partition = 0; partition < partitions; partition++) {
+      send(partition, System.nanoTime());
+    }
+    awaitInFlight(0);
+  }
+
+  /**
+   * Sends until the count or the time is reached, and waits until no record is in flight.
+   *
+   * @param rate records per second, or 0 for no limit
+   */
+  Phase send(long records, Duration maxTime, double rate) throws InterruptedException {
+    Stopwatch elapsed = Stopwatch.start();
+    Throttler throttler = Throttler.precise(rate);
+    long count = 0;
+    while (count < records && elapsed.nanos() - MAX_OVERRUN.toNanos() < maxTime.toNanos()) {
+      long due = throttler.awaitOpenLoop();
+      if (count > 0 && due - elapsed.startNanos() >= maxTime.toNanos()) {
+        break;
+      }
+      send(null, due);
+      count++;
+    }
+    awaitInFlight(0);
+    return endPhase(count, count * load.valueBytes(), elapsed);
+  }
+
+  /** Sends each record only after the previous one has arrived. */
+  Phase sendOneByOne(long records) throws InterruptedException {
+    Stopwatch elapsed = Stopwatch.start();
+    for (long i = 0; i < records; i++) {
+      send(null, System.nanoTime());
+      awaitInFlight(0);
+    }
+    return endPhase(records, records * load.valueBytes(), elapsed);
+  }
+
+  /** Reads whole polls until they have returned at least this many records. */
+  Phase read(Driver.Receiver receiver, long minRecords) {
+    Stopwatch elapsed = Stopwatch.start();
+    Stopwatch idle = elapsed;
+    long records = 0;
+    readBytes = 0;
+    while (records < minRecords) {
+      onProgress.run();
+      Stopwatch poll = Stopwatch.start();
+      int polled = receiver.poll(POLL_TIMEOUT, value -> readBytes += value == null ? 0 : value.length);
+      if (polled > 0) {
+        latencyMicros.recordValueWithCount(poll.nanos() / 1_000, polled);
+        received.addAndGet(polled);
+        records += polled;
+        idle = Stopwatch.start();
+      } else if (idle.hasElapsed(config.deliveryTimeout())) {
+        throw timedOut(minRecords - records);
+      }
+    }
+    return endPhase(records, readBytes, elapsed);
+  }
+
+  private Phase endPhase(long records, long bytes, Stopwatch elapsed) {
+    return new Phase(
+        records,
+        bytes,
+        elapsed.nanos(),
+        latencyMicros.getIntervalHistogram(),
+        endToEndMicros.getIntervalHistogram());
+  }
+
+  private void send(Integer partition, long dueNanos) throws InterruptedException {
+    // The same limit for every system bounds the time that an overloaded one needs to catch up.
+    awaitInFlight(config.bufferBytes() / (load.valueBytes() + RECORD_OVERHEAD_BYTES));
+    int from = (int) (sent * load.valueBytes() % RANDOM_BYTES);
+    byte[] value = Arrays.copyOfRange(random, from, from + load.valueBytes());
+    if (value.length >= Long.BYTES) {
+      ByteBuffer.wrap(value).putLong(dueNanos);
+    }
+    byte[] key =
+        load.keys() == 0 ? null : ByteBuffer.allocate(Long.BYTES).putLong(sent % load.keys()).array();
+    sent++;
+    sender.send(partition, key, value, error -> onAck(dueNanos, error));
+  }
+
+  private void onAck(long dueNanos, Throwable error) {
+    if (error == null) {
+      latencyMicros.recordValue((System.nanoTime() - dueNanos) / 1_000);
+      acked.incrementAndGet();
+    } else {
+      sendError = error;
+    }
+  }
+
+  private Void consume(Supplier<Driver.Receiver> receivers) {
+    try (Driver.Receiver receiver = receivers.get()) {
+      while (!closed) {
+        received.addAndGet(receiver.poll(POLL_TIMEOUT, this::onValue));
+      }
+    }
+    return null;
+  }
+
+  private void onValue(byte[] value) {
+    endToEndMicros.recordValue((System.nanoTime() - ByteBuffer.wrap(value).getLong()) / 1_000);
+  }
+
+  private void awaitInFlight(long maxRecords) throws InterruptedException {
+    if (inFlight() > maxRecords
+        && !Waits.until(config.deliveryTimeout(), 1, () -> inFlight() <= maxRecords)) {
+      throw timedOut(inFlight());
+    }
+  }
+
+  /** Returns the number of unacknowledged or unconsumed records. Throws if a client has failed. */
+  private long inFlight() throws InterruptedException {
+    onProgress.run();
+    if (sendError != null) {
+      throw new CommandException("a send to %s failed: %s", system, sendError.getMessage());
+    }
+    if (consumer == null) {
+      return sent - acked.get();
+    }
+    if (consumer.isDone()) {
+      Calls.await(consumer, Duration.ZERO);
+    }
+    return sent - Math.min(acked.get(), received.get());
+  }
+
+  private CommandException timedOut(long records) {
+    return new CommandException(
+        "%s did not deliver %,d records within %s; check the cluster",
+        system, records, Formats.duration(config.deliveryTimeout()));
+  }
+
+  @Override
+  public void close() throws InterruptedException {
+    closed = true;
+    if (sender != null) {
+      sender.close();
+    }
+    Waits.until(config.requestTimeout(), () -> consumer == null || consumer.isDone());
+  }
+}

@@ -1,0 +1,2 @@
+/** Prepares the class-data archive that makes {@code bin/millrace} start quickly. */
+package io.millrace.tools.training;
