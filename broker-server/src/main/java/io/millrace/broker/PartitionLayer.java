@@ -137,6 +137,7 @@ final class PartitionLayer {
             compaction,
             config,
             context.diskSpace::level);
+    raft.metadataGroup.addListener(retention::metadataChanged);
     reconciler =
         new Reconciler(self, metadata, cluster.registrar::isCaughtUp, local, scheduler::nowMillis);
     reconcilerLoop = new ControlLoop(executors, "reconciler", reconciler::runPass);

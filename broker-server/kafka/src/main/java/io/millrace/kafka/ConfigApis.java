@@ -86,7 +86,7 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
     return switch (resource.type()) {
       case TOPIC ->
           TopicConfigs.describe(
-              topics.require(caller, Permission.TOPIC_DESCRIBE, resource.name()).settings());
+              topics.require(caller, Permission.TOPIC_DESCRIBE, resource.name()).overrides());
       case BROKER -> {
         caller.require(Permission.CLUSTER_READ, "");
         yield resource.isDefault() ? List.of() : brokerConfigs(resource.name());
@@ -101,7 +101,7 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
       throw new InvalidRequestException(
           "This is broker " + broker.identity().id() + ". Ask each broker for its own configs");
     }
-    TopicSettings defaults = topics.withDefaults(TopicSettings.getDefaultInstance());
+    TopicSettings defaults = topics.withCounts(TopicSettings.getDefaultInstance());
     Map<String, String> topic = TopicConfigs.values(defaults);
     return List.of(
         brokerConfig("broker.id", id),
@@ -111,7 +111,7 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
         brokerConfig("delete.topic.enable", true),
         brokerConfig("num.partitions", defaults.getPartitions()),
         brokerConfig("default.replication.factor", defaults.getReplicas()),
-        brokerConfig("message.max.bytes", defaults.getMaxRecordBytes()),
+        brokerConfig("message.max.bytes", topic.get("max.message.bytes")),
         brokerConfig("min.insync.replicas", topic.get("min.insync.replicas")),
         brokerConfig("log.cleanup.policy", topic.get("cleanup.policy")),
         brokerConfig("log.retention.ms", topic.get("retention.ms")));
@@ -145,10 +145,10 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
       Caller caller, AlterConfigsRequestData.AlterConfigsResource resource, boolean validateOnly) {
     TopicEntry topic = requireTopic(caller, resource.resourceType(), resource.resourceName());
     Map<String, String> configs = new HashMap<>();
-    TopicConfigs.values(topic.settings()).keySet().forEach(name -> configs.put(name, null));
+    TopicConfigs.values(topic.overrides()).keySet().forEach(name -> configs.put(name, null));
     resource.configs().forEach(config -> configs.put(config.name(), config.value()));
     return topics.alter(
-        caller, topic, TopicConfigs.changes(topic.settings(), configs), validateOnly, 0);
+        caller, topic, TopicConfigs.changes(topic.overrides(), configs), validateOnly, 0);
   }
 
   private CompletableFuture<IncrementalAlterConfigsResponseData> alterIncrementally(
@@ -178,7 +178,7 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
     Map<String, String> configs = new HashMap<>();
     resource.configs().forEach(config -> configs.put(config.name(), newValue(topic, config)));
     return topics.alter(
-        caller, topic, TopicConfigs.changes(topic.settings(), configs), validateOnly, 0);
+        caller, topic, TopicConfigs.changes(topic.overrides(), configs), validateOnly, 0);
   }
 
   /** Returns the value after an operation, or null for the default. */
@@ -197,7 +197,7 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
     if (!config.name().equals("cleanup.policy")) {
       throw new InvalidConfigurationException(operation + " works only on cleanup.policy");
     }
-    Set<String> list = TopicConfigs.split(TopicConfigs.values(topic.settings()).get(config.name()));
+    Set<String> list = TopicConfigs.split(TopicConfigs.values(topic.overrides()).get(config.name()));
     TopicConfigs.split(config.value())
         .forEach(operation == OpType.APPEND ? list::add : list::remove);
     return String.join(",", list);

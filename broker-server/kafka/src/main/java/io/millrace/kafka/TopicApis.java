@@ -99,7 +99,7 @@ record TopicApis(BrokerServices broker) {
     }
     int brokers = broker.metadata().state().brokers().size();
     TopicSettingsRules.checkSettings(settings);
-    TopicSettingsRules.checkBrokers(withDefaults(settings).getReplicas(), brokers, brokers);
+    TopicSettingsRules.checkBrokers(withCounts(settings).getReplicas(), brokers, brokers);
     return completedFuture(ResponseContext.getDefaultInstance());
   }
 
@@ -133,8 +133,8 @@ record TopicApis(BrokerServices broker) {
     setCount(topic.replicationFactor(), settings::setReplicas, Errors.INVALID_REPLICATION_FACTOR);
     Map<String, String> configs = new HashMap<>();
     topic.configs().forEach(config -> configs.put(config.name(), config.value()));
-    return TopicConfigs.apply(
-        settings.build(), withDefaults(settings.build()).getReplicas(), configs);
+    TopicChanges changes = TopicConfigs.changes(withCounts(settings.build()), configs);
+ return TopicSettingsRules.changed(settings.build(), changes);
   }
 
   /** Validates each count separately, because Kafka has an error for each. */
@@ -160,7 +160,7 @@ record TopicApis(BrokerServices broker) {
       return result;
     }
     TopicEntry created = broker.metadata().state().topic(topic.name());
-    TopicSettings settings = created == null ? withDefaults(settingsOf(topic)) : created.settings();
+    TopicSettings settings = created == null ? withCounts(settingsOf(topic)) : created.overrides();
     for (TopicConfigs.Entry config : TopicConfigs.describe(settings)) {
       result
           .configs()
@@ -261,7 +261,7 @@ record TopicApis(BrokerServices broker) {
       int timeoutMillis) {
     if (validateOnly) {
       TopicSettingsRules.checkChanges(
-          topic.settings(), TopicSettingsRules.completeChanges(topic.settings(), changes));
+          topic.overrides(), changes);
       return completedFuture(ResponseContext.getDefaultInstance());
     }
     caller.audit("alter topic " + topic.name());
@@ -316,8 +316,8 @@ record TopicApis(BrokerServices broker) {
         : new ApiError(KafkaErrors.ofAdmin(code, invalid), message);
   }
 
-  TopicSettings withDefaults(TopicSettings settings) {
-    return TopicSettingsRules.withDefaults(settings, broker.metadata().state().brokers().size());
+  TopicSettings withCounts(TopicSettings settings) {
+    return TopicSettingsRules.withCounts(settings, broker.metadata().state().brokers().size());
   }
 
   /** Finds a topic by its id or, if the id is zero, by its name. Returns null if there is none. */

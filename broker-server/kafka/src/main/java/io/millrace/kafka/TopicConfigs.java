@@ -1,5 +1,6 @@
 package io.millrace.kafka;
 
+import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.protocol.batch.BatchValidator;
 import io.millrace.protocol.message.CleanupPolicy;
@@ -38,168 +39,127 @@ final class TopicConfigs {
           "message.timestamp.after.max.ms", String.valueOf(BatchValidator.Limits.DAY_MILLIS),
           "unclean.leader.election.enable", "false");
 
+  private static final String FLUSH_MESSAGES = "flush.messages";
+  private static final String FLUSH_MILLIS = "flush.ms";
+  private static final String MIN_IN_SYNC = "min.insync.replicas";
+
+  /** The configs that are rows of the table, by Kafka's name. */
+  private static final Map<String, TopicSetting> SETTINGS =
+      Stream.of(TopicSetting.values())
+          .filter(setting -> setting.kafkaName() != null)
+          .collect(Collectors.toMap(TopicSetting::kafkaName, setting -> setting));
+
   private TopicConfigs() {}
 
-  /** Lists all configs, and marks those that differ from the default as set on the topic. */
-  static List<Entry> describe(TopicSettings settings) {
-    Map<String, String> defaults = defaults(settings.getReplicas());
+  /** Lists all configs of a topic with these overrides. */
+  static List<Entry> describe(TopicSettings overrides) {
     List<Entry> entries = new ArrayList<>();
-    values(settings)
+    values(overrides)
         .forEach(
             (name, value) -> {
-              boolean isDefault = value.equals(defaults.get(name));
-              entries.add(
-                  new Entry(
-                      name,
-                      value,
-                      isDefault ? ConfigSource.DEFAULT_CONFIG : ConfigSource.TOPIC_CONFIG));
+              var source = isSet(overrides, name) ? ConfigSource.TOPIC_CONFIG : ConfigSource.DEFAULT_CONFIG;
+              entries.add(new Entry(name, value, source));
             });
     return entries;
   }
 
-  /** Returns a mutable map of the default values. */
-  static Map<String, String> defaults(int replicas) {
-    TopicSettings unset = TopicSettings.newBuilder().setReplicas(replicas).build();
-    return values(TopicSettingsRules.withDefaults(unset, replicas));
+  private static boolean isSet(TopicSettings overrides, String name) {
+    boolean interval = overrides.getFsync() == FsyncPolicy.FSYNC_INTERVAL;
+    return switch (name) {
+      case FLUSH_MESSAGES -> overrides.hasFsync() && !interval;
+      case FLUSH_MILLIS -> interval;
+      default -> SETTINGS.containsKey(name) && SETTINGS.get(name).isSet(overrides);
+    };
   }
 
-  static Map<String, String> values(TopicSettings settings) {
+  /** Returns every config. As in Kafka, that includes those without an effect on this topic. */
+  static Map<String, String> values(TopicSettings overrides) {
+    TopicSettings topic = TopicSetting.effective(overrides);
     Map<String, String> values = new TreeMap<>(FIXED);
-    values.put(
-        "cleanup.policy",
-        switch (settings.getCleanupPolicy()) {
-          case CLEANUP_COMPACT -> "compact";
-          case CLEANUP_COMPACT_DELETE -> "compact,delete";
-          case CLEANUP_DELETE, UNRECOGNIZED -> "delete";
+    SETTINGS.forEach(
+        (name, setting) -> {
+          String value = setting.isSet(overrides) ? setting.get(overrides) : setting.defaultValue(topic);
+          boolean unlimited = setting.range().zeroIsUnlimited() && value.equals("0");
+          values.put(name, unlimited ? String.valueOf(name.startsWith("retention.") ? -1 : NEVER) : value);
         });
-    values.put("retention.ms", text(settings.getRetentionMillis(), -1));
-    values.put("retention.bytes", text(settings.getRetentionBytes(), -1));
-    values.put("segment.ms", text(settings.getSegmentMillis(), NEVER));
-    values.put("segment.bytes", String.valueOf(settings.getSegmentBytes()));
-    values.put(
-        "delete.retention.ms",
-        text(
-            settings.getTombstoneRetentionMillis(),
-            TopicSettingsRules.DEFAULT_TOMBSTONE_RETENTION_MILLIS));
-    values.put("min.compaction.lag.ms", String.valueOf(settings.getMinCompactionLagMillis()));
-    values.put("max.compaction.lag.ms", text(settings.getMaxCompactionLagMillis(), NEVER));
-    values.put(
-        "min.cleanable.dirty.ratio", String.valueOf(TopicSettingsRules.minDirtyRatio(settings)));
-    values.put("max.message.bytes", String.valueOf(settings.getMaxRecordBytes()));
-    values.put("min.insync.replicas", String.valueOf(settings.getReplicas() / 2 + 1));
-    values.put(
-        "flush.messages",
-        String.valueOf(settings.getFsync() == FsyncPolicy.FSYNC_ALWAYS ? 1 : NEVER));
-    values.put("flush.ms", text(settings.getFsyncIntervalMillis(), NEVER));
+    values.put(MIN_IN_SYNC, String.valueOf(topic.getReplicas() / 2 + 1));
+    values.put(FLUSH_MESSAGES, String.valueOf(topic.getFsync() == FsyncPolicy.FSYNC_ALWAYS ? 1 : NEVER));
+    values.put(FLUSH_MILLIS, String.valueOf(topic.hasFsyncIntervalMillis() ? topic.getFsyncIntervalMillis() : NEVER));
     return values;
   }
 
-  private static String text(long value, long ifUnset) {
-    return String.valueOf(value == 0 ? ifUnset : value);
-  }
-
-  /** Returns the settings with the configs applied. A null value stands for the default. */
-  static TopicSettings apply(TopicSettings current, int replicas, Map<String, String> configs) {
-    Map<String, String> defaults = defaults(replicas);
-    TopicSettings.Builder settings = current.toBuilder();
+  /**
+   * Translates configs into changes to a topic with these overrides. A null value stands for the
+   * default. That is accepted even for an unknown config, which MirrorMaker resets on every sync.
+   */
+  static TopicChanges changes(TopicSettings overrides, Map<String, String> configs) {
+    TopicChanges.Builder changes = TopicChanges.newBuilder();
     configs.forEach(
-        (name, given) -> {
-          if (!defaults.containsKey(name)) {
-            throw invalid(name, given, "Millrace supports only " + defaults.keySet());
-          }
+        (name, value) -> {
           try {
-            set(settings, replicas, name, given == null ? defaults.get(name) : given.trim());
+            if (value != null) {
+              set(changes.getSetBuilder(), overrides, name, value.trim());
+            } else if (SETTINGS.containsKey(name)) {
+              changes.addReset(SETTINGS.get(name).key());
+            }
           } catch (NumberFormatException e) {
-            throw invalid(name, given, "expected a number such as " + defaults.get(name));
+            throw invalid(name, value, "expected a number such as " + values(overrides).get(name));
           } catch (IllegalArgumentException e) {
-            throw invalid(name, given, e.getMessage());
+            throw invalid(name, value, e.getMessage());
           }
         });
-    if (settings.getCleanupPolicy() == CleanupPolicy.CLEANUP_COMPACT) {
-      settings.clearRetentionMillis().clearRetentionBytes(); // They have no effect in Kafka either.
-    }
-    if (settings.getFsync() == FsyncPolicy.FSYNC_ALWAYS) {
-      settings.clearFsyncIntervalMillis();
-    } else if (settings.getFsyncIntervalMillis() != 0) {
-      settings.setFsync(FsyncPolicy.FSYNC_INTERVAL);
-    }
-    return settings.build();
-  }
-
-  private static void set(TopicSettings.Builder settings, int replicas, String name, String value) {
-    switch (name) {
-      case "cleanup.policy" -> settings.setCleanupPolicy(cleanupPolicy(value));
-      case "retention.ms" -> settings.setRetentionMillis(limit(value));
-      case "retention.bytes" -> settings.setRetentionBytes(limit(value));
-      case "segment.ms" -> settings.setSegmentMillis(segmentMillis(value));
-      case "segment.bytes" ->
-          settings.setSegmentBytes(inRange(value, 1, TopicSettingsRules.MAX_SEGMENT_BYTES));
-      case "delete.retention.ms" ->
-          settings.setTombstoneRetentionMillis(Math.max(1, inRange(value, 0, NEVER)));
-      case "min.compaction.lag.ms" -> settings.setMinCompactionLagMillis(Long.parseLong(value));
-      case "max.compaction.lag.ms" -> settings.setMaxCompactionLagMillis(limit(value));
-      case "min.cleanable.dirty.ratio" -> settings.setMinDirtyRatio(Double.parseDouble(value));
-      case "max.message.bytes" ->
-          settings.setMaxRecordBytes(
-              (int) inRange(value, 1, TopicSettingsRules.MAX_MAX_RECORD_BYTES));
-      // Every write waits for a majority, which satisfies any smaller minimum.
-      case "min.insync.replicas" -> inRange(value, 1, replicas / 2 + 1);
-      // An fsync for every batch satisfies any finite limit.
-      case "flush.messages" ->
-          settings.setFsync(
-              inRange(value, 1, NEVER) == NEVER ? FsyncPolicy.FSYNC_OS : FsyncPolicy.FSYNC_ALWAYS);
-      case "flush.ms" ->
-          settings.setFsyncIntervalMillis((int) Math.min(limit(value), Integer.MAX_VALUE));
-      default -> {
-        if (!FIXED.get(name).equalsIgnoreCase(value)) {
-          throw new IllegalArgumentException("Millrace supports only " + FIXED.get(name));
-        }
-      }
-    }
-  }
-
-  /** Returns the changes that the configs make to an existing topic. */
-  static TopicChanges changes(TopicSettings current, Map<String, String> configs) {
-    TopicSettings target = apply(current, current.getReplicas(), configs);
-    TopicChanges.Builder changes = TopicChanges.newBuilder();
-    for (Map.Entry<String, String> config : configs.entrySet()) {
-      String name = config.getKey();
-      switch (name) {
-        case "cleanup.policy" -> changes.setCleanupPolicy(target.getCleanupPolicy());
-        case "retention.ms" -> changes.setRetentionMillis(target.getRetentionMillis());
-        case "retention.bytes" -> changes.setRetentionBytes(target.getRetentionBytes());
-        case "segment.ms" -> changes.setSegmentMillis(segments(target, config).getSegmentMillis());
-        case "segment.bytes" -> changes.setSegmentBytes(segments(target, config).getSegmentBytes());
-        case "delete.retention.ms" ->
-            changes.setTombstoneRetentionMillis(target.getTombstoneRetentionMillis());
-        case "min.compaction.lag.ms" ->
-            changes.setMinCompactionLagMillis(target.getMinCompactionLagMillis());
-        case "max.compaction.lag.ms" ->
-            changes.setMaxCompactionLagMillis(target.getMaxCompactionLagMillis());
-        case "min.cleanable.dirty.ratio" -> changes.setMinDirtyRatio(target.getMinDirtyRatio());
-        default -> {
-          String fixed = values(current).get(name);
-          if (!fixed.equals(values(target).get(name))) {
-            throw invalid(
-                name,
-                config.getValue(),
-                "it was set to " + fixed + " when the topic was created, and cannot change");
-          }
-        }
-      }
-    }
-    if (changes.getCleanupPolicy() == CleanupPolicy.CLEANUP_COMPACT) {
-      changes.setRetentionMillis(0).setRetentionBytes(0);
+    if (configs.containsKey(FLUSH_MESSAGES) || configs.containsKey(FLUSH_MILLIS)) {
+      changeFsync(changes, valueAfter(overrides, configs, FLUSH_MESSAGES), valueAfter(overrides, configs, FLUSH_MILLIS));
     }
     return changes.build();
   }
 
-  /** The default segment size and duration depend on the retention limits. */
-  private static TopicSettings segments(TopicSettings target, Map.Entry<String, String> config) {
-    TopicSettings unset = target.toBuilder().clearSegmentBytes().clearSegmentMillis().build();
-    return config.getValue() == null
-        ? TopicSettingsRules.withDefaults(unset, target.getReplicas())
-        : target;
+  private static void set(TopicSettings.Builder target, TopicSettings topic, String name, String value) {
+    if (SETTINGS.containsKey(name)) {
+      SETTINGS.get(name).set(target, fromKafka(SETTINGS.get(name), value));
+      SETTINGS.get(name).check(target);
+    } else if (name.equals(MIN_IN_SYNC)) {
+      // Every write waits for a majority, which satisfies any smaller minimum.
+      inRange(value, 1, topic.getReplicas() / 2 + 1);
+    } else if (name.equals(FLUSH_MESSAGES)) {
+      inRange(value, 1, NEVER);
+    } else if (name.equals(FLUSH_MILLIS)) {
+      limit(value);
+    } else if (!FIXED.containsKey(name)) {
+      throw new IllegalArgumentException("Millrace supports only " + values(topic).keySet());
+    } else if (!FIXED.get(name).equalsIgnoreCase(value)) {
+      throw new IllegalArgumentException("Millrace supports only " + FIXED.get(name));
+    }
+  }
+
+  private static String fromKafka(TopicSetting setting, String value) {
+    long min = setting.range().min();
+    return switch (setting) {
+      // Kafka accepts shorter times than these two have. Rounding up is not noticeable.
+      case SEGMENT_MILLIS -> limit(value) == 0 ? "0" : String.valueOf(Math.max(min, limit(value)));
+      case TOMBSTONE_RETENTION_MILLIS -> String.valueOf(Math.max(min, inRange(value, 0, NEVER)));
+      default -> setting.range().zeroIsUnlimited() ? String.valueOf(limit(value)) : value;
+    };
+  }
+
+  /** Returns the value that a config has after the request, or null for its default. */
+  private static String valueAfter(TopicSettings overrides, Map<String, String> configs, String name) {
+    String current = isSet(overrides, name) ? values(overrides).get(name) : null;
+    return configs.getOrDefault(name, current);
+  }
+
+  /** Kafka's two flush limits together select one policy. */
+  private static void changeFsync(TopicChanges.Builder changes, String messages, String millis) {
+    changes.addReset(TopicSetting.FSYNC.key()).addReset(TopicSetting.FSYNC_INTERVAL_MILLIS.key());
+    long interval = millis == null ? 0 : limit(millis.trim());
+    if (messages != null && limit(messages.trim()) != 0) {
+      // An fsync for every batch satisfies any finite limit.
+      changes.getSetBuilder().setFsync(FsyncPolicy.FSYNC_ALWAYS);
+    } else if (interval != 0) {
+      changes.getSetBuilder().setFsync(FsyncPolicy.FSYNC_INTERVAL).setFsyncIntervalMillis((int) Math.min(interval, Integer.MAX_VALUE));
+    } else if (messages != null) {
+      changes.getSetBuilder().setFsync(FsyncPolicy.FSYNC_OS);
+    }
   }
 
   /** Splits the value of a list config into a sorted, mutable set. */
@@ -210,15 +170,6 @@ final class TopicConfigs {
         .collect(Collectors.toCollection(TreeSet::new));
   }
 
-  private static CleanupPolicy cleanupPolicy(String value) {
-    return switch (String.join(",", split(value))) {
-      case "delete" -> CleanupPolicy.CLEANUP_DELETE;
-      case "compact" -> CleanupPolicy.CLEANUP_COMPACT;
-      case "compact,delete" -> CleanupPolicy.CLEANUP_COMPACT_DELETE;
-      default -> throw new IllegalArgumentException("use delete, compact or both");
-    };
-  }
-
   /** Kafka writes "unlimited" as -1 or the largest value, and Millrace as 0. */
   private static long limit(String value) {
     long limit = Long.parseLong(value);
@@ -226,12 +177,6 @@ final class TopicConfigs {
       throw new IllegalArgumentException("use a positive value, or -1 for no limit");
     }
     return limit == -1 || limit == NEVER ? 0 : limit;
-  }
-
-  /** Rounds a short duration up to the resolution of log time. */
-  private static long segmentMillis(String value) {
-    long millis = limit(value);
-    return millis == 0 ? 0 : Math.max(millis, TopicSettingsRules.MIN_SEGMENT_MILLIS);
   }
 
   private static long inRange(String value, long min, long max) {
@@ -245,6 +190,6 @@ final class TopicConfigs {
   private static InvalidConfigurationException invalid(String name, String value, String reason) {
     return new InvalidConfigurationException(
         "Cannot set %.100s to %.100s: %s"
-            .formatted(name, Objects.toString(value, "its default"), reason));
+            .formatted(name, value, reason));
   }
 }

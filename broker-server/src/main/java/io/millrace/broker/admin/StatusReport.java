@@ -1,5 +1,6 @@
 package io.millrace.broker.admin;
 
+import io.millrace.broker.log.LogConfig;
 import com.alipay.sofa.jraft.core.State;
 import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -57,14 +58,13 @@ public record StatusReport(
   }
 
   private ReplicaStatus describe(ReplicaManager.View view, String segmentsOf) {
-    ReplicaStatus.Builder status =
-        ReplicaStatus.newBuilder()
-            .setGroup(view.spec().name())
+    LogConfig config = view.running() == null ? view.spec().logConfig() : view.running().log().config();
+    ReplicaStatus.Builder status = ReplicaStatus.newBuilder().setGroup(view.spec().name())
             .setPartition(view.spec().identity().partition())
             .setHealth(health(view.health()))
             .setReason(view.reason())
             .setReplica(view.spec().self().toString())
-            .setFsync(fsync(view.spec().logConfig().fsync()));
+            .setFsync(fsync(config.fsync()));
     String topic = partitions.topicOf(view.spec().name());
     if (topic != null) {
       status.setTopic(topic);

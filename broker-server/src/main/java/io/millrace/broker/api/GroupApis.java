@@ -256,7 +256,6 @@ public record GroupApis(
       RequestLimits.checkDistinct(header.getPartitionsList(), item -> item);
       responder.respondWhenDone(fetchOffsets(header));
     } else if (header.getPartitionsCount() == 1) {
-      checkFeatureLevel();
       Scope scope = request.scope();
       responder.respondWhenDone(
           confirmLeader(header.getPartitions(0))
@@ -378,7 +377,6 @@ public record GroupApis(
   private void check(String group, int partitionCount) {
     limits.checkPartitions(partitionCount);
     checkName(group);
-    checkFeatureLevel();
   }
 
   private void checkName(String group) {
@@ -394,10 +392,4 @@ public record GroupApis(
     }
   }
 
-  private void checkFeatureLevel() {
-    ErrorInfo error = coordinator.checkFeatureLevel();
-    if (error != null) {
-      throw Errors.exception(error);
-    }
-  }
 }

@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import java.util.Collections;
 import io.millrace.broker.partition.AppendOptions;
 import io.millrace.broker.partition.AppendResult;
 import io.millrace.broker.partition.Partition;
@@ -116,12 +117,13 @@ public final class ProduceHandler implements RequestHandler {
       done.accept(error(Errors.info(ErrorCode.CORRUPT_BATCH, message)));
       return;
     }
+    var policyBefore = partition.fsyncPolicy();
     decompression.append(
         connection,
         partition,
         bytes,
         toOptions(batch),
-        result -> done.accept(toResult(partition, result)));
+        result -> done.accept(toResult(partition, result, policyBefore)));
   }
 
   private static ProduceResponse toResponse(List<ProduceResult> results) {
@@ -132,12 +134,13 @@ public final class ProduceHandler implements RequestHandler {
     return response.build();
   }
 
-  private static ProduceResult toResult(Partition partition, AppendResult result) {
+  private static ProduceResult toResult(Partition partition, AppendResult result, io.millrace.broker.log.FsyncPolicy policyBefore) {
     if (result.error() != null) {
       return error(PartitionMessages.toInfo(result.error()));
     }
+    // If the policy has changed meanwhile, only the weaker one is certain.
     FsyncPolicy fsync =
-        switch (partition.fsyncPolicy()) {
+        switch (Collections.max(List.of(policyBefore, partition.fsyncPolicy()))) {
           case ALWAYS -> FsyncPolicy.FSYNC_ALWAYS;
           case INTERVAL -> FsyncPolicy.FSYNC_INTERVAL;
           case OS -> FsyncPolicy.FSYNC_OS;

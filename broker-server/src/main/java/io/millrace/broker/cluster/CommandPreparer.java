@@ -56,7 +56,6 @@ final class CommandPreparer {
       case CREATE_TOPIC -> prepareCreate(prepared.getCreateTopicBuilder());
       case ALTER_TOPIC -> prepareAlter(prepared.getAlterTopicBuilder());
       case DELETE_TOPIC -> prepareDelete(prepared.getDeleteTopicBuilder());
-      case ALTER_USER -> requireFeatureLevel("a user", MetadataState.USERS_FEATURE_LEVEL);
       case REGISTER_BROKER -> checkRegister(command.getRegisterBroker());
       case FORGET_BROKER -> checkForget(command.getForgetBroker().getBroker());
       case UPDATE_GROUP, REMOVE_GROUP ->
@@ -116,9 +115,6 @@ final class CommandPreparer {
     }
     TopicSettingsRules.checkName(create.getName());
     TopicSettingsRules.checkSettings(create.getSettings());
-    if (TopicSettingsRules.isCompacted(create.getSettings())) {
-      requireFeatureLevel("compaction", MetadataState.QUEUES_FEATURE_LEVEL);
-    }
     UUID id = Uuids.of(create.getId());
     MetadataState state = group.state();
     TopicEntry existing = state.topic(create.getName());
@@ -128,8 +124,8 @@ final class CommandPreparer {
     List<Integer> brokers = eligibleBrokers(state);
     List<Integer> up = brokers.stream().filter(liveness::isReachable).toList();
     checkInitialVoters(state, create.getSettings().getReplicas(), brokers.size(), up.size());
-    TopicSettings settings = TopicSettingsRules.withDefaults(create.getSettings(), brokers.size());
-    create.setSettings(settings).clearAssignments().addAllAssignments(assign(state, id, settings));
+    TopicSettings settings = TopicSettingsRules.withCounts(create.getSettings(), brokers.size());
+    create.clearOldSettings().setSettings(settings).clearAssignments().addAllAssignments(assign(state, id, settings));
   }
 
   private static List<Integer> eligibleBrokers(MetadataState state) {
@@ -190,31 +186,16 @@ final class CommandPreparer {
       throw new CommandRejectedException(
           ErrorCode.UNKNOWN_TOPIC, "topic %s was deleted and recreated with another id", name);
     }
-    TopicChanges changes = TopicSettingsRules.completeChanges(topic.settings(), alter.getChanges());
-    TopicSettingsRules.checkChanges(topic.settings(), changes);
-    alter.setId(Uuids.toBytes(topic.id())).setChanges(changes);
-    if (changes.getCleanupPolicy() != CleanupPolicy.CLEANUP_DELETE) {
-      requireFeatureLevel("compaction", MetadataState.QUEUES_FEATURE_LEVEL);
-    }
+    TopicChanges changes = alter.getChanges();
+    TopicSettingsRules.checkChanges(topic.overrides(), changes);
+    alter.setId(Uuids.toBytes(topic.id())).clearOldChanges();
     if (changes.hasPartitions()) {
       prepareGrowth(topic, alter);
     }
   }
 
-  private void requireFeatureLevel(String feature, int level) {
-    MetadataState state = group.state();
-    if (state.featureLevel() < level) {
-      throw new CommandRejectedException(
-          ErrorCode.NOT_READY,
-          "%s needs feature level %d, but the cluster is at %d; upgrade all brokers",
-          feature,
-          level,
-          state.featureLevel());
-    }
-  }
 
   private void prepareGrowth(TopicEntry topic, AlterTopic.Builder alter) {
-    requireFeatureLevel("adding partitions", MetadataState.QUEUES_FEATURE_LEVEL);
     MetadataState state = group.state();
     int added = alter.getChanges().getPartitions() - topic.partitions().size();
     if (added > 0) {

@@ -269,8 +269,7 @@ public final class Reconciler {
    * directory might be the only way to regain a majority.
    */
   private boolean canBeReplaced(Target target) {
-    return metadata.state().featureLevel() >= MetadataState.LOST_REPLICAS_FEATURE_LEVEL
-        && !target.replica().isLeaving()
+    return !target.replica().isLeaving()
         && local.isLedElsewhere(target.id())
         && !reported.containsKey(target.id());
   }

@@ -35,8 +35,6 @@ public final class BrokerConfig {
   private static final int MIB = 1024 * KIB;
 
   private static final Map<String, ConfigKey<?>> KEYS = new LinkedHashMap<>();
-  private static final Map<String, String> FORMER_NAMES =
-      Map.of("refill.bytes.per.second", "resync.bytes.per.second");
 
   public static final ConfigKey<Integer> BROKER_ID =
       define(
@@ -437,7 +435,7 @@ public final class BrokerConfig {
           size(64 * KIB),
           config -> 100L * MIB,
           "Rate limit for repairing replicas from other brokers. Minimum: 64 KiB. Default:"
-              + " 100 MiB. The former name refill.bytes.per.second is also accepted.");
+              + " 100 MiB.");
 
   public static final ConfigKey<Long> SCRUB_BYTES_PER_SECOND =
       define(
@@ -466,15 +464,14 @@ public final class BrokerConfig {
 
   private BrokerConfig(Properties properties, long maxHeapBytes) {
     this.maxHeapBytes = maxHeapBytes;
-    for (String property : new TreeSet<>(properties.stringPropertyNames())) {
-      String name = FORMER_NAMES.getOrDefault(property, property);
+    for (String name : new TreeSet<>(properties.stringPropertyNames())) {
       if (!KEYS.containsKey(name)) {
         throw new ConfigException(
             "Unknown key %s. Did you mean %s?"
                 .formatted(name, EditDistance.closest(name, KEYS.keySet())));
       }
-      if (!properties.getProperty(property).isBlank()) {
-        configured.put(name, properties.getProperty(property).trim());
+      if (!properties.getProperty(name).isBlank()) {
+        configured.put(name, properties.getProperty(name).trim());
       }
     }
     KEYS.forEach((name, key) -> values.put(name, resolve(key)));

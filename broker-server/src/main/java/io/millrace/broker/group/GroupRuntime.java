@@ -217,22 +217,9 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
               + self
               + " cannot confirm with a majority that it is still the group coordinator");
     }
-    return checkFeatureLevel();
+    return null;
   }
 
-  /** Returns an error if some broker is too old for consumer groups, or else null. */
-  public ErrorInfo checkFeatureLevel() {
-    int level = group.state().featureLevel();
-    return level < MetadataState.GROUPS_FEATURE_LEVEL
-        ? Errors.info(
-            ErrorCode.NOT_READY,
-            "The cluster is at feature level "
-                + level
-                + ", but consumer groups need "
-                + MetadataState.GROUPS_FEATURE_LEVEL
-                + ". Upgrade all brokers")
-        : null;
-  }
 
   @Override
   public void metadataChanged() {
@@ -318,13 +305,6 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
    */
   private void propose(String name, MetadataCommand command) {
     long term = leadingTerm;
-    if (group.state().featureLevel() < MetadataState.GROUPS_FEATURE_LEVEL) {
-      // Older brokers would stop at the unknown entry type.
-      ProposalResult early =
-          ProposalResult.failed(Errors.info(ErrorCode.NOT_READY, "feature level too low"));
-      execute(() -> proposalEnded(term, name, early));
-      return;
-    }
     group
         .propose(command, term)
         .whenComplete(

@@ -44,4 +44,8 @@ public record LogConfig(
   public LogConfig(FsyncPolicy fsync, int fsyncIntervalMillis, long segmentBytes) {
     this(fsync, fsyncIntervalMillis, segmentBytes, 0);
   }
+
+  public LogConfig withFsync(FsyncPolicy policy, int intervalMillis) {
+    return new LogConfig(policy, intervalMillis, segmentBytes, segmentMillis);
+  }
 }

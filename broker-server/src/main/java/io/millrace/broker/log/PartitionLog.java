@@ -1,5 +1,6 @@
 package io.millrace.broker.log;
 
+import java.util.concurrent.atomic.AtomicLong;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.PendingIo;
 import io.millrace.broker.io.Quarantine;
@@ -41,6 +42,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
   private final LogTruncator truncator;
   private final LogPrefix prefix;
   private final RecoveryReport recovery;
+  private final AtomicLong fsyncUpTo = new AtomicLong();
   private volatile LongConsumer appendListener = baseOffset -> {};
 
   private PartitionLog(LogState state, RecoveryHint hint) throws IOException {
@@ -106,13 +108,14 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
       PendingIo.Operation operation = state.pendingIo.begin();
       try (operation) {
         long baseOffset = logEndOffset();
+        long firstIndex = lastIndex() + 1;
         try {
           appender.append(entries);
         } catch (IOException | RuntimeException e) {
           throw state.appendFailed(e);
         }
         appendListener.accept(baseOffset);
-        if (state.config.fsync() == FsyncPolicy.ALWAYS) {
+        if (state.config.fsync() == FsyncPolicy.ALWAYS || firstIndex <= fsyncUpTo.get()) {
           syncer.sync();
         }
       }
@@ -128,6 +131,23 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
 
   public LogConfig config() {
     return state.config;
+  }
+
+  /**
+   * Changes the fsync policy of later appends. The caller must not change the segment limits at the
+   * same time.
+   */
+  public void setFsync(FsyncPolicy policy, int intervalMillis) {
+    state.config = state.config.withFsync(policy, intervalMillis);
+  }
+
+  /**
+   * Makes the appends up to an index durable on return, whatever the policy is. Brokers learn of a
+   * new policy at different times. Without this, a leader that already has {@code fsync=always}
+   * would count the ack of a follower that still has {@code fsync=os}.
+   */
+  public void requireFsyncUpTo(long index) {
+    fsyncUpTo.accumulateAndGet(index, Math::max);
   }
 
   /** Makes all appended entries durable, regardless of the fsync policy. */

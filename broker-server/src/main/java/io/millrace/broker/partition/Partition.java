@@ -270,6 +270,11 @@ public final class Partition implements ReplicaStateMachine {
     sequencer.setMaxPartitionBytes(maxBytes);
   }
 
+  /** Sets the size limit for new records. Stored ones stay readable, whatever their size. */
+  public void setMaxRecordBytes(int maxBytes) {
+    sequencer.setMaxRecordBytes(maxBytes);
+  }
+
   // Reads
 
   /** Returns the log start offset, or an error if this replica is not the leader. */

@@ -28,10 +28,6 @@ public record PartitionSettings(
   /** A TIME and a PRODUCER_EXPIRE entry may precede a batch. */
   static final int MIN_PENDING_ENTRIES = 3;
 
-  /** Returns the maximum size of a batch, including its header. */
-  int maxBatchBytes() {
-    return maxRecordBytes + BatchValidator.OVERHEAD_BYTES;
-  }
 
   public static PartitionSettings of(int maxRecordBytes, long maxPartitionBytes) {
     return new PartitionSettings(

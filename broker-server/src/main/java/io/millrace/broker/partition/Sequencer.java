@@ -74,6 +74,7 @@ final class Sequencer {
   private volatile State state = State.NOT_LEADING;
 
   private volatile boolean keysRequired;
+  private volatile int maxRecordBytes;
 
   Sequencer(
       PartitionId id,
@@ -84,6 +85,7 @@ final class Sequencer {
       LongSupplier storedBytes) {
     this.id = id;
     this.settings = settings;
+    this.maxRecordBytes = settings.maxRecordBytes();
     this.environment = environment;
     this.metrics = environment.metrics();
     metrics.topic(id.topicName()); // Lets the counters start at zero.
@@ -116,7 +118,7 @@ final class Sequencer {
     long now = Math.max(environment.clock().ownMillis(), environment.clock().millis());
     try {
       BatchValidator.validate(
-          batch, settings.maxBatchBytes(), BatchValidator.Limits.at(now).requireKeys(keysRequired));
+          batch, maxRecordBytes + BatchValidator.OVERHEAD_BYTES, BatchValidator.Limits.at(now).requireKeys(keysRequired));
       return null;
     } catch (InvalidBatchException e) {
       return id.error(e.code(), "%s", e.getMessage());
@@ -599,6 +601,10 @@ final class Sequencer {
 
   void requireKeys(boolean required) {
     keysRequired = required;
+  }
+
+  void setMaxRecordBytes(int maxBytes) {
+    maxRecordBytes = maxBytes;
   }
 
   void setMaxPartitionBytes(long maxBytes) {

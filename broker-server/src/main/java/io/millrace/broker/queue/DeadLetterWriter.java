@@ -1,5 +1,6 @@
 package io.millrace.broker.queue;
 
+import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.TopicEntry;
@@ -102,7 +103,7 @@ record DeadLetterWriter(
     if (topic == null) {
       return failed(ErrorCode.UNKNOWN_TOPIC, "it does not exist; create it with `topic create`");
     }
-    if (TopicSettingsRules.isCompacted(topic.settings())) {
+    if (TopicSetting.isCompacted(topic.settings())) {
       return failed(ErrorCode.REJECTED, "it is compacted; change its cleanup policy");
     }
     int partition = sourcePartition % topic.settings().getPartitions();

@@ -1,5 +1,6 @@
 package io.millrace.broker.queue;
 
+import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.broker.api.MetadataApis;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestRejectedException;
@@ -109,7 +110,7 @@ public record QueueApis(
         TopicSettings.newBuilder()
             .setPartitions(1)
             .setReplicas(source.getReplicas())
-            .setMaxRecordBytes(TopicSettingsRules.MAX_MAX_RECORD_BYTES)
+            .setMaxRecordBytes((int) TopicSetting.MAX_RECORD_BYTES.range().max())
             .build();
     return service
         .metadata

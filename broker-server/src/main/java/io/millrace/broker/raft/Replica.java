@@ -1,5 +1,6 @@
 package io.millrace.broker.raft;
 
+import io.millrace.broker.log.FsyncPolicy;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.State;
@@ -183,7 +184,7 @@ public final class Replica implements RaftGroup {
                 guard,
                 new GuardView(),
                 context.diskSpace(),
-                this::preVoteRequested));
+                this::preVoteRequested, log()::requireFsyncUpTo));
     LOG.info(
         "{}: replica {} started at entry {}, {}",
         spec.displayName(),
@@ -208,6 +209,7 @@ public final class Replica implements RaftGroup {
     NodeOptionsFactory.apply(options, context.settings());
     options.extendTimeoutsTo(this::patienceMillis);
     options.onHeartbeatResponse(patience::followerResponded);
+    options.requireFsyncIf(() -> log().config().fsync() == FsyncPolicy.ALWAYS);
     options.setServiceFactory(new ReplicaStorages(storage, snapshots, metaStorage));
     options.setFsm(bridge);
     // A joining replica reads its configuration from the log it copied from the leader.

@@ -1,5 +1,6 @@
 package io.millrace.broker.raft;
 
+import io.millrace.broker.raft.storage.HardState;
 import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -36,8 +37,17 @@ public record ReplicaSpec(
     return initialVoters.contains(self);
   }
 
-  /** Returns whether the replica acknowledges entries only after they are fsynced. */
-  public boolean syncsBeforeAck() {
-    return logConfig.fsync() == FsyncPolicy.ALWAYS;
+  /**
+   * Returns whether every entry that the replica has acknowledged was fsynced first. The topic's
+   * policy cannot tell, because it may have changed while the broker was down:
+   *
+   * <pre>
+   * fsync=os        the replica acknowledges entry 7 from its page cache, and loses power
+   * fsync=always    set meanwhile
+   * restart         going by the topic, it would trust its log and vote without entry 7
+   * </pre>
+   */
+  public boolean syncsBeforeAck(HardState state) {
+    return !state.acksBeforeFsync(logConfig.fsync() != FsyncPolicy.ALWAYS);
   }
 }

@@ -1,5 +1,6 @@
 package io.millrace.broker.replica;
 
+import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.LocalReplicas;
 import io.millrace.broker.cluster.MetadataService;
@@ -218,13 +219,19 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
             (group, log) -> {
               var partition = new Partition(partitionId, settings, environment, group, log);
               TopicEntry current = metadata.state().topic(id.topicId());
-              partition.requireKeys(
-                  current != null && TopicSettingsRules.isCompacted(current.settings()));
+              applyLimits(partition, current == null ? topic : current.settings());
               return partition;
             },
             leaders,
             serving,
             () -> changed.accept(id.groupName())));
+  }
+
+  /** Applies the settings that decide which records a partition accepts. */
+  static void applyLimits(Partition partition, TopicSettings settings) {
+    partition.requireKeys(TopicSetting.isCompacted(settings));
+    partition.setMaxRecordBytes(settings.getMaxRecordBytes());
+    partition.setMaxBytes(settings.getMaxPartitionBytes());
   }
 
   /**

@@ -59,13 +59,13 @@ final class LogFlusher {
   }
 
   private static boolean usesInterval(Replica replica) {
-    return replica.spec().logConfig().fsync() == FsyncPolicy.INTERVAL;
+    return replica.log().config().fsync() == FsyncPolicy.INTERVAL;
   }
 
   private void syncDueLogs() {
     for (Replica replica : running.get()) {
       if (usesInterval(replica) && replica.log().dirty() && recentlySynced.add(replica)) {
-        long intervalMillis = replica.spec().logConfig().fsyncIntervalMillis();
+        long intervalMillis = replica.log().config().fsyncIntervalMillis();
         long nextNanos = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(intervalMillis);
         executor.execute(() -> sync(replica, nextNanos));
       }

@@ -1,5 +1,7 @@
 package io.millrace.broker.replica;
 
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.LogFailedException;
 import io.millrace.broker.log.LogListener;
@@ -53,10 +55,13 @@ record ReplicaLoader(Disk disk, HardStateStore hardState, ReplicaSpec spec, bool
       if (firstStart) {
         initializeHardState(log);
       }
-      if (log.recovery().truncatedAfterSyncFailure() && !spec.syncsBeforeAck()) {
+      if (log.recovery().truncatedAfterSyncFailure() && !spec.syncsBeforeAck(state)) {
         throw suspect("an fsync failed and the log was truncated to index " + log.lastIndex());
       }
       hardState.truncateAfterSyncFailure(spec.groupId(), log);
+      if (log.config().fsync() != FsyncPolicy.ALWAYS && !state.acksBeforeFsync(false)) {
+        hardState.saveAcksBeforeFsync(spec.groupId(), true);
+      }
       return new ReplicaFiles(log, checkpoints, selectCheckpoint(checkpoints, log));
     } catch (IOException | ReplicaNotStartedException | RuntimeException e) {
       try (log) {
@@ -67,7 +72,7 @@ record ReplicaLoader(Disk disk, HardStateStore hardState, ReplicaSpec spec, bool
 
   private void checkMayRestart(HardState state, boolean tailMayBeLost)
       throws IOException, ReplicaNotStartedException {
-    boolean acksMayBeLost = tailMayBeLost && !spec.syncsBeforeAck();
+    boolean acksMayBeLost = tailMayBeLost && !spec.syncsBeforeAck(state);
     if (acksMayBeLost && state.health() == StoredHealth.STORED_CORRUPT) {
       throw mustResync(state.reason() + "; then the machine went down");
     }
@@ -77,7 +82,7 @@ record ReplicaLoader(Disk disk, HardStateStore hardState, ReplicaSpec spec, bool
     if (acksMayBeLost) {
       throw suspect("the machine went down before the log was fsynced");
     }
-    if (state.syncFailed() && !spec.syncsBeforeAck()) {
+    if (state.syncFailed() && !spec.syncsBeforeAck(state)) {
       throw suspect("an fsync failed");
     }
     if (!disk.exists(spec.directory())
@@ -91,9 +96,10 @@ record ReplicaLoader(Disk disk, HardStateStore hardState, ReplicaSpec spec, bool
     RecoveryHint hint =
         new RecoveryHint(
             checkpoints.newestIndex(), state.recoveryPoint(), rebooted || state.syncFailed());
+    // The spec may come from an old metadata checkpoint, so it must not weaken the last policy.
+    LogConfig config = spec.syncsBeforeAck(state) ? spec.logConfig().withFsync(FsyncPolicy.ALWAYS, 0) : spec.logConfig();
     try {
-      return PartitionLog.open(
-          disk, spec.directory(), spec.identity(), spec.logConfig(), hint, listener);
+      return PartitionLog.open(disk, spec.directory(), spec.identity(), config, hint, listener);
     } catch (CorruptLogException e) {
       throw corrupt(e);
     } catch (LogFormatException e) {

@@ -1,5 +1,7 @@
 package io.millrace.broker.replica;
 
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogConfig;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import io.millrace.broker.common.ControlLoop;
@@ -221,6 +223,51 @@ public final class ReplicaManager implements AutoCloseable {
     }
   }
 
+  /**
+   * Switches a running replica to its topic's fsync policy, if it has another. Blocks on disk I/O.
+   *
+   * <p>Whenever the power fails, the hard state must say whether acknowledged entries may be lost.
+   * So it is marked before the first entry skips its fsync, and cleared only after the last one has
+   * been fsynced.
+   */
+  void setFsync(Replica replica, LogConfig wanted) throws IOException {
+    PartitionLog log = replica.log();
+    String group = replica.spec().groupId();
+    boolean acksBeforeFsync = wanted.fsync() != FsyncPolicy.ALWAYS;
+    if (log.config().fsync() == wanted.fsync()
+        && log.config().fsyncIntervalMillis() == wanted.fsyncIntervalMillis()
+        && hardState.state(group).acksBeforeFsync(acksBeforeFsync) == acksBeforeFsync) {
+      return;
+    }
+    ReplicaSlot slot = slots.get(replica.spec().name());
+    if (slot == null) {
+      return;
+    }
+    synchronized (slot) {
+      if (slot.replica != replica) {
+        return; // It has stopped. The next check switches its successor.
+      }
+      if (acksBeforeFsync) {
+        hardState.saveAcksBeforeFsync(group, true);
+        log.setFsync(wanted.fsync(), wanted.fsyncIntervalMillis());
+        flusher.started(replica);
+      } else {
+        log.setFsync(FsyncPolicy.ALWAYS, 0);
+        syncOrFail(replica);
+        hardState.saveAcksBeforeFsync(group, false);
+      }
+    }
+  }
+
+  private static void syncOrFail(Replica replica) throws IOException {
+    try {
+      replica.log().sync();
+    } catch (IOException e) {
+      replica.storageFailed(e);
+      throw e;
+    }
+  }
+
   /** Ends a repair with the local log, for unsafe recovery. Repeat until the replica is running. */
   public void forceStart(String group) {
     ReplicaSlot slot = slots.get(group);
@@ -327,7 +374,7 @@ public final class ReplicaManager implements AutoCloseable {
     // With fsync=always, nothing after the recovery point was acknowledged, so any log failure can
     // be handled by truncating there. With other policies that could lose acknowledged entries.
     // They truncate only after a failed fsync, and the replica must then resync.
-    boolean syncsBeforeAck = slot.spec.syncsBeforeAck();
+    boolean syncsBeforeAck = slot.spec.syncsBeforeAck(stateOf(slot));
     if (syncsBeforeAck ? log.failed() : log.durabilityUnknown()) {
       try {
         hardState.saveSyncFailure(slot.spec.groupId(), log.recoveryPoint());

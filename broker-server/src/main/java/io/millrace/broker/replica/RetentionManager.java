@@ -1,5 +1,8 @@
 package io.millrace.broker.replica;
 
+import io.millrace.broker.cluster.metadata.ReplicaId;
+import java.util.concurrent.atomic.AtomicBoolean;
+import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
@@ -82,6 +85,11 @@ public final class RetentionManager implements AutoCloseable {
   /** The last error per replica, to avoid logging it repeatedly. */
   private final Map<String, String> failures = new ConcurrentHashMap<>();
 
+  private final AtomicBoolean metadataChanged = new AtomicBoolean();
+
+  /** The metadata whose settings have been applied, or null. */
+  private MetadataState applied;
+
   private boolean tooManySegments;
 
   /**
@@ -112,6 +120,27 @@ public final class RetentionManager implements AutoCloseable {
   public void start() {
     partitions.onChange(this::wake);
     thread.scheduleWithFixedDelay(this::checkAll, checkMillis, checkMillis, TimeUnit.MILLISECONDS);
+  }
+
+  /** Schedules a check of the partitions whose settings have changed. Does not block. */
+  public void metadataChanged() {
+    if (metadataChanged.compareAndSet(false, true)) {
+      thread.execute(this::checkChangedTopics);
+    }
+  }
+
+  private void checkChangedTopics() {
+    metadataChanged.set(false);
+    MetadataState previous = applied;
+    applied = metadata.state();
+    for (TopicEntry topic : applied.topics()) {
+      TopicEntry before = previous == null ? null : previous.topic(topic.id());
+      if (before != null && !before.overrides().equals(topic.overrides())) {
+        for (int partition = 0; partition < topic.partitions().size(); partition++) {
+          check(ReplicaId.groupName(topic.id(), partition));
+        }
+      }
+    }
   }
 
   private void checkAll() {
@@ -197,10 +226,11 @@ public final class RetentionManager implements AutoCloseable {
     }
     TopicSettings settings = topic.settings();
     setSegmentLimits(replica.log(), settings);
-    partition.setMaxBytes(settings.getMaxPartitionBytes());
+    LocalPartitions.applyLimits(partition, settings);
     partition.reclaimProducerMemory();
     boolean settingsAreCurrent = caughtUp.test(state);
     if (settingsAreCurrent) {
+      replicas.setFsync(replica, LocalPartitions.logConfig(settings));
       partition.applyRetention(
           new RetentionPolicy(settings.getRetentionMillis(), settings.getRetentionBytes()));
     }
@@ -222,7 +252,7 @@ public final class RetentionManager implements AutoCloseable {
    */
   private void setSegmentLimits(PartitionLog log, TopicSettings settings) {
     if (tooManySegments && log.segmentCount() > SEGMENTS_PER_PARTITION) {
-      log.prefix().segmentLimits(TopicSettingsRules.MAX_SEGMENT_BYTES, 0);
+      log.prefix().segmentLimits(TopicSetting.SEGMENT_BYTES.range().max(), 0);
     } else {
       log.prefix()
           .segmentLimits(settings.getSegmentBytes(), TopicSettingsRules.rollMillis(settings));

@@ -18,13 +18,8 @@ import java.util.List;
  */
 public final class PartitionState<H> {
 
-  private static final int IMAGE_VERSION = 1;
-
-  /** A separate version, so that an older broker rejects the image instead of dropping groups. */
-  private static final int IMAGE_VERSION_WITH_GROUPS = 2;
-
-  /** Likewise for a clean point, barriers and the state of the extension. */
-  private static final int IMAGE_VERSION_EXTENDED = 3;
+  /** Versions 1 and 2 have the same layout, and only lack some fields. */
+  private static final int IMAGE_VERSION = 3;
 
   private final ProducerTable<H> producers;
   private final ConsumerGroupTable groups;
@@ -118,10 +113,8 @@ public final class PartitionState<H> {
     if (cleanPoint.getEndOffset() > 0) {
       image.setCleanPoint(cleanPoint);
     }
-    boolean extended = image.hasCleanPoint() || !barriers.list().isEmpty() || !extension.isEmpty();
-    int plainVersion = groups.size() == 0 ? IMAGE_VERSION : IMAGE_VERSION_WITH_GROUPS;
     return image
-        .setVersion(extended ? IMAGE_VERSION_EXTENDED : plainVersion)
+        .setVersion(IMAGE_VERSION)
         .setNextOffset(nextOffset)
         .addAllBarriers(barriers.list())
         .setLogStartOffset(logStartOffset)
@@ -142,14 +135,12 @@ public final class PartitionState<H> {
     } catch (InvalidProtocolBufferException e) {
       throw new IllegalStateException("unreadable partition checkpoint", e);
     }
-    if (image.getVersion() < IMAGE_VERSION || image.getVersion() > IMAGE_VERSION_EXTENDED) {
+    if (image.getVersion() < 1 || image.getVersion() > IMAGE_VERSION) {
       throw new IllegalStateException(
           "the partition checkpoint has version "
               + image.getVersion()
-              + "; this broker reads versions "
-              + IMAGE_VERSION
-              + " to "
-              + IMAGE_VERSION_EXTENDED);
+              + "; this broker reads versions 1 to "
+              + IMAGE_VERSION);
     }
     nextOffset = image.getNextOffset();
     barriers = new Barriers(image.getBarriersList());

@@ -144,7 +144,7 @@ class ClusterMetadataTest {
             .setContext(delete.getContext())
             .setName("orders")
             .setTopicId(first.getId())
-            .setChanges(TopicChanges.newBuilder().setRetentionMillis(60_000))
+            .setChanges(TopicChanges.newBuilder().setSet(TopicSettings.newBuilder().setRetentionMillis(60_000)))
             .build();
     assertError(
         cluster.join(metadata.alterTopic(alter)).getContext().getError(),

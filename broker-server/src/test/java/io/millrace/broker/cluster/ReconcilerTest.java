@@ -192,11 +192,6 @@ class ReconcilerTest {
     replicas.empty(REPLICA);
     restart();
     replicas.ledElsewhere = true;
-    pass();
-    assertThat(replicas.marks.get(REPLICA)).contains("its data is lost");
-    // Not while an older broker could not read that entry.
-    assertThat(metadata.truth().topic(ORDERS).partition(0).lastIdx()).isZero();
-    metadata.commit(MetadataCommands.setFeatureLevel(3));
     metadata.lagging = true;
     pass();
     int submitted = metadata.submitted.size();
@@ -235,7 +230,6 @@ class ReconcilerTest {
   @Test
   void doesNotReportALostLeavingReplica() {
     registerForLostReplicas(4);
-    metadata.commit(MetadataCommands.setFeatureLevel(3));
     metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
     pass();
     pass();

@@ -114,11 +114,6 @@ class BrokerConfigTest {
         .hasMessage("Invalid faults.allowed = yes: expected true or false");
   }
 
-  @Test
-  void acceptsFormerKeyName() {
-    assertThat(with("refill.bytes.per.second", "2 MiB").get(BrokerConfig.RESYNC_BYTES_PER_SECOND))
-        .isEqualTo(2 << 20);
-  }
 
   @Test
   void advertisedDefaultsToListen() {

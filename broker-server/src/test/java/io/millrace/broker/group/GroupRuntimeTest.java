@@ -97,14 +97,14 @@ class GroupRuntimeTest {
                       "host" + id,
                       9000,
                       "1",
-                      MetadataState.GROUPS_FEATURE_LEVEL)),
+                      MetadataState.MAX_FEATURE_LEVEL)),
               1000));
     }
     cluster.join(
         cluster
             .node(1)
             .metadata
-            .submit(MetadataCommands.setFeatureLevel(MetadataState.GROUPS_FEATURE_LEVEL), 1000));
+            .submit(MetadataCommands.setFeatureLevel(MetadataState.MAX_FEATURE_LEVEL), 1000));
     cluster.scheduler.advance(1000);
   }
 

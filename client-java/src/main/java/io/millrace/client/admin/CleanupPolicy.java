@@ -7,7 +7,7 @@ public enum CleanupPolicy {
   /**
    * Compaction keeps the latest record of each key, so offsets can have gaps. Every record needs a
    * key. A record with a null value is a <em>tombstone</em>, which deletes its key. Retention
-   * limits are not allowed.
+   * limits have no effect.
    */
   COMPACT,
   /** Like {@link #COMPACT}, but the retention limits also remove records, even the latest ones. */

@@ -1,12 +1,15 @@
 package io.millrace.client.admin;
 
+import io.millrace.protocol.topic.TopicSetting;
+import java.util.HashSet;
+import java.util.Set;
+import java.util.Map;
 import java.time.Duration;
 import java.util.Optional;
 
 /**
- * New values for some of a topic's settings, which {@link TopicSettingsBuilder} describes. Zero
- * removes a limit. The broker validates the values, and reduces the segment size if a new limit
- * requires it.
+ * New values for some of a topic's settings, which {@link TopicSettingsBuilder} describes. Other
+ * settings keep their value or, if they were never set, keep following their default.
  *
  * <pre>{@code
  * admin.alterTopic("orders", TopicChange.builder().retention(Duration.ofDays(30)).build());
@@ -15,27 +18,13 @@ import java.util.Optional;
 public final class TopicChange {
 
   private final Integer partitions;
-  private final Duration retention;
-  private final Long retentionBytes;
-  private final Long segmentBytes;
-  private final Duration segmentAge;
-  private final Long maxPartitionBytes;
-  private final CleanupPolicy cleanupPolicy;
-  private final Duration tombstoneRetention;
-  private final Duration minCompactionLag;
-  private final Duration maxCompactionLag;
+  private final Map<String, String> settings;
+  private final Set<String> reset;
 
   private TopicChange(Builder builder) {
     partitions = builder.partitions;
-    retention = builder.retention;
-    retentionBytes = builder.retentionBytes;
-    segmentBytes = builder.segmentBytes;
-    segmentAge = builder.segmentAge;
-    maxPartitionBytes = builder.maxPartitionBytes;
-    cleanupPolicy = builder.cleanupPolicy;
-    tombstoneRetention = builder.tombstoneRetention;
-    minCompactionLag = builder.minCompactionLag;
-    maxCompactionLag = builder.maxCompactionLag;
+    settings = Map.copyOf(builder.settings);
+    reset = Set.copyOf(builder.reset);
   }
 
   public static Builder builder() {
@@ -46,47 +35,32 @@ public final class TopicChange {
     return Optional.ofNullable(partitions);
   }
 
-  public Optional<Duration> retention() {
-    return Optional.ofNullable(retention);
+  /** Returns the new values, by key. */
+  public Map<String, String> settings() {
+    return settings;
   }
 
-  public Optional<Long> retentionBytes() {
-    return Optional.ofNullable(retentionBytes);
-  }
-
-  public Optional<Long> segmentBytes() {
-    return Optional.ofNullable(segmentBytes);
-  }
-
-  public Optional<Duration> segmentAge() {
-    return Optional.ofNullable(segmentAge);
-  }
-
-  public Optional<Long> maxPartitionBytes() {
-    return Optional.ofNullable(maxPartitionBytes);
-  }
-
-  public Optional<CleanupPolicy> cleanupPolicy() {
-    return Optional.ofNullable(cleanupPolicy);
-  }
-
-  public Optional<Duration> tombstoneRetention() {
-    return Optional.ofNullable(tombstoneRetention);
-  }
-
-  public Optional<Duration> minCompactionLag() {
-    return Optional.ofNullable(minCompactionLag);
-  }
-
-  public Optional<Duration> maxCompactionLag() {
-    return Optional.ofNullable(maxCompactionLag);
+  /** Returns the keys of the settings that return to their default. */
+  public Set<String> reset() {
+    return reset;
   }
 
   /** Builds a {@link TopicChange}. Settings that are not set keep their value. Not thread-safe. */
   public static final class Builder extends TopicSettingsBuilder<Builder> {
+    private final Set<String> reset = new HashSet<>();
     private Integer partitions;
 
     private Builder() {}
+
+    /**
+     * Returns a setting to its default, unless this change also sets it.
+     *
+     * @throws IllegalArgumentException if the key is unknown
+     */
+    public Builder reset(String key) {
+      reset.add(TopicSetting.of(key).key());
+      return this;
+    }
 
     /**
      * Grows the topic to this many partitions. Keys move, but keep their order for producers,

@@ -1,11 +1,12 @@
 package io.millrace.client.admin;
 
+import java.util.Map;
 import io.millrace.client.internal.util.Checks;
 import java.time.Duration;
 import java.util.Objects;
 
 /**
- * A topic to create. Settings left at zero or null take the cluster's default.
+ * A topic to create. Counts left at zero, and settings that are not set, take their default.
  *
  * <pre>{@code
  * TopicSpec.builder("orders").partitions(12).replicas(3).retention(Duration.ofDays(7)).build();
@@ -16,47 +17,15 @@ public final class TopicSpec {
   private final String name;
   private final int partitions;
   private final int replicas;
-  private final FsyncPolicy fsync;
-  private final Duration fsyncInterval;
-  private final int maxRecordBytes;
-  private final Duration retention;
-  private final long retentionBytes;
-  private final long segmentBytes;
-  private final Duration segmentAge;
-  private final long maxPartitionBytes;
-  private final CleanupPolicy cleanupPolicy;
-  private final Duration tombstoneRetention;
-  private final Duration minCompactionLag;
-  private final Duration maxCompactionLag;
+  private final Map<String, String> settings;
 
   private TopicSpec(Builder builder) {
     name = Checks.topicName(builder.name);
     partitions = builder.partitions;
     replicas = builder.replicas;
-    fsync = builder.fsync;
-    fsyncInterval = builder.fsyncInterval;
-    maxRecordBytes = builder.maxRecordBytes;
-    retention = Objects.requireNonNullElse(builder.retention, Duration.ZERO);
-    retentionBytes = Objects.requireNonNullElse(builder.retentionBytes, 0L);
-    segmentBytes = Objects.requireNonNullElse(builder.segmentBytes, 0L);
-    segmentAge = Objects.requireNonNullElse(builder.segmentAge, Duration.ZERO);
-    maxPartitionBytes = Objects.requireNonNullElse(builder.maxPartitionBytes, 0L);
-    cleanupPolicy = Objects.requireNonNullElse(builder.cleanupPolicy, CleanupPolicy.DELETE);
-    tombstoneRetention = Objects.requireNonNullElse(builder.tombstoneRetention, Duration.ZERO);
-    minCompactionLag = Objects.requireNonNullElse(builder.minCompactionLag, Duration.ZERO);
-    maxCompactionLag = Objects.requireNonNullElse(builder.maxCompactionLag, Duration.ZERO);
+    settings = Map.copyOf(builder.settings);
     Checks.atLeast("partitions", partitions, 0);
     Checks.atLeast("replicas", replicas, 0);
-    Checks.millis("fsyncInterval", fsyncInterval, 0, Integer.MAX_VALUE);
-    Checks.atLeast("maxRecordBytes", maxRecordBytes, 0);
-    Checks.millis("retention", retention, 0);
-    Checks.atLeast("retentionBytes", retentionBytes, 0);
-    Checks.atLeast("segmentBytes", segmentBytes, 0);
-    Checks.millis("segmentAge", segmentAge, 0);
-    Checks.atLeast("maxPartitionBytes", maxPartitionBytes, 0);
-    Checks.millis("tombstoneRetention", tombstoneRetention, 0);
-    Checks.millis("minCompactionLag", minCompactionLag, 0);
-    Checks.millis("maxCompactionLag", maxCompactionLag, 0);
   }
 
   /** Describes a topic whose other settings are the defaults. */
@@ -80,52 +49,9 @@ public final class TopicSpec {
     return replicas;
   }
 
-  public FsyncPolicy fsync() {
-    return fsync;
-  }
-
-  public Duration fsyncInterval() {
-    return fsyncInterval;
-  }
-
-  public int maxRecordBytes() {
-    return maxRecordBytes;
-  }
-
-  public Duration retention() {
-    return retention;
-  }
-
-  public long retentionBytes() {
-    return retentionBytes;
-  }
-
-  public long segmentBytes() {
-    return segmentBytes;
-  }
-
-  public Duration segmentAge() {
-    return segmentAge;
-  }
-
-  public long maxPartitionBytes() {
-    return maxPartitionBytes;
-  }
-
-  public CleanupPolicy cleanupPolicy() {
-    return cleanupPolicy;
-  }
-
-  public Duration tombstoneRetention() {
-    return tombstoneRetention;
-  }
-
-  public Duration minCompactionLag() {
-    return minCompactionLag;
-  }
-
-  public Duration maxCompactionLag() {
-    return maxCompactionLag;
+  /** Returns the settings that were set, by key. */
+  public Map<String, String> settings() {
+    return settings;
   }
 
   /** Builds a {@link TopicSpec}. Not thread-safe. */
@@ -133,9 +59,6 @@ public final class TopicSpec {
     private final String name;
     private int partitions;
     private int replicas;
-    private FsyncPolicy fsync;
-    private Duration fsyncInterval = Duration.ZERO;
-    private int maxRecordBytes;
 
     private Builder(String name) {
       this.name = name;
@@ -156,28 +79,13 @@ public final class TopicSpec {
       return this;
     }
 
-    /** Sets when records are forced to disk. */
-    public Builder fsync(FsyncPolicy fsync) {
-      this.fsync = fsync;
-      return this;
-    }
 
-    /** Sets the interval for {@link FsyncPolicy#INTERVAL}. */
-    public Builder fsyncInterval(Duration fsyncInterval) {
-      this.fsyncInterval = fsyncInterval;
-      return this;
-    }
 
-    /** Sets the maximum size of a record, including its key and headers. */
-    public Builder maxRecordBytes(int maxRecordBytes) {
-      this.maxRecordBytes = maxRecordBytes;
-      return this;
-    }
 
     /**
-     * Validates the settings.
+     * Validates the name and the counts.
      *
-     * @throws IllegalArgumentException if a setting is out of range
+     * @throws IllegalArgumentException if one is invalid
      */
     public TopicSpec build() {
       return new TopicSpec(this);

@@ -172,8 +172,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
               if (term == 0) {
                 throw Errors.NOT_COORDINATOR.exception();
               }
-              if (!metadata.isFresh()
-                  || state().featureLevel() < MetadataState.QUEUES_FEATURE_LEVEL) {
+              if (!metadata.isFresh()) {
                 throw Errors.COORDINATOR_NOT_AVAILABLE.exception();
               }
               return action.get();

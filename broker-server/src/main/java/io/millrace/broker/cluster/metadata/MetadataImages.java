@@ -107,7 +107,7 @@ final class MetadataImages {
         TopicImage.newBuilder()
             .setName(topic.name())
             .setId(Uuids.toBytes(topic.id()))
-            .setSettings(topic.settings())
+            .setOverrides(topic.overrides())
             .setCreatedIndex(topic.createdIndex())
             .addAllPreviousCounts(topic.previousCounts());
     for (PartitionEntry partition : topic.partitions()) {
@@ -164,8 +164,8 @@ final class MetadataImages {
     return new TopicEntry(
         image.getName(),
         Uuids.of(image.getId()),
-        image.getSettings(),
-        partitions,
+        image.hasOldSettings() ? OldTopicSettings.toOverrides(image.getOldSettings()) : image.getOverrides(),
+ partitions,
         image.getCreatedIndex(),
         image.getPreviousCountsList());
   }

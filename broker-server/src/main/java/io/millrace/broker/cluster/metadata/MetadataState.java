@@ -27,24 +27,17 @@ import java.util.function.Predicate;
 public final class MetadataState {
 
   /**
-   * The initial feature level. Each later level enables new types of log entries (compare KIP-584).
+   * The initial feature level. A release that adds a type of log entry raises the maximum, and
+   * proposes that type only once the cluster has reached it (compare KIP-584). Nothing needs that yet.
    */
   public static final int FIRST_FEATURE_LEVEL = 1;
 
-  /** Enables consumer groups. */
-  public static final int GROUPS_FEATURE_LEVEL = 2;
 
-  /** Enables replacing a replica that lost both its directory and its hard state. */
-  public static final int LOST_REPLICAS_FEATURE_LEVEL = 3;
 
-  /** Enables queue groups, compaction and adding partitions. */
-  public static final int QUEUES_FEATURE_LEVEL = 4;
 
-  /** Enables users and ACLs. */
-  public static final int USERS_FEATURE_LEVEL = 5;
 
   /** The highest level that this version supports. */
-  public static final int MAX_FEATURE_LEVEL = USERS_FEATURE_LEVEL;
+  public static final int MAX_FEATURE_LEVEL = 5;
 
   /** Producer id 0 means "absent" on the wire. */
   public static final long FIRST_PRODUCER_ID = 1;

@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.metadata;
 
+import io.millrace.protocol.topic.TopicSetting;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.message.AllocateProducerIds;
 import io.millrace.broker.cluster.message.AlterTopic;
@@ -88,7 +89,7 @@ final class MetadataTransitions {
     if (state.topic(id) != null || state.deleted(id) != null) {
       throw new CommandRejectedException("topic id %s was used before; choose a new one", id);
     }
-    TopicSettings settings = command.getSettings();
+    TopicSettings settings = command.hasOldSettings() ? OldTopicSettings.toOverrides(command.getOldSettings()) : command.getSettings();
     List<PartitionEntry> partitions =
         command.getAssignmentsList().stream()
             .map(assignment -> newPartition(state, assignment, settings.getReplicas()))
@@ -140,10 +141,12 @@ final class MetadataTransitions {
       throw CommandRejectedException.unknownTopic(command.getName());
     }
     if (command.getChanges().hasPartitions()) {
-      topic = grow(state, topic, command);
+      topic = grow(state, topic, command.getChanges().getPartitions(), command);
+    } else if (command.getOldChanges().hasPartitions()) {
+      topic = grow(state, topic, command.getOldChanges().getPartitions(), command);
     }
-    TopicSettings settings = TopicSettingsRules.changed(topic.settings(), command.getChanges());
-    if (TopicSettingsRules.isCompacted(settings) && !topic.previousCounts().isEmpty()) {
+    TopicSettings settings = command.hasOldChanges() ? OldTopicSettings.changed(topic, command) : TopicSettingsRules.changed(topic.overrides(), command.getChanges());
+    if (TopicSetting.isCompacted(settings) && !topic.previousCounts().isEmpty()) {
       throw new CommandRejectedException(
           ErrorCode.INVALID_SETTING,
           "topic %s cannot be compacted, because it has grown and moved keys would keep their old"
@@ -157,9 +160,8 @@ final class MetadataTransitions {
     return command.getId();
   }
 
-  private static TopicEntry grow(MetadataState state, TopicEntry topic, AlterTopic command) {
+  private static TopicEntry grow(MetadataState state, TopicEntry topic, int requested, AlterTopic command) {
     int current = topic.partitions().size();
-    int requested = command.getChanges().getPartitions();
     if (requested == current) {
       return topic;
     }
@@ -183,7 +185,7 @@ final class MetadataTransitions {
     int count = command.getPartitionCount();
     // A delayed duplicate must not finish a later growth.
     if (topic != null && topic.partitions().size() == count) {
-      draft.putTopic(topic.with(topic.settings().toBuilder().setPartitions(count).build()));
+      draft.putTopic(topic.with(topic.overrides().toBuilder().setPartitions(count).build()));
     }
   }
 

@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.metadata;
 
+import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
@@ -38,13 +39,6 @@ public final class QueueRules {
     String invalidName = GroupNames.validate(name);
     if (invalidName != null) {
       throw new CommandRejectedException(ErrorCode.INVALID_GROUP_NAME, "%s", invalidName);
-    }
-    if (state.featureLevel() < MetadataState.QUEUES_FEATURE_LEVEL) {
-      throw new CommandRejectedException(
-          ErrorCode.NOT_READY,
-          "the cluster is at feature level %d, but queues need %d; upgrade all brokers",
-          state.featureLevel(),
-          MetadataState.QUEUES_FEATURE_LEVEL);
     }
     checkConflicts(state, name, topic);
 
@@ -122,7 +116,7 @@ public final class QueueRules {
     checkMillis("lease", settings.getLeaseMillis(), MIN_LEASE_MILLIS, MAX_LEASE_MILLIS);
     checkMillis("initial backoff", backoff, 0, maxDelay);
     checkMillis("max backoff", settings.getMaxBackoffMillis(), backoff, maxDelay);
-    checkMillis("TTL", settings.getTtlMillis(), 0, TopicSettingsRules.MAX_RETENTION_MILLIS);
+    checkMillis("TTL", settings.getTtlMillis(), 0, TopicSetting.RETENTION_MILLIS.range().max());
     checkMillis("dedup window", settings.getDedupWindowMillis(), 0, MAX_DEDUP_WINDOW_MILLIS);
     if (settings.getMaxAttempts() < 1 || settings.getMaxAttempts() > MAX_ATTEMPTS) {
       throw invalid("max attempts %d must be 1 to %d", settings.getMaxAttempts(), MAX_ATTEMPTS);

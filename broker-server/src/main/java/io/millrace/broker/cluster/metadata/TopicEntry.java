@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.metadata;
 
+import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.ArrayList;
 import java.util.List;
@@ -8,7 +9,9 @@ import java.util.UUID;
 /**
  * A topic with its settings and replica assignments.
  *
- * @param settings its partition count is the one that clients see
+ * @param overrides the counts, and the settings that the user has set; only these are stored
+ * @param settings the effective settings, derived from the overrides. In both, the partition count
+ *     is the one that clients see.
  * @param partitions includes the partitions that are still being added
  * @param createdIndex metadata index at which it was created
  * @param previousCounts the partition count before each growth, oldest first
@@ -16,6 +19,7 @@ import java.util.UUID;
 public record TopicEntry(
     String name,
     UUID id,
+    TopicSettings overrides,
     TopicSettings settings,
     List<PartitionEntry> partitions,
     long createdIndex,
@@ -24,6 +28,10 @@ public record TopicEntry(
   public TopicEntry {
     partitions = List.copyOf(partitions);
     previousCounts = List.copyOf(previousCounts);
+  }
+
+  TopicEntry(String name, UUID id, TopicSettings overrides, List<PartitionEntry> partitions, long createdIndex, List<Integer> previousCounts) {
+    this(name, id, overrides, TopicSetting.effective(overrides), partitions, createdIndex, previousCounts);
   }
 
   /** Returns the number of added partitions that clients cannot see yet. */
@@ -36,14 +44,14 @@ public record TopicEntry(
     return number >= 0 && number < partitions.size() ? partitions.get(number) : null;
   }
 
-  TopicEntry with(TopicSettings changed) {
-    return new TopicEntry(name, id, changed, partitions, createdIndex, previousCounts);
+  TopicEntry with(TopicSettings changedOverrides) {
+    return new TopicEntry(name, id, changedOverrides, partitions, createdIndex, previousCounts);
   }
 
   TopicEntry with(int number, PartitionEntry changed) {
     List<PartitionEntry> copy = new ArrayList<>(partitions);
     copy.set(number, changed);
-    return new TopicEntry(name, id, settings, copy, createdIndex, previousCounts);
+    return new TopicEntry(name, id, overrides, settings, copy, createdIndex, previousCounts);
   }
 
   TopicEntry withAdded(List<PartitionEntry> added) {
@@ -51,6 +59,6 @@ public record TopicEntry(
     all.addAll(added);
     List<Integer> counts = new ArrayList<>(previousCounts);
     counts.add(partitions.size());
-    return new TopicEntry(name, id, settings, all, createdIndex, counts);
+    return new TopicEntry(name, id, overrides, settings, all, createdIndex, counts);
   }
 }

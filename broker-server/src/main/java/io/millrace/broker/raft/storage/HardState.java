@@ -37,6 +37,15 @@ public record HardState(GroupRecord record) {
     return health() == StoredHealth.STORED_JOINING;
   }
 
+  /**
+   * Returns whether the replica may have acknowledged entries that it has not fsynced.
+   *
+   * @param ifUnknown the answer for a replica that has always followed its topic's first policy
+   */
+  public boolean acksBeforeFsync(boolean ifUnknown) {
+    return record.hasAcksBeforeFsync() ? record.getAcksBeforeFsync() : ifUnknown;
+  }
+
   /** Returns why the replica is unhealthy, or an empty string. */
   public String reason() {
     return record.getReason();

@@ -186,6 +186,11 @@ public final class HardStateStore implements AutoCloseable {
     await(change(group, record -> record.setTerm(term).setVotedFor(votedFor)));
   }
 
+  /** Records whether the replica acknowledges entries before it has fsynced them. */
+  public void saveAcksBeforeFsync(String group, boolean acksBeforeFsync) throws IOException {
+    await(change(group, record -> record.setAcksBeforeFsync(acksBeforeFsync)));
+  }
+
   /** Sets the health. Becoming healthy also revokes any permission to lose data. */
   public void saveHealth(String group, StoredHealth health, String reason) throws IOException {
     await(

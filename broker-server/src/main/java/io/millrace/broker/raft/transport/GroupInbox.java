@@ -18,7 +18,7 @@ final class GroupInbox {
   /** Number of tasks after which the thread is yielded to other groups. */
   private static final int RUN_LENGTH = 16;
 
-  private final RaftMessageHandler handler;
+  final RaftMessageHandler handler;
   private final Executor pool;
   private final Queue<Runnable> queue = new ArrayDeque<>();
   private boolean running;

@@ -1,5 +1,6 @@
 package io.millrace.broker.raft.transport;
 
+import java.util.function.BooleanSupplier;
 import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.option.NodeOptions;
@@ -35,6 +36,7 @@ public final class GroupNodeOptions extends NodeOptions {
   final Consumer<ReplicatorGroup> replicators;
   final AppendResponses appendResponses;
   HeartbeatResponses heartbeatResponses = (brokerId, running) -> {};
+  BooleanSupplier requiresFsync = () -> false;
   private IntSupplier patienceMillis = () -> 0;
   private int minLeaseMillis;
 
@@ -72,6 +74,11 @@ public final class GroupNodeOptions extends NodeOptions {
   /** Sets the observer of heartbeat responses. Call this before the node starts. */
   public void onHeartbeatResponse(HeartbeatResponses observer) {
     heartbeatResponses = observer;
+  }
+
+  /** Sets when a leader makes its followers fsync. Call this before the node starts. */
+  public void requireFsyncIf(BooleanSupplier condition) {
+    requiresFsync = condition;
   }
 
   @Override

@@ -1,5 +1,6 @@
 package io.millrace.broker.raft.transport;
 
+import java.util.function.LongConsumer;
 import static io.millrace.broker.raft.transport.RaftMessages.error;
 
 import com.alipay.sofa.jraft.entity.PeerId;
@@ -38,6 +39,7 @@ public final class NodeMessages implements RaftMessageHandler {
   private final InstallSnapshotGuard snapshots;
   private final DiskSpace diskSpace;
   private final PreVoteListener preVotes;
+  private final LongConsumer fsyncUpTo;
 
   public NodeMessages(
       PeerId self,
@@ -45,7 +47,8 @@ public final class NodeMessages implements RaftMessageHandler {
       AppendEntriesGuard guard,
       InstallSnapshotGuard.Log log,
       DiskSpace diskSpace,
-      PreVoteListener preVotes) {
+      PreVoteListener preVotes, LongConsumer fsyncUpTo) {
+    this.fsyncUpTo = fsyncUpTo;
     this.preVotes = preVotes;
     this.self = self;
     this.node = node;
@@ -84,6 +87,11 @@ public final class NodeMessages implements RaftMessageHandler {
     } else {
       throw new IllegalArgumentException("no handler for " + request.getClass());
     }
+  }
+
+  @Override
+  public void requireFsyncUpTo(long index) {
+    fsyncUpTo.accept(index);
   }
 
   private void append(AppendEntriesRequest request, Consumer<Message> responder) {

@@ -14,4 +14,7 @@ public interface RaftMessageHandler {
    * @param responder receives the response, possibly later and on any thread
    */
   void handle(int sender, Message request, Consumer<Message> responder);
+
+  /** Called before {@link #handle} if the leader needs the entries up to this index fsynced. */
+  default void requireFsyncUpTo(long index) {}
 }

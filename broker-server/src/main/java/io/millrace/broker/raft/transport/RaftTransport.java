@@ -1,5 +1,6 @@
 package io.millrace.broker.raft.transport;
 
+import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.error.RaftError;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
@@ -126,7 +127,7 @@ public final class RaftTransport implements AutoCloseable {
       respond(responder, RaftMessages.unknownGroup(header.getGroup()));
     } else {
       payload.retain();
-      Runnable task = () -> dispatch(inbox, sender, type, payload, responder);
+      Runnable task = () -> dispatch(inbox, sender, header, payload, responder);
       if (type != RaftMessageType.APPEND_ENTRIES) {
         inbox.execute(task);
       } else if (inbox.add(task)) {
@@ -136,10 +137,14 @@ public final class RaftTransport implements AutoCloseable {
   }
 
   private void dispatch(
-      GroupInbox inbox, int sender, RaftMessageType type, ByteBuf payload, Responder responder) {
+      GroupInbox inbox, int sender, RaftHeader header, ByteBuf payload, Responder responder) {
+    RaftMessageType type = RaftMessageType.of(header.getType());
     try {
       parsed.increment();
       Message request = RaftMessages.decode(type, payload);
+      if (header.getFsync() && request instanceof AppendEntriesRequest append) {
+        inbox.handler.requireFsyncUpTo(append.getPrevLogIndex() + append.getEntriesCount());
+      }
       inbox.dispatch(sender, request, response -> respond(responder, response));
     } catch (InvalidProtocolBufferException e) {
       reject(responder, "unreadable " + type + ": " + e.getMessage());

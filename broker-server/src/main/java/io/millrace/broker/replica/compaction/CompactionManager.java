@@ -1,5 +1,7 @@
 package io.millrace.broker.replica.compaction;
 
+import io.millrace.protocol.topic.SegmentDefaults;
+import io.millrace.protocol.topic.TopicSetting;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
@@ -105,8 +107,7 @@ public final class CompactionManager implements AutoCloseable {
    */
   public long check(
       Replica replica, Partition partition, TopicSettings settings, boolean settingsAreCurrent) {
-    boolean enabled = TopicSettingsRules.isCompacted(settings);
-    partition.requireKeys(enabled);
+    boolean enabled = TopicSetting.isCompacted(settings);
     boolean diskLow = diskSpace.level() != DiskSpace.Level.NORMAL;
     CleanPoint point = partition.cleanPoint();
     // A resync could never finish if its source kept replacing the file and deleting segments.
@@ -193,7 +194,7 @@ public final class CompactionManager implements AutoCloseable {
         new Compactor.Limits(
             (int) (MAP_BYTES / OffsetMap.BYTES_PER_KEY),
             diskSpace.limits().reserveBytes() / 2,
-            TopicSettingsRules.defaultSegmentMillis(settings.getRetentionMillis()));
+            SegmentDefaults.millisFor(settings.getRetentionMillis()));
     long startNanos = System.nanoTime();
     new Compactor(replica.log(), point, logStartOffset, partition.logTime(), limits).run();
     CompactedInfo file = replica.log().compacted().info();

@@ -42,7 +42,7 @@ record CompactionPolicy(TopicSettings settings, LongUnaryOperator nowForAge) {
       }
     }
     due |=
-        dirtyBytes >= TopicSettingsRules.minDirtyRatio(settings) * (dirtyBytes + file.getBytes());
+        dirtyBytes >= settings.getMinDirtyRatio() * (dirtyBytes + file.getBytes());
     return due ? end : file.getEndOffset();
   }
 

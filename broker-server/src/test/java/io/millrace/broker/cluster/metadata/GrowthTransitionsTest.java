@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.metadata;
 
+import io.millrace.protocol.message.TopicSettings;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.Commands;
@@ -44,7 +45,7 @@ class GrowthTransitionsTest {
 
   @Test
   void grownTopicCannotBeCompacted() {
-    var compact = TopicChanges.newBuilder().setCleanupPolicy(CleanupPolicy.CLEANUP_COMPACT);
+    var compact = TopicChanges.newBuilder().setSet(TopicSettings.newBuilder().setCleanupPolicy(CleanupPolicy.CLEANUP_COMPACT));
     assertThat(apply(Commands.alter("t", ID, compact.build())))
         .isEqualTo(ErrorCode.INVALID_SETTING);
   }

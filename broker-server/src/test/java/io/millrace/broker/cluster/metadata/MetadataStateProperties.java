@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.metadata;
 
+import io.millrace.protocol.message.TopicSettings;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
@@ -59,7 +60,7 @@ class MetadataStateProperties {
                             Commands.alter(
                                 n,
                                 id,
-                                TopicChanges.newBuilder().setRetentionMillis(millis).build()))),
+                                TopicChanges.newBuilder().setSet(TopicSettings.newBuilder().setRetentionMillis(millis)).build()))),
             Tuple.of(
                 6,
                 Combinators.combine(broker, replica.array(ReplicaId[].class).ofMaxSize(5))

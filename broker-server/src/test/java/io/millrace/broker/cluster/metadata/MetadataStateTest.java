@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.metadata;
 
+import io.millrace.protocol.message.TopicSettings;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -170,7 +171,7 @@ class MetadataStateTest {
     apply(Commands.create("orders", FIRST, List.of(1, 2, 3)));
     TopicEntry before = state.topic("orders");
     TopicChanges changes =
-        TopicChanges.newBuilder().setRetentionMillis(60_000).setSegmentBytes(1 << 20).build();
+        TopicChanges.newBuilder().setSet(TopicSettings.newBuilder().setRetentionMillis(60_000).setSegmentBytes(1 << 20)).build();
     assertThat(MetadataResults.isDone(apply(Commands.alter("orders", FIRST, changes)))).isTrue();
     TopicEntry after = state.topic("orders");
     assertThat(after.settings())

@@ -1,5 +1,7 @@
 package io.millrace.broker.cluster.metadata;
 
+import java.util.List;
+import io.millrace.protocol.topic.TopicSetting;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
@@ -29,6 +31,17 @@ class TopicSettingsRulesTest {
     TopicSettingsRules.checkSettings(settings.build());
   }
 
+  private static TopicSettings created(TopicSettings given, int brokers) {
+    return TopicSetting.effective(TopicSettingsRules.withCounts(given, brokers));
+  }
+
+  /** Returns the overrides after a valid change. */
+  private static TopicSettings alter(TopicSettings overrides, TopicSettings.Builder set, String... reset) {
+    var changes = TopicChanges.newBuilder().setSet(set).addAllReset(List.of(reset)).build();
+    TopicSettingsRules.checkChanges(overrides, changes);
+    return TopicSettingsRules.changed(overrides, changes);
+  }
+
   @ParameterizedTest
   @ValueSource(strings = {"a", "orders", "Orders-2.eu_west", "_schemas", "0", "a..b", "a.", "_"})
   void allowsNames(String name) {
@@ -54,7 +67,7 @@ class TopicSettingsRulesTest {
   @Test
   void unsetSettingsTakeDefaults() {
     assertAllowed(settings());
-    TopicSettings three = TopicSettingsRules.withDefaults(settings().build(), 3);
+    TopicSettings three = created(settings().build(), 3);
     assertThat(three)
         .isEqualTo(
             settings()
@@ -62,19 +75,18 @@ class TopicSettingsRulesTest {
                 .setReplicas(3)
                 .setFsync(FsyncPolicy.FSYNC_ALWAYS)
                 .setSegmentBytes(128L << 20)
-                .setMaxRecordBytes(1 << 20)
-                .build());
-    assertThat(TopicSettingsRules.withDefaults(settings().build(), 2).getReplicas()).isEqualTo(1);
-    assertThat(TopicSettingsRules.withDefaults(settings().build(), 5).getReplicas()).isEqualTo(3);
-    assertThat(TopicSettingsRules.withDefaults(three, 1)).isEqualTo(three);
+                .setMaxRecordBytes(1 << 20).setCleanupPolicy(CleanupPolicy.CLEANUP_DELETE).setRetentionMillis(0).setRetentionBytes(0).setMaxPartitionBytes(0).setSegmentMillis(0).build());
+    assertThat(created(settings().build(), 2).getReplicas()).isEqualTo(1);
+    assertThat(created(settings().build(), 5).getReplicas()).isEqualTo(3);
+    assertThat(created(three, 1)).isEqualTo(three);
   }
 
   @Test
   void theIntervalHasADefaultOnlyWithItsPolicy() {
     TopicSettings given = settings().setFsync(FsyncPolicy.FSYNC_INTERVAL).build();
-    assertThat(TopicSettingsRules.withDefaults(given, 3).getFsyncIntervalMillis())
-        .isEqualTo(TopicSettingsRules.DEFAULT_FSYNC_INTERVAL_MILLIS);
-    assertThat(TopicSettingsRules.withDefaults(settings().build(), 3).getFsyncIntervalMillis())
+    assertThat(created(given, 3).getFsyncIntervalMillis())
+        .isEqualTo(1000);
+    assertThat(created(settings().build(), 3).getFsyncIntervalMillis())
         .isZero();
   }
 
@@ -122,34 +134,34 @@ class TopicSettingsRulesTest {
         "100 ms",
         "fsync=interval");
     assertRejected(settings().setFsyncIntervalMillis(100), "fsync=interval");
-    assertRejected(settings().setFsyncValue(17), "17", "always, interval or os");
+    assertRejected(settings().setFsyncValue(17), "17", "always or interval or os");
   }
 
   @Test
   void limitsOfAgeAndSizeHaveBounds() {
     assertAllowed(settings().setRetentionMillis(1000).setRetentionBytes(1 << 20));
-    assertRejected(settings().setRetentionMillis(999), "retention time 999 ms", "1000 to");
+    assertRejected(settings().setRetentionMillis(999), "retention-time 999 ms", "1000 to");
     assertRejected(settings().setRetentionMillis(-1), "-1");
     assertRejected(settings().setRetentionBytes((1 << 20) - 1), "1048575", "1048576 to");
-    assertRejected(settings().setSegmentMillis(999), "segment time 999 ms");
+    assertRejected(settings().setSegmentMillis(999), "segment-time 999 ms");
     assertAllowed(settings().setRetentionBytes(1 << 20).setSegmentBytes(1 << 20));
     assertRejected(
         settings().setRetentionBytes(1 << 20).setSegmentBytes((1 << 20) + 1),
-        "segment bytes 1048577",
-        "at most retention bytes 1048576");
+        "segment-bytes 1048577",
+        "at most retention-bytes 1048576");
   }
 
   @Test
   void maxPartitionBytesMustExceedRetention() {
     assertAllowed(settings().setMaxPartitionBytes(1 << 20));
-    assertRejected(settings().setMaxPartitionBytes(1000), "max partition bytes 1000", "1048576 to");
+    assertRejected(settings().setMaxPartitionBytes(1000), "max-partition-bytes 1000", "1048576 to");
     assertAllowed(settings().setMaxPartitionBytes(2 << 20).setRetentionBytes(1 << 20));
     assertRejected(
         settings().setMaxPartitionBytes(2 << 20).setRetentionBytes(2 << 20),
-        "max partition bytes 2097152",
-        "above retention bytes 2097152");
+        "max-partition-bytes 2097152",
+        "above retention-bytes 2097152");
     assertThat(
-            TopicSettingsRules.withDefaults(settings().setMaxPartitionBytes(20 << 20).build(), 3)
+            created(settings().setMaxPartitionBytes(20 << 20).build(), 3)
                 .getSegmentBytes())
         .isEqualTo(1 << 20);
   }
@@ -157,15 +169,15 @@ class TopicSettingsRulesTest {
   @Test
   void segmentsFollowTheLimitsUnlessTheyAreGiven() {
     TopicSettings capped =
-        TopicSettingsRules.withDefaults(settings().setRetentionBytes(500 << 20).build(), 3);
+        created(settings().setRetentionBytes(500 << 20).build(), 3);
     assertThat(capped.getSegmentBytes()).isEqualTo(25 << 20);
     assertThat(capped.getSegmentMillis()).isZero();
     assertThat(
-            TopicSettingsRules.withDefaults(settings().setRetentionBytes(1L << 40).build(), 3)
+            created(settings().setRetentionBytes(1L << 40).build(), 3)
                 .getSegmentBytes())
         .isEqualTo(128 << 20);
     assertThat(
-            TopicSettingsRules.withDefaults(settings().setRetentionBytes(1 << 20).build(), 3)
+            created(settings().setRetentionBytes(1 << 20).build(), 3)
                 .getSegmentBytes())
         .isEqualTo(64 << 10);
 
@@ -180,57 +192,67 @@ class TopicSettingsRulesTest {
             .setRetentionBytes(500 << 20)
             .setSegmentBytes(1 << 20)
             .build();
-    TopicSettings complete = TopicSettingsRules.withDefaults(given, 3);
+    TopicSettings complete = created(given, 3);
     assertThat(complete.getSegmentMillis()).isEqualTo(5000);
     assertThat(complete.getSegmentBytes()).isEqualTo(1 << 20);
   }
 
   private static long segmentMillisFor(long retentionMillis) {
-    return TopicSettingsRules.withDefaults(
+    return created(
             settings().setRetentionMillis(retentionMillis).build(), 3)
         .getSegmentMillis();
   }
 
-  private static TopicSettings alter(TopicSettings now, TopicChanges.Builder changes) {
-    TopicChanges complete = TopicSettingsRules.completeChanges(now, changes.build());
-    TopicSettingsRules.checkChanges(now, complete);
-    return TopicSettingsRules.changed(now, complete);
+
+  @Test
+  void temporaryChangeLeavesNoTrace() {
+    TopicSettings week = settings().setRetentionMillis(604_800_000).build();
+    TopicSettings purging = alter(week, settings().setRetentionMillis(1000));
+
+    assertThat(TopicSetting.effective(purging).getSegmentMillis()).isEqualTo(1000);
+    assertThat(alter(purging, week.toBuilder())).isEqualTo(week);
+    assertThat(alter(purging, settings(), "retention-time")).isEqualTo(settings().build());
   }
 
   @Test
-  void aNewLimitMakesSegmentsSmallerAndNothingMakesThemLarger() {
-    TopicSettings plain = TopicSettingsRules.withDefaults(settings().build(), 3);
-    TopicSettings capped = alter(plain, TopicChanges.newBuilder().setRetentionBytes(500 << 20));
-    assertThat(capped)
-        .isEqualTo(
-            plain.toBuilder().setRetentionBytes(500 << 20).setSegmentBytes(25 << 20).build());
-    TopicSettings free = alter(capped, TopicChanges.newBuilder().setRetentionBytes(0));
-    assertThat(free.getRetentionBytes()).isZero();
-    assertThat(free.getSegmentBytes()).isEqualTo(25 << 20);
+  void changeKeepsTheOtherOverrides() {
+    TopicSettings daily = settings().setSegmentMillis(86_400_000).build();
+    TopicSettings changed = alter(daily, settings().setRetentionMillis(3_600_000));
 
-    TopicSettings aged = alter(plain, TopicChanges.newBuilder().setRetentionMillis(100_000));
-    assertThat(aged.getSegmentMillis()).isEqualTo(10_000);
-    assertThat(
-            alter(aged, TopicChanges.newBuilder().setRetentionMillis(900_000)).getSegmentMillis())
-        .isEqualTo(10_000);
-    assertThat(alter(aged, TopicChanges.newBuilder().setRetentionMillis(20_000)).getSegmentMillis())
-        .isEqualTo(2000);
-    assertThat(
-            rejection(
-                    () ->
-                        TopicSettingsRules.checkChanges(
-                            plain, TopicChanges.newBuilder().setSegmentBytes(0).build()))
-                .getMessage())
-        .contains("segment bytes 0");
+    assertThat(TopicSetting.effective(changed).getSegmentMillis()).isEqualTo(86_400_000);
+  }
+
+  @Test
+  void retentionWaitsWhileThePolicyIsCompact() {
+    var compacted = settings().setCleanupPolicy(CleanupPolicy.CLEANUP_COMPACT).setRetentionMillis(5000).build();
+    TopicSettings deleting = alter(compacted, settings(), "cleanup-policy");
+
+    assertThat(TopicSetting.effective(compacted).getRetentionMillis()).isZero();
+    assertThat(TopicSetting.effective(deleting).getRetentionMillis()).isEqualTo(5000);
+  }
+
+  @Test
+  void changeCannotSetTheCountsOrForgetCompaction() {
+    TopicSettings once = settings().setPartitions(2).setReplicas(3).setEverCompacted(true).build();
+
+    assertThat(alter(once, settings().setPartitions(9).setReplicas(1))).isEqualTo(once);
+  }
+
+  @Test
+  void invalidChangesAreRejected() {
+    TopicSettings plain = settings().build();
+
+    assertThat(rejection(() -> alter(plain, settings().setSegmentBytes(0)))).hasMessageContaining("segment-bytes 0");
+    assertThat(rejection(() -> alter(plain, settings(), "segment-size"))).hasMessageContainingAll("'segment-size'", "segment-bytes");
+    assertThat(rejection(() -> alter(plain, settings().setMinDirtyRatio(Double.NaN)))).hasMessageContaining("min-dirty-ratio NaN");
   }
 
   @Test
   void enablingCompactionLaterGivesTheSameSettingsAsAtCreation() {
-    CleanupPolicy compact = CleanupPolicy.CLEANUP_COMPACT;
-    TopicSettings plain = TopicSettingsRules.withDefaults(settings().build(), 3);
-    assertThat(alter(plain, TopicChanges.newBuilder().setCleanupPolicy(compact)))
-        .isEqualTo(
-            TopicSettingsRules.withDefaults(settings().setCleanupPolicy(compact).build(), 3));
+    TopicSettings.Builder compact = settings().setCleanupPolicy(CleanupPolicy.CLEANUP_COMPACT);
+    TopicSettings plain = TopicSettingsRules.withCounts(settings().build(), 3);
+
+    assertThat(TopicSetting.effective(alter(plain, compact))).isEqualTo(created(compact.build(), 3));
   }
 
   @Test
@@ -248,7 +270,7 @@ class TopicSettingsRulesTest {
 
   @Test
   void describesDurability() {
-    TopicSettings always = TopicSettingsRules.withDefaults(settings().build(), 3);
+    TopicSettings always = created(settings().build(), 3);
     assertThat(Durability.describe(always))
         .contains("fsync=always", "2 of 3 replicas", "synced", "any power loss", "tolerated: 1");
     assertThat(

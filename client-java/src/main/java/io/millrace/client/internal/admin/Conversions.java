@@ -1,5 +1,6 @@
 package io.millrace.client.internal.admin;
 
+import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.CommittedOffset;
@@ -55,49 +56,20 @@ public final class Conversions {
     };
   }
 
-  private static io.millrace.protocol.message.CleanupPolicy toMessage(CleanupPolicy policy) {
-    return io.millrace.protocol.message.CleanupPolicy.valueOf("CLEANUP_" + policy);
-  }
 
   static TopicSettings settings(TopicSpec spec) {
-    TopicSettings.Builder settings =
-        TopicSettings.newBuilder()
-            .setPartitions(spec.partitions())
-            .setReplicas(spec.replicas())
-            .setFsyncIntervalMillis((int) spec.fsyncInterval().toMillis())
-            .setSegmentBytes(spec.segmentBytes())
-            .setMaxRecordBytes(spec.maxRecordBytes())
-            .setRetentionMillis(spec.retention().toMillis())
-            .setRetentionBytes(spec.retentionBytes())
-            .setSegmentMillis(spec.segmentAge().toMillis())
-            .setMaxPartitionBytes(spec.maxPartitionBytes())
-            .setTombstoneRetentionMillis(spec.tombstoneRetention().toMillis())
-            .setMinCompactionLagMillis(spec.minCompactionLag().toMillis())
-            .setMaxCompactionLagMillis(spec.maxCompactionLag().toMillis());
-    if (spec.cleanupPolicy() != null) {
-      settings.setCleanupPolicy(toMessage(spec.cleanupPolicy()));
-    }
-    if (spec.fsync() != null && spec.fsync() != FsyncPolicy.UNKNOWN) {
-      settings.setFsync(io.millrace.protocol.message.FsyncPolicy.valueOf("FSYNC_" + spec.fsync()));
-    }
-    return settings.build();
+    return settings(spec.settings()).setPartitions(spec.partitions()).setReplicas(spec.replicas()).build();
+  }
+
+  private static TopicSettings.Builder settings(Map<String, String> values) {
+    TopicSettings.Builder settings = TopicSettings.newBuilder();
+    values.forEach((key, value) -> TopicSetting.of(key).set(settings, value));
+    return settings;
   }
 
   static TopicChanges changes(TopicChange change) {
-    TopicChanges.Builder changes = TopicChanges.newBuilder();
+    var changes = TopicChanges.newBuilder().setSet(settings(change.settings())).addAllReset(change.reset());
     change.partitions().ifPresent(changes::setPartitions);
-    change.retention().map(Duration::toMillis).ifPresent(changes::setRetentionMillis);
-    change.retentionBytes().ifPresent(changes::setRetentionBytes);
-    change.segmentBytes().ifPresent(changes::setSegmentBytes);
-    change.segmentAge().map(Duration::toMillis).ifPresent(changes::setSegmentMillis);
-    change.maxPartitionBytes().ifPresent(changes::setMaxPartitionBytes);
-    change.cleanupPolicy().map(Conversions::toMessage).ifPresent(changes::setCleanupPolicy);
-    change
-        .tombstoneRetention()
-        .map(Duration::toMillis)
-        .ifPresent(changes::setTombstoneRetentionMillis);
-    change.minCompactionLag().map(Duration::toMillis).ifPresent(changes::setMinCompactionLagMillis);
-    change.maxCompactionLag().map(Duration::toMillis).ifPresent(changes::setMaxCompactionLagMillis);
     return changes.build();
   }
 
@@ -109,17 +81,9 @@ public final class Conversions {
         id.remaining() == 2 * Long.BYTES ? new UUID(id.getLong(), id.getLong()) : new UUID(0, 0),
         settings.getReplicas(),
         fsync(settings.getFsync()),
-        Duration.ofMillis(settings.getFsyncIntervalMillis()),
-        settings.getSegmentBytes(),
-        settings.getMaxRecordBytes(),
-        Duration.ofMillis(settings.getRetentionMillis()),
-        settings.getRetentionBytes(),
-        Duration.ofMillis(settings.getSegmentMillis()),
-        settings.getMaxPartitionBytes(),
-        cleanupPolicy(settings),
-        Duration.ofMillis(settings.getTombstoneRetentionMillis()),
-        Duration.ofMillis(settings.getMinCompactionLagMillis()),
-        Duration.ofMillis(settings.getMaxCompactionLagMillis()),
+cleanupPolicy(settings),
+Collections.unmodifiableMap(TopicSetting.toMap(settings)),
+Collections.unmodifiableSet(TopicSetting.toMap(info.getOverrides()).keySet()),
         info.getDurability(),
         info.getPendingPartitions(),
         info.getPartitionsList().stream().map(Conversions::partition).toList());

@@ -1,5 +1,6 @@
 package io.millrace.client.internal.produce;
 
+import io.millrace.protocol.batch.BatchValidator;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.DeliveryTimeoutException;
@@ -119,7 +120,7 @@ final class BatchOutcomes {
       fail(batch, new ClientClosedException("the client is closed", outcome(batch)));
       return;
     }
-    if (!isRetriable(code) && !mayHaveBecomeCompacted(batch, code)) {
+    if (!isRetriable(code) && !mayHaveOutdatedChecks(batch, code)) {
       batch.maybeStored |= maybeStored;
       if (code == ErrorCode.PRODUCER_FENCED) {
         queue.producerFenced();
@@ -178,19 +179,26 @@ final class BatchOutcomes {
   }
 
   /**
-   * Returns whether a batch may have been rejected for a missing key, because its topic has become
-   * compacted since the records were checked. Failing the batch would fail its valid records too.
-   * So it is retried until new metadata makes {@link RouteResolver} check each record again.
+   * Returns whether a batch may have been rejected because its topic has changed since the records
+   * were checked: it now needs keys, or has a lower size limit. Failing the batch would fail its
+   * valid records too. So it is retried until new metadata makes {@link RouteResolver} check each
+   * record again.
    */
-  private boolean mayHaveBecomeCompacted(ProducerBatch batch, ErrorCode code) {
-    boolean hasNeighbours = batch.hasKeylessRecord && batch.recordCount() > 1;
-    if (code != ErrorCode.INVALID_BATCH || !hasNeighbours || batch.maybeStored) {
+  private boolean mayHaveOutdatedChecks(ProducerBatch batch, ErrorCode code) {
+    boolean keyless = code == ErrorCode.INVALID_BATCH && batch.hasKeylessRecord;
+    boolean tooLarge = code == ErrorCode.RECORD_TOO_LARGE;
+    if (!(keyless || tooLarge) || batch.recordCount() == 1 || batch.maybeStored) {
       return false;
     }
     batch.invalidSinceNanos = Math.min(batch.invalidSinceNanos, Ticks.now());
+    if (!metadata.isRefreshedSince(batch.invalidSinceNanos)) {
+      return true;
+    }
     TopicView topic = metadata.view().topic(batch.queue.topic());
-    return !metadata.isRefreshedSince(batch.invalidSinceNanos)
-        || (topic != null && topic.requiresKeys());
+    return topic != null
+        && (keyless
+            ? topic.requiresKeys()
+            : batch.bytes() > topic.maxRecordBytes() + BatchValidator.OVERHEAD_BYTES);
   }
 
   /** Only a leader returns these errors, so a metadata refresh would not help. */

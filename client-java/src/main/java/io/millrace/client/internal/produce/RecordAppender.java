@@ -264,13 +264,14 @@ final class RecordAppender {
     }
   }
 
-  private static void checkSize(
+  private void checkSize(
       TopicRoute.Resolved resolved, ProducerRecord<byte[], byte[]> record, long recordBytes) {
     long limit = resolved.maxRecordBatchBytes();
     // The topic has accepted the original of a copy, perhaps compressed, so the leader decides.
     if (limit != 0
         && recordBytes + BatchHeader.SIZE > limit
         && !BatchValidator.isCopy(record.headers())) {
+      metadata.refreshSoon(); // The limit may have been raised.
       throw new RecordTooLargeException(
           "the record is %s bytes but topic '%s' accepts at most %s; send a smaller record"
               .formatted(recordBytes, record.topic(), resolved.view().maxRecordBytes()));

@@ -53,6 +53,7 @@ final class TopicRoute {
 
   private PartitionQueue[] queues = {};
   private boolean queuesRequireKeys;
+  private int queuesMaxRecordBytes;
 
   private volatile int sticky = -1;
 
@@ -108,10 +109,10 @@ final class TopicRoute {
 
   /**
    * Returns whether the batched records must be checked and routed again, because the topic has
-   * grown or its need for keys has changed. Sender thread only.
+   * grown, or its need for keys or its size limit has changed. Sender thread only.
    */
   boolean isOutdatedBy(TopicView view) {
-    return view.partitions() > queues.length || view.requiresKeys() != queuesRequireKeys;
+    return view.partitions() > queues.length || view.requiresKeys() != queuesRequireKeys || view.maxRecordBytes() != queuesMaxRecordBytes;
   }
 
   long suspendedNanos() {
@@ -164,6 +165,7 @@ final class TopicRoute {
       batchBytes = (int) Math.max(MIN_BATCH_BYTES, Math.min(batchBytes, maxBytes));
     }
     queuesRequireKeys = view.requiresKeys();
+    queuesMaxRecordBytes = view.maxRecordBytes();
     queues = new PartitionQueue[view.partitions()];
     for (int p = 0; p < queues.length; p++) {
       queues[p] =

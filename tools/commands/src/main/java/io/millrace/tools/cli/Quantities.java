@@ -92,7 +92,7 @@ public final class Quantities {
   }
 
   /** Formats a value the way a user would type it. */
-  static String text(Object value) {
+  public static String text(Object value) {
     if (!(value instanceof Duration duration)) {
       return value.toString();
     }
@@ -105,7 +105,16 @@ public final class Quantities {
     if (duration.toSecondsPart() != 0) {
       return duration.toSeconds() + "s";
     }
-    return duration.toMinutesPart() != 0 ? duration.toMinutes() + "m" : duration.toHours() + "h";
+    if (duration.toMinutesPart() != 0) {
+return duration.toMinutes() + "m";
+}
+return duration.toHoursPart() != 0 ? duration.toHours() + "h" : duration.toDays() + "d";
+  }
+
+  /** Formats a size the way a user would type it. */
+  public static String sizeText(long bytes) {
+    int power = bytes == 0 ? 0 : Math.min(3, Long.numberOfTrailingZeros(bytes) / 10);
+    return (bytes >> (10 * power)) + List.of("", "k", "m", "g").get(power);
   }
 
   /** Converts a size to bytes. */

@@ -1,5 +1,6 @@
 package io.millrace.tools.topic;
 
+import java.util.List;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicChange;
@@ -18,10 +19,7 @@ import picocli.CommandLine.Parameters;
 /** {@code millrace topic alter}. */
 @Command(
     name = "alter",
-    description = {
-      "Add partitions, or change retention and size limits. A value of 0 removes a limit.",
-      "Segment limits shrink automatically to fit the new retention."
-    })
+    description = {"Add partitions, or change settings. A value of 0 removes a limit.", "Settings that were never set keep following their default."})
 final class AlterCommand extends ClientCommand {
 
 
@@ -35,16 +33,19 @@ final class AlterCommand extends ClientCommand {
       description = "Grow the topic to N partitions. Keys keep their order for Millrace clients.")
   private Integer partitions;
 
-  @Mixin private RetentionOptions retention;
+  @Option(names = "--reset", split = ",", paramLabel = "SETTING", description = "Return a setting, such as segment-time, to its default.")
+  private List<String> reset = List.of();
+
+  @Mixin private SettingOptions settings;
 
   @Override
   protected void run() throws InterruptedException {
-    if (partitions == null && retention.isEmpty()) {
-      throw new UsageException(
-          "Nothing to change. Specify --partitions, --retention-time, --retention-bytes,"
-              + " --segment-bytes, --segment-time or --max-partition-bytes");
+    if (partitions == null && reset.isEmpty() && settings.values().isEmpty()) {
+ throw new UsageException("Nothing to change. Specify --partitions, --reset or a setting such as --retention-time");
     }
-    TopicChange.Builder change = retention.change();
+    TopicChange.Builder change = TopicChange.builder();
+ settings.values().forEach(change::set);
+ reset.forEach(change::reset);
     if (partitions != null) {
       change.partitions(partitions);
       progress().step("Changing " + topic + " to " + partitions + " partitions");

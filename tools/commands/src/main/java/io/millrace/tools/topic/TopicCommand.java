@@ -1,5 +1,6 @@
 package io.millrace.tools.topic;
 
+import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
@@ -160,8 +161,13 @@ public final class TopicCommand {
     }
   }
 
-  private static Long orNull(long limit) {
-    return limit == 0 ? null : limit;
+  /** Returns a value for the output, with null for "unlimited". */
+  private static Object typed(TopicSetting setting, String value) {
+    return switch (setting.range().type()) {
+      case MILLIS, BYTES -> setting.range().zeroIsUnlimited() && value.equals("0") ? null : Long.valueOf(value);
+      case RATIO -> Double.valueOf(value);
+      case CHOICE -> value;
+    };
   }
 
   static Map<String, Object> described(TopicDescription topic) {
@@ -169,20 +175,12 @@ public final class TopicCommand {
     fields.put("topic", topic.name());
     fields.put("id", topic.id().toString());
     fields.put("replicas", topic.replicas());
-    fields.put("fsync", Formats.of(topic.fsync()));
-    fields.put("fsyncIntervalMillis", topic.fsyncInterval().toMillis());
-    fields.put("segmentBytes", topic.segmentBytes());
-    fields.put("maxRecordBytes", topic.maxRecordBytes());
-    fields.put("retentionMillis", orNull(topic.retention().toMillis()));
-    fields.put("retentionBytes", orNull(topic.retentionBytes()));
-    fields.put("segmentMillis", orNull(topic.segmentAge().toMillis()));
-    fields.put("maxPartitionBytes", orNull(topic.maxPartitionBytes()));
-    fields.put("cleanupPolicy", CompactionOptions.format(topic.cleanupPolicy()));
-    if (topic.cleanupPolicy() != CleanupPolicy.DELETE) {
-      fields.put("tombstoneRetentionMillis", topic.tombstoneRetention().toMillis());
-      fields.put("minCompactionLagMillis", topic.minCompactionLag().toMillis());
-      fields.put("maxCompactionLagMillis", orNull(topic.maxCompactionLag().toMillis()));
+    for (TopicSetting setting : TopicSetting.values()) {
+      if (topic.settings().containsKey(setting.key())) {
+        fields.put(setting.jsonName(), typed(setting, topic.settings().get(setting.key())));
+      }
     }
+    fields.put("overridden", List.copyOf(topic.overridden()));
     fields.put("durability", topic.durability());
     fields.put("records", RetentionSummary.of(topic));
     if (topic.pendingPartitions() > 0) {
