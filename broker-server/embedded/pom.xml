@@ -289,13 +289,6 @@
           <type>test-jar</type>
           <scope>test</scope>
         </dependency>
-        <dependency>
-          <groupId>io.millrace</groupId>
-          <artifactId>millrace-cli</artifactId>
-          <version>${project.version}</version>
-          <type>test-jar</type>
-          <scope>test</scope>
-        </dependency>
       </dependencies>
     </profile>
   </profiles>

@@ -79,8 +79,7 @@ final class PartitionLayer {
             replicas,
             raft.hardState,
             environment,
-            cluster.leaders,
-            metadata);
+            cluster.leaders, metadata, cluster.registrar::isCaughtUp);
     queues =
         new QueueService(
             executors,

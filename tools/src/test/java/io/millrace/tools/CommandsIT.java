@@ -426,7 +426,6 @@ class CommandsIT {
         .contains("recordsPerSecond", "ackP50Millis", "endToEndP99Millis", "joinMillis");
     assertThat(JsonParser.parseString(Files.readString(report.resolve("results.json"))))
         .isEqualTo(rows);
-    assertThat(report.resolve("brokerCpuMicros.svg")).content().contains("200/s", "backlog");
     assertThat(cluster.succeed("topic", "list").out()).doesNotContain("bench-compare");
   }
 

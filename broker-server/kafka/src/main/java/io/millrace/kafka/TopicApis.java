@@ -133,7 +133,7 @@ record TopicApis(BrokerServices broker) {
     setCount(topic.replicationFactor(), settings::setReplicas, Errors.INVALID_REPLICATION_FACTOR);
     Map<String, String> configs = new HashMap<>();
     topic.configs().forEach(config -> configs.put(config.name(), config.value()));
-    TopicChanges changes = TopicConfigs.changes(withCounts(settings.build()), configs);
+    TopicChanges changes = TopicConfigs.changesOfNewTopic(withCounts(settings.build()), configs);
  return TopicSettingsRules.changed(settings.build(), changes);
   }
 

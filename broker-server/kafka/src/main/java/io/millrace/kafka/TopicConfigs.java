@@ -89,10 +89,10 @@ final class TopicConfigs {
   }
 
   /**
-   * Translates configs into changes to a topic with these overrides. A null value stands for the
+   * Translates configs into changes to the overrides of a new topic. A null value stands for the
    * default. That is accepted even for an unknown config, which MirrorMaker resets on every sync.
    */
-  static TopicChanges changes(TopicSettings overrides, Map<String, String> configs) {
+  static TopicChanges changesOfNewTopic(TopicSettings overrides, Map<String, String> configs) {
     TopicChanges.Builder changes = TopicChanges.newBuilder();
     configs.forEach(
         (name, value) -> {
@@ -112,6 +112,15 @@ final class TopicConfigs {
       changeFsync(changes, valueAfter(overrides, configs, FLUSH_MESSAGES), valueAfter(overrides, configs, FLUSH_MILLIS));
     }
     return changes.build();
+  }
+
+  /**
+   * Like {@link #changesOfNewTopic}, for an existing topic. If that is described with {@code
+   * flush.messages=1}, then adding {@code flush.ms} must not weaken it.
+   */
+  static TopicChanges changes(TopicSettings overrides, Map<String, String> configs) {
+    FsyncPolicy current = TopicSetting.effective(overrides).getFsync();
+    return changesOfNewTopic(overrides.toBuilder().setFsync(current).build(), configs);
   }
 
   private static void set(TopicSettings.Builder target, TopicSettings topic, String name, String value) {

@@ -140,7 +140,7 @@ public final class ProduceHandler implements RequestHandler {
     }
     // If the policy has changed meanwhile, only the weaker one is certain.
     FsyncPolicy fsync =
-        switch (Collections.max(List.of(policyBefore, partition.fsyncPolicy()))) {
+        switch (Collections.max(List.of(policyBefore, partition.fsyncPolicyAt(result.baseOffset())))) {
           case ALWAYS -> FsyncPolicy.FSYNC_ALWAYS;
           case INTERVAL -> FsyncPolicy.FSYNC_INTERVAL;
           case OS -> FsyncPolicy.FSYNC_OS;

@@ -28,7 +28,7 @@ public record AdminFile(Disk disk, Path dataDir) {
    */
   public void write(String user, char[] password, boolean reset) throws IOException {
     AlterUser command = command(user, password, reset);
-    PrivateFiles.restrict(dataDir); // An earlier release may have left it readable.
+    PrivateFiles.restrict(dataDir); // An old directory may be readable by others.
     new ChecksummedProperties(disk, path())
         .write(Map.of("command", HexFormat.of().formatHex(command.toByteArray())));
   }

@@ -162,8 +162,9 @@ public final class BrokerConfig {
           "cluster.brokers",
           ConfigKey::parseBrokers,
           config -> Collections.emptySortedMap(),
-          "Comma-separated id@host:port of the initial brokers. Used only for discovery;"
-              + " `broker format` sets the voters. Required unless the listen port is 0.");
+          "Comma-separated id@host:port of the initial brokers. Required unless the listen port is 0."
+              + " `broker format` makes them the voters; later they only serve to find the cluster."
+              + " This broker's own entry must equal `advertised`.");
 
   public static final ConfigKey<Path> CLUSTER_SECRET_FILE =
       define(

@@ -1,6 +1,6 @@
 package io.millrace.broker.log;
 
-/** Determines when appended entries are fsynced. */
+/** Determines when appended entries are fsynced. The strongest policy comes first. */
 public enum FsyncPolicy {
   /** Before the append returns. */
   ALWAYS,

@@ -170,7 +170,7 @@ final class LogReader {
       }
       return null;
     } catch (InvalidBatchException e) {
-      // Older releases stored records unvalidated. Point at the batch and let the client report it.
+      // An old log may hold unvalidated records. Point at the batch and let the client report it.
       return new OffsetAndTimestamp(
           Math.max(BatchHeader.baseOffset(batch, 0), fromOffset),
           BatchHeader.maxTimestamp(batch, 0));

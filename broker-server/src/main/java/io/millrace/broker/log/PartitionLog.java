@@ -43,6 +43,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
   private final LogPrefix prefix;
   private final RecoveryReport recovery;
   private final AtomicLong fsyncUpTo = new AtomicLong();
+  private volatile long strengthenedAtOffset;
   private volatile LongConsumer appendListener = baseOffset -> {};
 
   private PartitionLog(LogState state, RecoveryHint hint) throws IOException {
@@ -115,7 +116,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
           throw state.appendFailed(e);
         }
         appendListener.accept(baseOffset);
-        if (state.config.fsync() == FsyncPolicy.ALWAYS || firstIndex <= fsyncUpTo.get()) {
+        if (syncsOnAppend(firstIndex)) {
           syncer.sync();
         }
       }
@@ -138,6 +139,9 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
    * same time.
    */
   public void setFsync(FsyncPolicy policy, int intervalMillis) {
+    if (policy.compareTo(state.config.fsync()) < 0) {
+      strengthenedAtOffset = logEndOffset();
+    }
     state.config = state.config.withFsync(policy, intervalMillis);
   }
 
@@ -148,6 +152,17 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
    */
   public void requireFsyncUpTo(long index) {
     fsyncUpTo.accumulateAndGet(index, Math::max);
+  }
+
+  /** Returns whether an append that begins at this index waits for its fsync. */
+  public boolean syncsOnAppend(long index) {
+    return state.config.fsync() == FsyncPolicy.ALWAYS || index <= fsyncUpTo.get();
+  }
+
+  /** Returns a policy that the record at an offset has at least been stored with. */
+  public FsyncPolicy fsyncPolicyAt(long offset) {
+    FsyncPolicy current = state.config.fsync();
+    return offset < strengthenedAtOffset ? FsyncPolicy.OS : current;
   }
 
   /** Makes all appended entries durable, regardless of the fsync policy. */

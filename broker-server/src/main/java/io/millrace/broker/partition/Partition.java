@@ -667,6 +667,11 @@ public final class Partition implements ReplicaStateMachine {
     return log.config().fsync();
   }
 
+  /** Returns the policy to report for a stored record, which may be older than the current one. */
+  public FsyncPolicy fsyncPolicyAt(long offset) {
+    return log.fsyncPolicyAt(offset);
+  }
+
   /** Returns true if this leader cannot commit its proposals because too many disks are full. */
   public boolean isBlockedByFullDisks() {
     return leaderTerm != 0 && sequencer.inFlightEntries() > 0 && !raft.votersLowOnSpace().isEmpty();

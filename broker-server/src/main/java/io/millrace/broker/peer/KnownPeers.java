@@ -45,7 +45,7 @@ public final class KnownPeers implements PeerNetwork.PeerCheck {
     Map<String, String> values = file.exists() ? directory.read(file) : Map.of();
     for (var entry : values.entrySet()) {
       if (!entry.getKey().endsWith(INDEX_SUFFIX)) {
-        // Older versions stored no index.
+        // An old file has no index.
         long index = Long.parseLong(values.getOrDefault(entry.getKey() + INDEX_SUFFIX, "0"));
         update(Integer.parseInt(entry.getKey()), entry.getValue(), index);
       }

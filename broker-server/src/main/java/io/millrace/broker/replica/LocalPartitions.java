@@ -1,5 +1,7 @@
 package io.millrace.broker.replica;
 
+import io.millrace.broker.cluster.metadata.MetadataState;
+import java.util.function.Predicate;
 import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.LocalReplicas;
@@ -60,11 +62,15 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   private final PartitionEnvironment environment;
   private final LeaderDirectory leaders;
   private final MetadataService metadata;
+  private final Predicate<MetadataState> caughtUp;
   private final Map<RaftGroupId, Partition> serving = new ConcurrentHashMap<>();
   private final Map<String, ReplicaId> started = new ConcurrentHashMap<>();
   private final Map<String, String> topicNames = new ConcurrentHashMap<>();
   private volatile Consumer<String> changed = group -> {};
 
+  /**
+   * @param caughtUp whether a state includes everything committed before this broker started
+   */
   public LocalPartitions(
       BrokerExecutors executors,
       String clusterId,
@@ -73,7 +79,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
       HardStateStore hardState,
       PartitionEnvironment environment,
       LeaderDirectory leaders,
-      MetadataService metadata) {
+      MetadataService metadata, Predicate<MetadataState> caughtUp) {
+    this.caughtUp = caughtUp;
     this.executors = executors;
     this.brokerId = executors.brokerId();
     this.clusterId = clusterId;
@@ -218,8 +225,14 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
             new RaftGroupId(id.topicId(), id.partition()),
             (group, log) -> {
               var partition = new Partition(partitionId, settings, environment, group, log);
-              TopicEntry current = metadata.state().topic(id.topicId());
-              applyLimits(partition, current == null ? topic : current.settings());
+MetadataState state = metadata.state();
+TopicEntry current = state.topic(id.topicId());
+TopicSettings latest = current == null ? topic : current.settings();
+applyLimits(partition, latest);
+// An old checkpoint may have a weaker policy than the topic has by now.
+if (!caughtUp.test(state) || logConfig(latest).fsync() == FsyncPolicy.ALWAYS) {
+  log.setFsync(FsyncPolicy.ALWAYS, 0);
+}
               return partition;
             },
             leaders,
@@ -269,7 +282,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     return new LogConfig(
         policy,
         settings.getFsyncIntervalMillis(),
-        settings.getSegmentBytes(),
+        TopicSettingsRules.rollBytes(settings),
         TopicSettingsRules.rollMillis(settings));
   }
 

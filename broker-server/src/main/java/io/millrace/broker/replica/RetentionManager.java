@@ -133,8 +133,15 @@ public final class RetentionManager implements AutoCloseable {
     metadataChanged.set(false);
     MetadataState previous = applied;
     applied = metadata.state();
+    if (!caughtUp.test(applied)) {
+      return;
+    }
+    if (previous == null || !caughtUp.test(previous)) {
+      checkAll();
+      return;
+    }
     for (TopicEntry topic : applied.topics()) {
-      TopicEntry before = previous == null ? null : previous.topic(topic.id());
+      TopicEntry before = previous.topic(topic.id());
       if (before != null && !before.overrides().equals(topic.overrides())) {
         for (int partition = 0; partition < topic.partitions().size(); partition++) {
           check(ReplicaId.groupName(topic.id(), partition));
@@ -230,7 +237,6 @@ public final class RetentionManager implements AutoCloseable {
     partition.reclaimProducerMemory();
     boolean settingsAreCurrent = caughtUp.test(state);
     if (settingsAreCurrent) {
-      replicas.setFsync(replica, LocalPartitions.logConfig(settings));
       partition.applyRetention(
           new RetentionPolicy(settings.getRetentionMillis(), settings.getRetentionBytes()));
     }
@@ -242,6 +248,10 @@ public final class RetentionManager implements AutoCloseable {
             () -> wake(group));
     if (dueMillis < checkMillis) {
       scheduleCheck(due, group, dueMillis);
+    }
+    // This comes last, because it writes to the disk, which the deletions may have to free first.
+    if (settingsAreCurrent) {
+      replicas.setFsync(replica, LocalPartitions.logConfig(settings));
     }
   }
 
@@ -255,7 +265,7 @@ public final class RetentionManager implements AutoCloseable {
       log.prefix().segmentLimits(TopicSetting.SEGMENT_BYTES.range().max(), 0);
     } else {
       log.prefix()
-          .segmentLimits(settings.getSegmentBytes(), TopicSettingsRules.rollMillis(settings));
+          .segmentLimits(TopicSettingsRules.rollBytes(settings), TopicSettingsRules.rollMillis(settings));
     }
   }
 

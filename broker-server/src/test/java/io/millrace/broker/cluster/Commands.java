@@ -35,7 +35,7 @@ public final class Commands {
 
   public static MetadataCommand create(String name, UUID id, List<List<Integer>> partitions) {
     TopicSettings settings =
-        TopicSettingsRules.withDefaults(
+        TopicSettingsRules.withCounts(
             TopicSettings.newBuilder()
                 .setPartitions(partitions.size())
                 .setReplicas(partitions.isEmpty() ? 1 : partitions.get(0).size())

@@ -68,6 +68,30 @@ class PartitionLogFailureTest {
   }
 
   @Test
+  void requiredFsyncOverridesThePolicyUpToItsIndex() throws IOException {
+    PartitionLog log = open(FsyncPolicy.OS, false);
+    log.requireFsyncUpTo(2);
+
+    log.append(entries(1, 2));
+    log.append(entries(3, 1));
+
+    assertThat(log.recoveryPoint().index()).isEqualTo(2);
+  }
+
+  @Test
+  void strongerPolicyIsNotClaimedForEarlierRecords() throws IOException {
+    PartitionLog log = open(FsyncPolicy.OS, false);
+    log.append(entries(1, 1));
+
+    log.setFsync(FsyncPolicy.ALWAYS, 0);
+    log.append(entries(2, 1));
+
+    assertThat(log.fsyncPolicyAt(0)).isEqualTo(FsyncPolicy.OS);
+    assertThat(log.fsyncPolicyAt(1)).isEqualTo(FsyncPolicy.ALWAYS);
+    assertThat(log.recoveryPoint().index()).isEqualTo(2);
+  }
+
+  @Test
   void failedFsyncMakesLogReadOnlyWithoutRetry() throws IOException {
     PartitionLog log = open(FsyncPolicy.ALWAYS, false);
     log.append(entries(1, 3));

@@ -1,5 +1,6 @@
 package io.millrace.tools;
 
+import java.util.Comparator;
 import io.millrace.tools.cli.CommandModule;
 import io.millrace.tools.cli.BaseCommand;
 import java.util.ServiceLoader;
@@ -132,12 +133,18 @@ public final class MillraceCommand {
     MODULES.forEach(module -> all.addAll(module.commands()));
     String name = args.length == 0 ? "" : args[0];
     for (Class<?> type : all) {
-      if (type.getAnnotation(Command.class).name().equals(name)) {
+      if (nameOf(type).equals(name)) {
         return List.of(type);
       }
     }
+    // The help begins with the command that a new user needs.
+    all.sort(Comparator.comparing(type -> !nameOf(type).equals("quickstart")));
     all.add(Completion.class); // It describes the whole tree, so it never runs alone.
     return all;
+  }
+
+  private static String nameOf(Class<?> command) {
+    return command.getAnnotation(Command.class).name();
   }
 
   /**

@@ -92,9 +92,9 @@ public final class TopicSettingsRules {
     if (maxBytes != 0 && retention >= maxBytes) {
       throw invalid("max-partition-bytes %d must be above retention-bytes %d", maxBytes, retention);
     }
-    if (retention != 0 && topic.getSegmentBytes() > retention) {
+    if (retention != 0 && given.getSegmentBytes() > retention) {
       throw invalid(
-          "segment-bytes %d must be at most retention-bytes %d; lower it, or reset it to its default",
+          "segment-bytes %d must be at most retention-bytes %d",
           topic.getSegmentBytes(), retention);
     }
     long minLag = topic.getMinCompactionLagMillis();
@@ -167,6 +167,11 @@ public final class TopicSettingsRules {
   /** Returns the age at which segments roll, or 0 for never. Only closed ones can be compacted. */
   public static long rollMillis(TopicSettings settings) {
     return SegmentDefaults.smallerLimit(settings.getSegmentMillis(), settings.getMaxCompactionLagMillis());
+  }
+
+  /** Returns the size at which segments roll. A larger one than the retention size defeats that. */
+  public static long rollBytes(TopicSettings settings) {
+    return SegmentDefaults.smallerLimit(settings.getSegmentBytes(), settings.getRetentionBytes());
   }
 
 

@@ -36,18 +36,6 @@ public record SegmentReport(
     RecoveryPointSlot recoveryPoint,
     String indexProblem) {
 
-  /** Returns the number of valid entries. */
-  public long batches() {
-    return valid.stream().mapToLong(range -> range.nextIndex() - range.firstIndex()).sum();
-  }
 
-  /** Returns the number of offsets in valid entries. */
-  public long records() {
-    return valid.stream().mapToLong(range -> range.nextOffset() - range.firstOffset()).sum();
-  }
 
-  /** Returns whether the only problem is an incomplete batch at the end of the file. */
-  public boolean hasTornTail() {
-    return corrupt.size() == 1 && corrupt.get(0).incomplete();
-  }
 }

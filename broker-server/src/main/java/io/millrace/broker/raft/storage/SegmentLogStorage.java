@@ -188,7 +188,7 @@ public final class SegmentLogStorage implements LogStorage {
         configurations.add(ConfigurationHistory.at(entry));
       }
     }
-    if (log.config().fsync() == FsyncPolicy.ALWAYS) {
+    if (log.syncsOnAppend(log.lastIndex() + 1)) {
       RaftPools.beforeBlocking();
     }
     try {

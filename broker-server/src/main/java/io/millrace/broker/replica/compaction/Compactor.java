@@ -203,7 +203,7 @@ final class Compactor {
         }
       }
     } catch (InvalidBatchException e) {
-      // Older releases stored records unvalidated.
+      // An old log may hold unvalidated records.
       throw new IOException(
           "cannot decode a batch; remove it with `topic delete-records --before "
               + BatchHeader.nextOffset(batch, 0)

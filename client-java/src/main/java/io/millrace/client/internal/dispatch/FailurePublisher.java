@@ -25,7 +25,8 @@ import java.util.function.Function;
 
 /**
  * Writes copies of failed records to dead-letter topics. A missing topic is created with the
- * partitions, replicas and fsync policy of the original topic. Copies are partitioned by key.
+ * partitions and replicas of the original topic. It always fsyncs, because the original may
+ * change to that policy later. Copies are partitioned by key.
  *
  * <p>Thread-safe. The producer is created on first use.
  */
@@ -112,15 +113,7 @@ public final class FailurePublisher {
 
   /** Returns the settings of a topic that holds copies of the records of {@code origin}. */
   private static TopicSpec specLike(TopicDescription origin, String topic) {
-    TopicSpec.Builder spec =
-        TopicSpec.builder(topic)
-            .partitions(origin.partitions().size())
-            .replicas(origin.replicas())
-            .fsync(origin.fsync())
-            .maxRecordBytes(MAX_RECORD_BYTES);
-    return origin.fsync() == FsyncPolicy.INTERVAL
-        ? spec.fsyncInterval(origin.fsyncInterval()).build()
-        : spec.build();
+    return TopicSpec.builder(topic).partitions(origin.partitions().size()).replicas(origin.replicas()).maxRecordBytes(MAX_RECORD_BYTES).build();
   }
 
   private static boolean hasCode(Throwable error, ErrorCode code) {

@@ -32,6 +32,9 @@ final class BatchOutcomes {
 
   private static final Logger LOG = LoggerFactory.getLogger(BatchOutcomes.class);
 
+  /** How long the broker that answers a metadata request may be behind a partition leader. */
+  private static final long METADATA_LAG_NANOS = TimeUnit.SECONDS.toNanos(5);
+
   /** Number of retries without backoff after a leader change or a sequence gap. */
   private static final int QUICK_RETRIES = 2;
 
@@ -191,7 +194,8 @@ final class BatchOutcomes {
       return false;
     }
     batch.invalidSinceNanos = Math.min(batch.invalidSinceNanos, Ticks.now());
-    if (!metadata.isRefreshedSince(batch.invalidSinceNanos)) {
+    boolean brokersMayDisagree = tooLarge && Ticks.now() - batch.invalidSinceNanos < METADATA_LAG_NANOS;
+    if (brokersMayDisagree || !metadata.isRefreshedSince(batch.invalidSinceNanos)) {
       return true;
     }
     TopicView topic = metadata.view().topic(batch.queue.topic());

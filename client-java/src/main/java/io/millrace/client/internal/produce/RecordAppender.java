@@ -266,16 +266,20 @@ final class RecordAppender {
 
   private void checkSize(
       TopicRoute.Resolved resolved, ProducerRecord<byte[], byte[]> record, long recordBytes) {
-    long limit = resolved.maxRecordBatchBytes();
     // The topic has accepted the original of a copy, perhaps compressed, so the leader decides.
-    if (limit != 0
-        && recordBytes + BatchHeader.SIZE > limit
+    if (isTooLarge(recordBytes, resolved.view())
+        && isTooLarge(recordBytes, leaders(resolved))
         && !BatchValidator.isCopy(record.headers())) {
       metadata.refreshSoon(); // The limit may have been raised.
       throw new RecordTooLargeException(
           "the record is %s bytes but topic '%s' accepts at most %s; send a smaller record"
-              .formatted(recordBytes, record.topic(), resolved.view().maxRecordBytes()));
+              .formatted(recordBytes, record.topic(), leaders(resolved).maxRecordBytes()));
     }
+  }
+
+  private static boolean isTooLarge(long recordBytes, TopicView topic) {
+    long limit = topic.maxRecordBytes();
+    return limit != 0 && recordBytes + BatchHeader.SIZE > limit + BatchValidator.OVERHEAD_BYTES;
   }
 
   private BufferFullException bufferFull() {

@@ -27,15 +27,7 @@ final class TopicRoute {
   private static final int MIN_BATCH_BYTES = 256;
 
   /** The topic's metadata at the time it was resolved, and a queue for each partition. */
-  record Resolved(TopicView view, PartitionQueue[] queues) {
-
-    /** Returns the size limit of a batch with a single record, or 0 if there is none. */
-    long maxRecordBatchBytes() {
-      return view.maxRecordBytes() == 0
-          ? 0
-          : (long) view.maxRecordBytes() + BatchValidator.OVERHEAD_BYTES;
-    }
-  }
+  record Resolved(TopicView view, PartitionQueue[] queues) {}
 
   record Waiting(
       ProducerRecord<byte[], byte[]> record,
@@ -109,10 +101,10 @@ final class TopicRoute {
 
   /**
    * Returns whether the batched records must be checked and routed again, because the topic has
-   * grown, or its need for keys or its size limit has changed. Sender thread only.
+   * grown, its need for keys has changed, or its size limit has fallen. Sender thread only.
    */
   boolean isOutdatedBy(TopicView view) {
-    return view.partitions() > queues.length || view.requiresKeys() != queuesRequireKeys || view.maxRecordBytes() != queuesMaxRecordBytes;
+    return view.partitions() > queues.length || view.requiresKeys() != queuesRequireKeys || view.maxRecordBytes() < queuesMaxRecordBytes;
   }
 
   long suspendedNanos() {

@@ -37,7 +37,7 @@ public final class Output {
     }
 
     public static Rows of(String... columns) {
-      return Rows.of(columns);
+      return new Rows(List.of(columns));
     }
 
     /** Builds a table from maps that have the same keys in the same order. */

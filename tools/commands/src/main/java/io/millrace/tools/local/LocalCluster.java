@@ -361,7 +361,7 @@ public final class LocalCluster {
     if (file.secure()) {
       return new LocalSecurity(home, file).brokerSettings(member);
     }
-    // Only a cluster from an earlier release can be insecure beyond loopback.
+    // Only an old cluster directory can be insecure beyond loopback.
     return member.host().equals(DEFAULT_HOST) ? "" : "auth.allow.anonymous.remote=true";
   }
 

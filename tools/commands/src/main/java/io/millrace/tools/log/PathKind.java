@@ -13,7 +13,7 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.List;
 
-/** The kinds of path that the log commands accept. */
+/** The kinds of path that {@code log dump} accepts. */
 enum PathKind {
   SEGMENT,
   COMPACTED,

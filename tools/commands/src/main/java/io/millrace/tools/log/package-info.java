@@ -1,8 +1,7 @@
 /**
- * {@code millrace log dump} and {@code log verify}, which read a broker's files directly. They open
- * files read-only, so the broker may be running.
+ * {@code millrace log dump}, which reads a broker's files directly. It opens them read-only, so the
+ * broker may be running.
  *
- * <p>Start with {@code DumpCommand} and {@code VerifyCommand}. {@code BatchAnnotator} explains a
- * batch byte by byte, and {@code StorageVerifier} holds the checks.
+ * <p>Start with {@code DumpCommand}. {@code BatchAnnotator} explains a batch byte by byte.
  */
 package io.millrace.tools.log;

@@ -16,7 +16,7 @@ import org.junit.jupiter.api.io.TempDir;
  * -Dmillrace.write.reference=true}.
  */
 class AnnotatedExampleTest {
-  private static final Path PAGE = Path.of("..", "docs", "inside", "reading-files.md");
+  private static final Path PAGE = Path.of("../../docs/guides/reading-files.md");
   private static final Pattern EXAMPLE =
       Pattern.compile("```\n(\\S+\\.log  \\d+ bytes\n.*?)```", Pattern.DOTALL);
 

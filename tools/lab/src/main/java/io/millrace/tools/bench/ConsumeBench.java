@@ -61,7 +61,7 @@ final class ConsumeBench extends ThroughputBench {
             polled.forEach(record -> action.accept(record.value()));
             return polled.size();
           };
-      Trial.Phase measured = readAfterWarmUp(receiver, count);
+      Trial.Phase measured = readAfterWarmUp(count, part -> trial.read(receiver, part, requestTimeout()));
       output().fields(fields("consume", target, measured, measured.latencyMicros()));
     }
   }

@@ -70,11 +70,11 @@ final class Contender implements AutoCloseable {
   private Map<Metric, Double> readBacklog() {
     Stopwatch joining = Stopwatch.start();
     try (Driver.Receiver receiver = driver.receiver(topic, uniqueName())) {
-      long first = trial.read(receiver, 1).records();
+      long first = trial.read(receiver, 1, config.deliveryTimeout()).records();
       double joinMillis = joining.nanos() / 1e6;
       CpuMeter.Sample start = meter.sample();
       long wanted = Math.max(1, (long) (trial.acked() * MEASURED_BACKLOG) - first);
-      Map<Metric, Double> metrics = meter.since(start, trial.read(receiver, wanted).records());
+      Map<Metric, Double> metrics = meter.since(start, trial.read(receiver, wanted, config.deliveryTimeout()).records());
       metrics.put(Metric.JOIN, joinMillis);
       return metrics;
     }

@@ -1,5 +1,7 @@
 package io.millrace.tools.bench;
 
+import io.millrace.tools.cli.Stopwatch;
+import org.HdrHistogram.Recorder;
 import java.util.function.Consumer;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
@@ -31,21 +33,22 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /**
- * {@code millrace bench queue}. One consumer polls and acknowledges each record. Its credit returns
- * only with the acks, so it cannot get ahead of them by more than the prefetch.
+ * {@code millrace bench queue}. One consumer polls and acknowledges each record. A record counts when
+ * its ack is confirmed.
  */
 @Command(
     name = "queue",
     description = {
       "Measure how fast one consumer drains a queue, acknowledging each record.",
       "Uses a temporary topic whose name starts with TOPIC, with one partition by default. Latency"
-          + " is that of the poll, or with --lone from the send to the consumer."
+          + " is from the ack to its confirmation, or with --lone from the send to the consumer."
     })
 final class QueueBench extends ThroughputBench {
   private static final int REPLICAS = 3;
 
 
   private final Outcomes acks = new Outcomes();
+  private final Recorder ackMicros = new Recorder(3);
 
   @Mixin private TopicSettingsOptions settings;
 
@@ -122,27 +125,34 @@ final class QueueBench extends ThroughputBench {
         Trial trial = newTrial(config)) {
       Driver.Receiver receiver = (timeout, action) -> acknowledge(consumer.poll(timeout), action);
       trial.startSending(sender(config), new Trial.Load((int) size, ordered ? keys : 0));
-      Trial.Phase measured;
       if (lone) {
         trial.consumeInBackground(() -> receiver);
         trial.sendOneByOne(warmUpRecords(records));
-        measured = trial.sendOneByOne(records - trial.acked());
-      } else {
-        trial.send(records, NO_TIME_LIMIT, 0);
-        measured = readAfterWarmUp(receiver, records);
+        return trial.sendOneByOne(records - trial.acked());
       }
-      acks.awaitAll(requestTimeout());
-      if (acks.failed() > 0) {
-        throw new CommandException("the run is not valid: %s", acks.failures().get(0).text());
-      }
-      return measured;
+      trial.send(records, NO_TIME_LIMIT, 0);
+      return readAfterWarmUp(records, part -> drain(trial, receiver, part));
     }
+  }
+
+  private Trial.Phase drain(Trial trial, Driver.Receiver receiver, long count) throws InterruptedException {
+    Stopwatch elapsed = Stopwatch.start();
+    Trial.Phase read = trial.read(receiver, count, requestTimeout());
+    if (!Waits.until(requestTimeout(), 1, () -> acks.inFlight() == 0) || acks.failed() > 0) {
+      throw new CommandException("the run is not valid: %,d acks are unconfirmed, and these failed: %s", acks.inFlight(), acks.failures());
+    }
+    return new Trial.Phase(read.records(), read.bytes(), elapsed.nanos(), ackMicros.getIntervalHistogram(), read.endToEndMicros());
   }
 
   private int acknowledge(List<QueueRecord<byte[], byte[]>> polled, Consumer<byte[]> action) {
     for (QueueRecord<byte[], byte[]> record : polled) {
       action.accept(record.value());
-      acks.track(record.ack(), (done, error) -> {});
+      Stopwatch waiting = Stopwatch.start();
+      if (lone) {
+        record.ack().join(); // Otherwise the next record would wait for the fsync of this ack.
+      } else {
+        acks.track(record.ack(), (done, error) -> ackMicros.recordValue(waiting.nanos() / 1_000));
+      }
     }
     return polled.size();
   }

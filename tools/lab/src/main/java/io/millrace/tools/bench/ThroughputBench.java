@@ -65,14 +65,19 @@ abstract class ThroughputBench extends ClientCommand {
     return (long) (records * warmUp);
   }
 
+  /** Runs a phase that reads at least this many records. */
+  interface Reading {
+    Trial.Phase read(long records) throws InterruptedException;
+  }
+
   /** Reads the records, and returns the phase after the warm-up. */
-  final Trial.Phase readAfterWarmUp(Driver.Receiver receiver, long records) {
-    Trial.Phase first = trial.read(receiver, warmUpRecords(records));
+  final Trial.Phase readAfterWarmUp(long records, Reading reading) throws InterruptedException {
+    Trial.Phase first = reading.read(warmUpRecords(records));
     if (first.records() >= records) {
       progress.step("the first polls returned every record, so the result includes the warm-up");
       return first;
     }
-    return trial.read(receiver, records - first.records());
+    return reading.read(records - first.records());
   }
 
   /** Returns the fields that all of these benchmarks print. */

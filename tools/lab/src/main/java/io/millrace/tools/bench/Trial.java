@@ -136,8 +136,8 @@ final class Trial implements AutoCloseable {
     return endPhase(records, records * load.valueBytes(), elapsed);
   }
 
-  /** Reads whole polls until they have returned at least this many records. */
-  Phase read(Driver.Receiver receiver, long minRecords) {
+  /** Reads whole polls until they have returned this many records. Fails if none comes in time. */
+  Phase read(Driver.Receiver receiver, long minRecords, Duration maxIdle) {
     Stopwatch elapsed = Stopwatch.start();
     Stopwatch idle = elapsed;
     long records = 0;
@@ -151,8 +151,8 @@ final class Trial implements AutoCloseable {
         received.addAndGet(polled);
         records += polled;
         idle = Stopwatch.start();
-      } else if (idle.hasElapsed(config.deliveryTimeout())) {
-        throw timedOut(minRecords - records);
+      } else if (idle.hasElapsed(maxIdle)) {
+        throw timedOut(minRecords - records, maxIdle);
       }
     }
     return endPhase(records, readBytes, elapsed);
@@ -206,7 +206,7 @@ final class Trial implements AutoCloseable {
   private void awaitInFlight(long maxRecords) throws InterruptedException {
     if (inFlight() > maxRecords
         && !Waits.until(config.deliveryTimeout(), 1, () -> inFlight() <= maxRecords)) {
-      throw timedOut(inFlight());
+      throw timedOut(inFlight(), config.deliveryTimeout());
     }
   }
 
@@ -225,10 +225,10 @@ final class Trial implements AutoCloseable {
     return sent - Math.min(acked.get(), received.get());
   }
 
-  private CommandException timedOut(long records) {
+  private CommandException timedOut(long records, Duration limit) {
     return new CommandException(
         "%s did not deliver %,d records within %s; check the cluster",
-        system, records, Formats.duration(config.deliveryTimeout()));
+        system, records, Formats.duration(limit));
   }
 
   @Override

@@ -68,7 +68,7 @@ class TrialTest {
           return 2;
         };
 
-    Trial.Phase phase = trial.read(receiver, 3);
+    Trial.Phase phase = trial.read(receiver, 3, ThroughputBench.NO_TIME_LIMIT);
 
     assertThat(phase.records()).isEqualTo(4);
     assertThat(phase.bytes()).isEqualTo(20);
