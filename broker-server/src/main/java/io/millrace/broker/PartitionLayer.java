@@ -79,7 +79,9 @@ final class PartitionLayer {
             replicas,
             raft.hardState,
             environment,
-            cluster.leaders, metadata, cluster.registrar::isCaughtUp);
+            cluster.leaders,
+            metadata,
+            cluster.registrar::isCaughtUp);
     queues =
         new QueueService(
             executors,

@@ -35,8 +35,6 @@ import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.CreateTopicRequest;
 import io.millrace.protocol.message.MetadataRequest;
-import io.millrace.protocol.message.MetadataResponse;
-import io.millrace.protocol.message.TopicInfo;
 import io.millrace.protocol.message.TopicSettings;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -333,7 +331,6 @@ class ClientTest {
       assertThat(described.brokers())
           .extracting(ClusterDescription.Broker::id)
           .containsExactly(1, 2, 3);
-      assertThat(get(ClusterOperations.of(admin).brokerStatus(2)).getBrokerId()).isEqualTo(2);
       get(client.producer().send(to("orders", 3, "x")));
       TopicPartition tp = new TopicPartition("orders", 3);
       assertThat(get(admin.listOffsets(List.of(tp), OffsetSpec.latest())).get(tp).offset())
@@ -344,7 +341,6 @@ class ClientTest {
       assertThat(get(admin.listTopics())).containsExactly("t");
     }
   }
-
 
   @Test
   void topicSettingsReachTheBroker() {

@@ -132,7 +132,8 @@ class ErrorCodeTest {
                         c.retriable() ? "yes" : "no",
                         c.advice()))
             .collect(Collectors.joining("\n"));
-    assertThat(Files.readString(Path.of("..", "docs", "reference", "errors.md"))).contains(expected);
+    assertThat(Files.readString(Path.of("..", "docs", "reference", "errors.md")))
+        .contains(expected);
   }
 
   @Test

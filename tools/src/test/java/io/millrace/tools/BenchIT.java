@@ -42,8 +42,7 @@ class BenchIT {
     assertThat(run.getAsJsonArray("violations")).isEmpty();
     assertThat(run.get("acked").getAsLong()).isPositive();
     assertThat(run.get("readBack").getAsLong())
-        .isEqualTo(
-            run.get("acked").getAsLong() + run.get("unknownStored").getAsLong());
+        .isEqualTo(run.get("acked").getAsLong() + run.get("unknownStored").getAsLong());
     assertThat(run.get("gapMillis").getAsDouble()).isPositive();
     assertThat(run.get("beforeMillis").getAsDouble()).isNotNegative();
     assertThat(json.getAsJsonArray("summary").get(0).getAsJsonObject().get("median").getAsDouble())

@@ -120,7 +120,6 @@ class ArchitectureTest {
         .check(MAIN);
   }
 
-
   @Test
   void publicApiExposesNoInternalTypes() {
     List<String> leaks = new ArrayList<>();

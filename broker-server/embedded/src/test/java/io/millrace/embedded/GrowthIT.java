@@ -10,11 +10,11 @@ import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.Ordering;
-import io.millrace.inspect.ClusterOperations;
-import io.millrace.inspect.GroupDiagnosis;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.common.TopicPartition;
+import io.millrace.inspect.ClusterOperations;
+import io.millrace.inspect.GroupView;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -156,8 +156,8 @@ class GrowthIT extends ConsumerGroupFixture {
 
   private List<String> why() {
     var details = ClusterOperations.of(client.admin()).describeGroup(group).join();
-    var diagnosis = new GroupDiagnosis(client, details, Duration.ZERO);
-    return details.partitions().stream().flatMap(each -> diagnosis.reasons(each).stream()).toList();
+    var view = GroupView.of(client, details, Duration.ZERO);
+    return view.partitions().stream().flatMap(each -> each.reasons().stream()).toList();
   }
 
   private void produceWhileGrowing(int... counts) throws Exception {

@@ -130,13 +130,31 @@ class KafkaAdminIT {
     alter(OpType.SET, "retention.ms", "50000").get();
     alter(OpType.APPEND, "cleanup.policy", "compact").get();
     alter(OpType.SET, "flush.ms", "1000").get(); // Every batch is fsynced already.
-    assertThat(overrides("altered")).isEqualTo(Map.of("cleanup.policy", "compact,delete", "retention.ms", "50000", "flush.messages", "1"));
+    assertThat(overrides("altered"))
+        .isEqualTo(
+            Map.of(
+                "cleanup.policy",
+                "compact,delete",
+                "retention.ms",
+                "50000",
+                "flush.messages",
+                "1"));
 
     alter(OpType.SUBTRACT, "cleanup.policy", "delete").get();
     alter(OpType.DELETE, "preallocate", null).get();
     alter(OpType.SET, "min.cleanable.dirty.ratio", "0").get();
     alter(OpType.SET, "flush.messages", "" + Long.MAX_VALUE).get();
-    assertThat(overrides("altered")).isEqualTo(Map.of("cleanup.policy", "compact", "retention.ms", "50000", "min.cleanable.dirty.ratio", "0.0", "flush.messages", "" + Long.MAX_VALUE));
+    assertThat(overrides("altered"))
+        .isEqualTo(
+            Map.of(
+                "cleanup.policy",
+                "compact",
+                "retention.ms",
+                "50000",
+                "min.cleanable.dirty.ratio",
+                "0.0",
+                "flush.messages",
+                "" + Long.MAX_VALUE));
   }
 
   @ParameterizedTest

@@ -2,8 +2,6 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.google.gson.JsonObject;
-import com.google.gson.JsonParser;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
@@ -85,7 +83,7 @@ class LiveLogIT {
               // After the restart, the broker truncates entries that the new leaders lack.
               cluster.kill(id);
               dumpsToTheEnd(terminal, cluster.dataDirectory(id));
- cluster.start(id);
+              cluster.start(id);
             }
             dumpsToTheEnd(terminal, cluster.dataDirectory(id));
             long looked = before;
@@ -133,7 +131,6 @@ class LiveLogIT {
         .mapToLong(ReplicaStatus::getLogEndOffset)
         .sum();
   }
-
 
   private static void dumpsToTheEnd(TestTerminal terminal, Path data) {
     TestTerminal.Finished dump = terminal.run("log", "dump", data.toString(), "--output", "plain");

@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.inspect.ClusterOperations;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.inspect.ClusterOperations;
 import java.util.Random;
 import org.junit.jupiter.api.Test;
 

@@ -54,7 +54,10 @@ class TopicChangeIT {
     assertThat(send(producer, 10).join().fsync()).isEqualTo(FsyncPolicy.OS);
 
     alter(TopicChange.builder().fsync(FsyncPolicy.ALWAYS));
-    long last = await().until(() -> send(producer, 10).join(), ack -> ack.fsync() == FsyncPolicy.ALWAYS).offset();
+    long last =
+        await()
+            .until(() -> send(producer, 10).join(), ack -> ack.fsync() == FsyncPolicy.ALWAYS)
+            .offset();
     losePowerAndRestart();
 
     assertThat(latestOffset()).isEqualTo(last + 1);
@@ -85,11 +88,14 @@ class TopicChangeIT {
     client.admin().createTopic(topic().maxRecordBytes(10_000).build()).join();
     try (MillraceClient other = MillraceClient.connect(cluster.bootstrapServers())) {
       Producer<byte[], byte[]> producer = other.producer();
-      assertThatThrownBy(send(producer, 50_000)::join).hasCauseInstanceOf(RecordTooLargeException.class);
+      assertThatThrownBy(send(producer, 50_000)::join)
+          .hasCauseInstanceOf(RecordTooLargeException.class);
 
       alter(TopicChange.builder().maxRecordBytes(100_000));
 
-      await().ignoreException(CompletionException.class).until(() -> send(producer, 50_000).join().offset() == 0);
+      await()
+          .ignoreException(CompletionException.class)
+          .until(() -> send(producer, 50_000).join().offset() == 0);
     }
   }
 
@@ -120,7 +126,8 @@ class TopicChangeIT {
     client.admin().alterTopic(TOPIC, change.build()).join();
   }
 
-  private static CompletableFuture<RecordMetadata> send(Producer<byte[], byte[]> producer, int bytes) {
+  private static CompletableFuture<RecordMetadata> send(
+      Producer<byte[], byte[]> producer, int bytes) {
     return producer.send(ProducerRecord.of(TOPIC, null, new byte[bytes]));
   }
 
@@ -135,7 +142,12 @@ class TopicChangeIT {
   }
 
   private long latestOffset() {
-    return client.admin().listOffsets(List.of(PARTITION), OffsetSpec.latest()).join().get(PARTITION).offset();
+    return client
+        .admin()
+        .listOffsets(List.of(PARTITION), OffsetSpec.latest())
+        .join()
+        .get(PARTITION)
+        .offset();
   }
 
   private ReplicaStatus replica(int broker) {

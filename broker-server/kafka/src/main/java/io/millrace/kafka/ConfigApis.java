@@ -197,7 +197,8 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
     if (!config.name().equals("cleanup.policy")) {
       throw new InvalidConfigurationException(operation + " works only on cleanup.policy");
     }
-    Set<String> list = TopicConfigs.split(TopicConfigs.values(topic.overrides()).get(config.name()));
+    Set<String> list =
+        TopicConfigs.split(TopicConfigs.values(topic.overrides()).get(config.name()));
     TopicConfigs.split(config.value())
         .forEach(operation == OpType.APPEND ? list::add : list::remove);
     return String.join(",", list);

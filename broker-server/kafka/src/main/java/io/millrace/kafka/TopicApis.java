@@ -134,7 +134,7 @@ record TopicApis(BrokerServices broker) {
     Map<String, String> configs = new HashMap<>();
     topic.configs().forEach(config -> configs.put(config.name(), config.value()));
     TopicChanges changes = TopicConfigs.changesOfNewTopic(withCounts(settings.build()), configs);
- return TopicSettingsRules.changed(settings.build(), changes);
+    return TopicSettingsRules.changed(settings.build(), changes);
   }
 
   /** Validates each count separately, because Kafka has an error for each. */
@@ -260,8 +260,7 @@ record TopicApis(BrokerServices broker) {
       boolean validateOnly,
       int timeoutMillis) {
     if (validateOnly) {
-      TopicSettingsRules.checkChanges(
-          topic.overrides(), changes);
+      TopicSettingsRules.checkChanges(topic.overrides(), changes);
       return completedFuture(ResponseContext.getDefaultInstance());
     }
     caller.audit("alter topic " + topic.name());

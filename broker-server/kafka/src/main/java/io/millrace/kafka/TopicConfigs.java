@@ -1,16 +1,13 @@
 package io.millrace.kafka;
 
-import io.millrace.protocol.topic.TopicSetting;
-import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.protocol.batch.BatchValidator;
-import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
+import io.millrace.protocol.topic.TopicSetting;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -57,7 +54,8 @@ final class TopicConfigs {
     values(overrides)
         .forEach(
             (name, value) -> {
-              var source = isSet(overrides, name) ? ConfigSource.TOPIC_CONFIG : ConfigSource.DEFAULT_CONFIG;
+              var source =
+                  isSet(overrides, name) ? ConfigSource.TOPIC_CONFIG : ConfigSource.DEFAULT_CONFIG;
               entries.add(new Entry(name, value, source));
             });
     return entries;
@@ -78,13 +76,18 @@ final class TopicConfigs {
     Map<String, String> values = new TreeMap<>(FIXED);
     SETTINGS.forEach(
         (name, setting) -> {
-          String value = setting.isSet(overrides) ? setting.get(overrides) : setting.defaultValue(topic);
+          String value =
+              setting.isSet(overrides) ? setting.get(overrides) : setting.defaultValue(topic);
           boolean unlimited = setting.range().zeroIsUnlimited() && value.equals("0");
-          values.put(name, unlimited ? String.valueOf(name.startsWith("retention.") ? -1 : NEVER) : value);
+          values.put(
+              name, unlimited ? String.valueOf(name.startsWith("retention.") ? -1 : NEVER) : value);
         });
     values.put(MIN_IN_SYNC, String.valueOf(topic.getReplicas() / 2 + 1));
-    values.put(FLUSH_MESSAGES, String.valueOf(topic.getFsync() == FsyncPolicy.FSYNC_ALWAYS ? 1 : NEVER));
-    values.put(FLUSH_MILLIS, String.valueOf(topic.hasFsyncIntervalMillis() ? topic.getFsyncIntervalMillis() : NEVER));
+    values.put(
+        FLUSH_MESSAGES, String.valueOf(topic.getFsync() == FsyncPolicy.FSYNC_ALWAYS ? 1 : NEVER));
+    values.put(
+        FLUSH_MILLIS,
+        String.valueOf(topic.hasFsyncIntervalMillis() ? topic.getFsyncIntervalMillis() : NEVER));
     return values;
   }
 
@@ -109,7 +112,10 @@ final class TopicConfigs {
           }
         });
     if (configs.containsKey(FLUSH_MESSAGES) || configs.containsKey(FLUSH_MILLIS)) {
-      changeFsync(changes, valueAfter(overrides, configs, FLUSH_MESSAGES), valueAfter(overrides, configs, FLUSH_MILLIS));
+      changeFsync(
+          changes,
+          valueAfter(overrides, configs, FLUSH_MESSAGES),
+          valueAfter(overrides, configs, FLUSH_MILLIS));
     }
     return changes.build();
   }
@@ -123,7 +129,8 @@ final class TopicConfigs {
     return changesOfNewTopic(overrides.toBuilder().setFsync(current).build(), configs);
   }
 
-  private static void set(TopicSettings.Builder target, TopicSettings topic, String name, String value) {
+  private static void set(
+      TopicSettings.Builder target, TopicSettings topic, String name, String value) {
     if (SETTINGS.containsKey(name)) {
       SETTINGS.get(name).set(target, fromKafka(SETTINGS.get(name), value));
       SETTINGS.get(name).check(target);
@@ -152,7 +159,8 @@ final class TopicConfigs {
   }
 
   /** Returns the value that a config has after the request, or null for its default. */
-  private static String valueAfter(TopicSettings overrides, Map<String, String> configs, String name) {
+  private static String valueAfter(
+      TopicSettings overrides, Map<String, String> configs, String name) {
     String current = isSet(overrides, name) ? values(overrides).get(name) : null;
     return configs.getOrDefault(name, current);
   }
@@ -165,7 +173,10 @@ final class TopicConfigs {
       // An fsync for every batch satisfies any finite limit.
       changes.getSetBuilder().setFsync(FsyncPolicy.FSYNC_ALWAYS);
     } else if (interval != 0) {
-      changes.getSetBuilder().setFsync(FsyncPolicy.FSYNC_INTERVAL).setFsyncIntervalMillis((int) Math.min(interval, Integer.MAX_VALUE));
+      changes
+          .getSetBuilder()
+          .setFsync(FsyncPolicy.FSYNC_INTERVAL)
+          .setFsyncIntervalMillis((int) Math.min(interval, Integer.MAX_VALUE));
     } else if (messages != null) {
       changes.getSetBuilder().setFsync(FsyncPolicy.FSYNC_OS);
     }
@@ -198,7 +209,6 @@ final class TopicConfigs {
 
   private static InvalidConfigurationException invalid(String name, String value, String reason) {
     return new InvalidConfigurationException(
-        "Cannot set %.100s to %.100s: %s"
-            .formatted(name, value, reason));
+        "Cannot set %.100s to %.100s: %s".formatted(name, value, reason));
   }
 }

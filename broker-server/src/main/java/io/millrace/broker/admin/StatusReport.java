@@ -1,12 +1,12 @@
 package io.millrace.broker.admin;
 
-import io.millrace.broker.log.LogConfig;
 import com.alipay.sofa.jraft.core.State;
 import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.SegmentSummary;
 import io.millrace.broker.partition.Partition;
@@ -58,8 +58,11 @@ public record StatusReport(
   }
 
   private ReplicaStatus describe(ReplicaManager.View view, String segmentsOf) {
-    LogConfig config = view.running() == null ? view.spec().logConfig() : view.running().log().config();
-    ReplicaStatus.Builder status = ReplicaStatus.newBuilder().setGroup(view.spec().name())
+    LogConfig config =
+        view.running() == null ? view.spec().logConfig() : view.running().log().config();
+    ReplicaStatus.Builder status =
+        ReplicaStatus.newBuilder()
+            .setGroup(view.spec().name())
             .setPartition(view.spec().identity().partition())
             .setHealth(health(view.health()))
             .setReason(view.reason())

@@ -13,7 +13,6 @@ import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
-import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ClaimPartition;
 import io.millrace.protocol.message.ClaimRequest;
 import io.millrace.protocol.message.ClaimResponse;
@@ -391,5 +390,4 @@ public record GroupApis(
       throw new RequestRejectedException(ErrorCode.INVALID_GROUP_NAME, error);
     }
   }
-
 }

@@ -1,6 +1,5 @@
 package io.millrace.broker.api;
 
-import java.util.Collections;
 import io.millrace.broker.partition.AppendOptions;
 import io.millrace.broker.partition.AppendResult;
 import io.millrace.broker.partition.Partition;
@@ -19,12 +18,22 @@ import io.millrace.protocol.message.RetryInfo;
 import io.netty.buffer.ByteBuf;
 import io.netty.util.Timer;
 import java.nio.ByteBuffer;
+import java.util.Collections;
 import java.util.List;
 import java.util.function.Consumer;
 
 /**
  * Passes the batches of a PRODUCE request to {@link Partition#append}, and responds when all have a
  * result or the deadline passes.
+ *
+ * <p>For example, one request with batches for three partitions:
+ *
+ * <pre>
+ * partition    what happens                       result in the response
+ * orders-0     committed                          base offset 4711
+ * orders-1     another broker leads it            NOT_LEADER: not stored; send it there
+ * orders-2     no majority before the deadline    an unknown outcome: it may still commit
+ * </pre>
  *
  * <p>Each batch is copied to the heap, because it must outlive the receive buffer. If the sizes do
  * not match the payload, or a producer id belongs to another user, the whole request is rejected.
@@ -134,13 +143,15 @@ public final class ProduceHandler implements RequestHandler {
     return response.build();
   }
 
-  private static ProduceResult toResult(Partition partition, AppendResult result, io.millrace.broker.log.FsyncPolicy policyBefore) {
+  private static ProduceResult toResult(
+      Partition partition, AppendResult result, io.millrace.broker.log.FsyncPolicy policyBefore) {
     if (result.error() != null) {
       return error(PartitionMessages.toInfo(result.error()));
     }
     // If the policy has changed meanwhile, only the weaker one is certain.
     FsyncPolicy fsync =
-        switch (Collections.max(List.of(policyBefore, partition.fsyncPolicyAt(result.baseOffset())))) {
+        switch (Collections.max(
+            List.of(policyBefore, partition.fsyncPolicyAt(result.baseOffset())))) {
           case ALWAYS -> FsyncPolicy.FSYNC_ALWAYS;
           case INTERVAL -> FsyncPolicy.FSYNC_INTERVAL;
           case OS -> FsyncPolicy.FSYNC_OS;

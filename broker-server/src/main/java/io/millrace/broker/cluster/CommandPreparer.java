@@ -17,7 +17,6 @@ import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.cluster.metadata.Uuids;
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.HashMap;
@@ -125,7 +124,11 @@ final class CommandPreparer {
     List<Integer> up = brokers.stream().filter(liveness::isReachable).toList();
     checkInitialVoters(state, create.getSettings().getReplicas(), brokers.size(), up.size());
     TopicSettings settings = TopicSettingsRules.withCounts(create.getSettings(), brokers.size());
-    create.clearOldSettings().setSettings(settings).clearAssignments().addAllAssignments(assign(state, id, settings));
+    create
+        .clearOldSettings()
+        .setSettings(settings)
+        .clearAssignments()
+        .addAllAssignments(assign(state, id, settings));
   }
 
   private static List<Integer> eligibleBrokers(MetadataState state) {
@@ -193,7 +196,6 @@ final class CommandPreparer {
       prepareGrowth(topic, alter);
     }
   }
-
 
   private void prepareGrowth(TopicEntry topic, AlterTopic.Builder alter) {
     MetadataState state = group.state();

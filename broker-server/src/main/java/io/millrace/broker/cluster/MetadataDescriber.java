@@ -146,7 +146,8 @@ final class MetadataDescriber {
         TopicInfo.newBuilder()
             .setName(topic.name())
             .setId(Uuids.toBytes(topic.id()))
-            .setSettings(topic.settings()).setOverrides(topic.overrides())
+            .setSettings(topic.settings())
+            .setOverrides(topic.overrides())
             .setPendingPartitions(topic.pendingPartitions())
             .setDurability(Durability.describe(topic.settings()));
     for (int p = 0; p < topic.settings().getPartitions(); p++) {

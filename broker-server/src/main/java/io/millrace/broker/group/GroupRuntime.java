@@ -220,7 +220,6 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     return null;
   }
 
-
   @Override
   public void metadataChanged() {
     if (refreshQueued.compareAndSet(false, true)) {

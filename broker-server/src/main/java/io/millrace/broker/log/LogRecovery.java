@@ -34,6 +34,16 @@ import java.util.concurrent.TimeUnit;
  * committed entries (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST
  * 2018). {@link #isTornWrite} tells the two apart, and {@link #truncateTornTail} removes the tail.
  *
+ * <p>For example, with entries 1 to 7 known to be fsynced:
+ *
+ * <pre>
+ * the scan finds                      verdict       action
+ * 1 to 9 valid                        intact        keep 1 to 9
+ * 1 to 8 valid, then half of 9        torn write    truncate to 8; entry 9 was never fsynced
+ * 1 to 4 valid, 5 has a bad checksum  corruption    throw; truncating would drop 5 to 7
+ * 1 to 6 valid, then the file ends    corruption    throw; entry 7 is missing
+ * </pre>
+ *
  * <p>Recovery plans first and writes afterwards, so {@link CorruptLogException} and {@link
  * LogFormatException} leave all files unchanged. If it crashes, the next run reaches the same
  * result.

@@ -1,6 +1,5 @@
 package io.millrace.broker.log;
 
-import java.util.concurrent.atomic.AtomicLong;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.PendingIo;
 import io.millrace.broker.io.Quarantine;
@@ -20,12 +19,24 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongConsumer;
 
 /**
  * The log of one replica: a sequence of Raft entries, each a record batch or a control batch,
  * stored in segment files. Entries are addressed by Raft index and records by offset. Control
  * batches take an index but no offset.
+ *
+ * <p>An example of the two numberings:
+ *
+ * <pre>
+ * call                        index    offsets    logEndOffset()
+ * append 3 records                1     0 to 2                 3
+ * append an offset commit         2       none                 3
+ * append 2 records                3     3 to 4                 5
+ * truncateSuffix(2)                                            3    a new leader lacks entry 3
+ * append 1 record                 3          3                 4    offset 3 is another record now
+ * </pre>
  *
  * <p>Thread-safe. Writes are serialized. Readers see every completely written entry, whether or not
  * it is durable or committed, and do not wait for an append's fsync.

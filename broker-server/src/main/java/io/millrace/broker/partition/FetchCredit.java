@@ -7,6 +7,16 @@ package io.millrace.broker.partition;
  * response leaks no credit. Batches are never split. If the next batch is larger than the credit,
  * it is sent whole, and the client buffers the excess. Records are <em>in flight</em> from when the
  * client receives them until it has processed them.
+ *
+ * <p>For example, with a limit of 100 records and batches of 40:
+ *
+ * <pre>
+ * in flight    credit    the response has
+ *         0       100    two batches, because a third does not fit
+ *        80        20    one batch, although it exceeds the credit
+ *       120      none    nothing
+ *        50        50    one batch
+ * </pre>
  */
 final class FetchCredit {
 

@@ -40,6 +40,17 @@ import org.slf4j.LoggerFactory;
  * Raft log is the partition log, so applying a batch writes nothing. It only computes the batch's
  * offsets for the ack and advances the high watermark.
  *
+ * <p>Every replica applies the same entries, and so reaches the same state:
+ *
+ * <pre>
+ * entry                            high watermark    other state
+ * 8   3 records of producer 7           100 to 103   producer 7 is at sequence 22
+ * 9   a claim by anna, epoch 4                 103   anna owns the partition for her group
+ * 10  2 records of producer 7           103 to 105   producer 7 is at sequence 24
+ * 11  anna commits offset 103                  105   her group continues at 103
+ * 12  a new log start offset, 50               105   offsets below 50 are unreadable
+ * </pre>
+ *
  * <p>Raft calls the {@link ReplicaStateMachine} methods on its apply thread. All other methods are
  * thread-safe and do not block unless documented. Callbacks run exactly once, on any thread,
  * possibly before the method returns. All state is rebuilt from the checkpoint and the log.

@@ -1,7 +1,5 @@
 package io.millrace.broker.partition;
 
-import io.millrace.protocol.batch.BatchValidator;
-
 /**
  * The limits of a partition.
  *
@@ -27,7 +25,6 @@ public record PartitionSettings(
 
   /** A TIME and a PRODUCER_EXPIRE entry may precede a batch. */
   static final int MIN_PENDING_ENTRIES = 3;
-
 
   public static PartitionSettings of(int maxRecordBytes, long maxPartitionBytes) {
     return new PartitionSettings(

@@ -21,6 +21,17 @@ import org.slf4j.LoggerFactory;
  * <p>If the first attempt finds nothing, the fetch registers with its partitions and checks again,
  * because records may have arrived in between. After that, each wakeup causes another attempt.
  *
+ * <p>Without that second check, a fetch could sleep through a record:
+ *
+ * <pre>
+ * fetch thread                        apply thread
+ * attempt: nothing at offset 40
+ *                                     offset 40 commits; no fetch is registered, so none wakes
+ * register with the partition
+ * wait for the next record, or for
+ *   the timeout
+ * </pre>
+ *
  * <p>Thread-safe. Attempts run one at a time on the reader executor, and wakeups during an attempt
  * are coalesced. The first of completion, cancellation and shutdown wins.
  */

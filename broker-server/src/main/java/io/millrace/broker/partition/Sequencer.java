@@ -34,6 +34,17 @@ import java.util.function.LongSupplier;
  * <p>A batch that is rejected before it is proposed is certainly not stored. If a proposal fails,
  * the outcome is unknown unless Raft guarantees that it was not appended.
  *
+ * <p>Without the order lock, two batches of one producer could change places:
+ *
+ * <pre>
+ * thread 1                           thread 2
+ * admit sequence 0: it is next
+ *                                    admit sequence 1: it is next
+ *                                    propose: entry 8
+ * propose: entry 9
+ *                  the log has sequence 1 before sequence 0
+ * </pre>
+ *
  * <p>Thread-safe, with two locks taken in this order. The <em>order lock</em> is held from a
  * decision until its proposal, so that decisions and log indexes have the same order. The <em>state
  * lock</em> guards the fields and is never held while proposing. The apply thread takes only the
@@ -118,7 +129,9 @@ final class Sequencer {
     long now = Math.max(environment.clock().ownMillis(), environment.clock().millis());
     try {
       BatchValidator.validate(
-          batch, maxRecordBytes + BatchValidator.OVERHEAD_BYTES, BatchValidator.Limits.at(now).requireKeys(keysRequired));
+          batch,
+          maxRecordBytes + BatchValidator.OVERHEAD_BYTES,
+          BatchValidator.Limits.at(now).requireKeys(keysRequired));
       return null;
     } catch (InvalidBatchException e) {
       return id.error(e.code(), "%s", e.getMessage());

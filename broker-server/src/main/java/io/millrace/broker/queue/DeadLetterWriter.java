@@ -1,10 +1,8 @@
 package io.millrace.broker.queue;
 
-import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.cluster.metadata.Uuids;
 import io.millrace.broker.partition.AppendResult;
 import io.millrace.broker.partition.Partition;
@@ -26,6 +24,7 @@ import io.millrace.protocol.message.DeadLetterRequest;
 import io.millrace.protocol.message.DeadLetterResponse;
 import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.topic.TopicSetting;
 import io.netty.buffer.Unpooled;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;

@@ -1,6 +1,5 @@
 package io.millrace.broker.queue;
 
-import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.broker.api.MetadataApis;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestRejectedException;
@@ -44,6 +43,7 @@ import io.millrace.protocol.message.ResponseContext;
 import io.millrace.protocol.message.SettleAction;
 import io.millrace.protocol.message.Settlement;
 import io.millrace.protocol.message.TopicSettings;
+import io.millrace.protocol.topic.TopicSetting;
 import io.netty.buffer.ByteBufUtil;
 import java.nio.ByteBuffer;
 import java.util.List;

@@ -1,11 +1,11 @@
 package io.millrace.broker.raft;
 
-import io.millrace.broker.log.FsyncPolicy;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.State;
 import com.alipay.sofa.jraft.entity.Task;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogFailedException;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.repair.LogSalvage;
@@ -42,6 +42,19 @@ import org.slf4j.LoggerFactory;
 /**
  * A running member of a Raft group: a JRaft node, its log and its state machine. An instance cannot
  * be restarted after {@link #stop}.
+ *
+ * <p>The way of one entry through the replicas of a group:
+ *
+ * <pre>
+ * leader                                  follower
+ * propose(batch)
+ *   the log appends it as entry 8   -&gt;    the log appends entry 8 and fsyncs
+ *   and fsyncs                      &lt;-    success
+ * two of three have it: commit 8
+ * the state machine applies 8, and
+ *   gets the proposal's callback    -&gt;    the next message says that 8 is committed
+ *                                         the state machine applies 8, without a callback
+ * </pre>
  *
  * <p>An I/O error, a diverged log or a state machine exception fails the replica. The first failure
  * is reported to the owner, which stops the replica and then restarts or repairs it.
@@ -184,7 +197,8 @@ public final class Replica implements RaftGroup {
                 guard,
                 new GuardView(),
                 context.diskSpace(),
-                this::preVoteRequested, log()::requireFsyncUpTo));
+                this::preVoteRequested,
+                log()::requireFsyncUpTo));
     LOG.info(
         "{}: replica {} started at entry {}, {}",
         spec.displayName(),

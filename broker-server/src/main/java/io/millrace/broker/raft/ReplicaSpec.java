@@ -1,10 +1,10 @@
 package io.millrace.broker.raft;
 
-import io.millrace.broker.raft.storage.HardState;
 import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.raft.storage.HardState;
 import java.nio.file.Path;
 import java.util.List;
 

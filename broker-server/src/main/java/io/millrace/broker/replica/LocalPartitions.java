@@ -1,11 +1,9 @@
 package io.millrace.broker.replica;
 
-import io.millrace.broker.cluster.metadata.MetadataState;
-import java.util.function.Predicate;
-import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.LocalReplicas;
 import io.millrace.broker.cluster.MetadataService;
+import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
@@ -28,6 +26,7 @@ import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.LeaderHint;
 import io.millrace.protocol.message.TopicSettings;
+import io.millrace.protocol.topic.TopicSetting;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.util.Collection;
@@ -40,6 +39,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 
 /**
  * Creates and removes this broker's partition replicas for the reconciler, and looks up the {@link
@@ -79,7 +79,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
       HardStateStore hardState,
       PartitionEnvironment environment,
       LeaderDirectory leaders,
-      MetadataService metadata, Predicate<MetadataState> caughtUp) {
+      MetadataService metadata,
+      Predicate<MetadataState> caughtUp) {
     this.caughtUp = caughtUp;
     this.executors = executors;
     this.brokerId = executors.brokerId();
@@ -225,14 +226,14 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
             new RaftGroupId(id.topicId(), id.partition()),
             (group, log) -> {
               var partition = new Partition(partitionId, settings, environment, group, log);
-MetadataState state = metadata.state();
-TopicEntry current = state.topic(id.topicId());
-TopicSettings latest = current == null ? topic : current.settings();
-applyLimits(partition, latest);
-// An old checkpoint may have a weaker policy than the topic has by now.
-if (!caughtUp.test(state) || logConfig(latest).fsync() == FsyncPolicy.ALWAYS) {
-  log.setFsync(FsyncPolicy.ALWAYS, 0);
-}
+              MetadataState state = metadata.state();
+              TopicEntry current = state.topic(id.topicId());
+              TopicSettings latest = current == null ? topic : current.settings();
+              applyLimits(partition, latest);
+              // An old checkpoint may have a weaker policy than the topic has by now.
+              if (!caughtUp.test(state) || logConfig(latest).fsync() == FsyncPolicy.ALWAYS) {
+                log.setFsync(FsyncPolicy.ALWAYS, 0);
+              }
               return partition;
             },
             leaders,

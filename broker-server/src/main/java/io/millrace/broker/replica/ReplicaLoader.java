@@ -1,8 +1,8 @@
 package io.millrace.broker.replica;
 
+import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.LogFailedException;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
@@ -97,7 +97,10 @@ record ReplicaLoader(Disk disk, HardStateStore hardState, ReplicaSpec spec, bool
         new RecoveryHint(
             checkpoints.newestIndex(), state.recoveryPoint(), rebooted || state.syncFailed());
     // The spec may come from an old metadata checkpoint, so it must not weaken the last policy.
-    LogConfig config = spec.syncsBeforeAck(state) ? spec.logConfig().withFsync(FsyncPolicy.ALWAYS, 0) : spec.logConfig();
+    LogConfig config =
+        spec.syncsBeforeAck(state)
+            ? spec.logConfig().withFsync(FsyncPolicy.ALWAYS, 0)
+            : spec.logConfig();
     try {
       return PartitionLog.open(disk, spec.directory(), spec.identity(), config, hint, listener);
     } catch (CorruptLogException e) {

@@ -1,7 +1,5 @@
 package io.millrace.broker.replica;
 
-import io.millrace.broker.log.FsyncPolicy;
-import io.millrace.broker.log.LogConfig;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import io.millrace.broker.common.ControlLoop;
@@ -9,6 +7,8 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Meters;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.RateThrottler;
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.peer.PeerClient;

@@ -1,11 +1,9 @@
 package io.millrace.broker.replica;
 
-import io.millrace.broker.cluster.metadata.ReplicaId;
-import java.util.concurrent.atomic.AtomicBoolean;
-import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.BrokerExecutors;
@@ -18,6 +16,7 @@ import io.millrace.broker.raft.DeleteDelay;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.replica.compaction.CompactionManager;
 import io.millrace.protocol.message.TopicSettings;
+import io.millrace.protocol.topic.TopicSetting;
 import java.io.IOException;
 import java.util.Map;
 import java.util.Objects;
@@ -26,6 +25,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -265,7 +265,8 @@ public final class RetentionManager implements AutoCloseable {
       log.prefix().segmentLimits(TopicSetting.SEGMENT_BYTES.range().max(), 0);
     } else {
       log.prefix()
-          .segmentLimits(TopicSettingsRules.rollBytes(settings), TopicSettingsRules.rollMillis(settings));
+          .segmentLimits(
+              TopicSettingsRules.rollBytes(settings), TopicSettingsRules.rollMillis(settings));
     }
   }
 

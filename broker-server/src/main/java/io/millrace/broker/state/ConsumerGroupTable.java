@@ -22,6 +22,17 @@ import java.util.concurrent.ConcurrentHashMap;
  * claim may commit, so a former owner cannot overwrite its successor's progress. The set of
  * processed offsets only grows, unless a commit asks to rewind.
  *
+ * <p>For example, anna pauses for so long that the coordinator gives her partition to bert:
+ *
+ * <pre>
+ * log entry                      fence epoch    committed offset
+ * anna claims, epoch 4                     4                 100
+ * anna commits 120, epoch 4                4                 120
+ * bert claims, epoch 5                     5                 120    bert starts here
+ * anna commits 150, epoch 4                5                 120    CLAIM_FENCED
+ * bert commits 130, epoch 5                5                 130
+ * </pre>
+ *
  * <p>{@link #apply} and {@link #restore} run on the apply thread. Any thread may read.
  */
 public final class ConsumerGroupTable {

@@ -20,6 +20,18 @@ import java.util.List;
  *   <li>A retry from a producer that may have expired is rejected with an unknown outcome.
  * </ul>
  *
+ * <p>For example, with one record per batch:
+ *
+ * <pre>
+ * the producer sends       the leader
+ * sequence 7               appends it at offset 40; the ack is lost
+ * sequence 7               finds it among the last five: acks offset 40, appends nothing
+ * sequence 8               is out of capacity, and rejects it
+ * sequence 9               rejects it, or it would be stored before 8
+ * sequence 8               appends it at offset 41
+ * sequence 9               appends it at offset 42
+ * </pre>
+ *
  * <p>The committed state is replicated and checkpointed. The pending state exists only on the
  * leader. Not thread-safe, but only the apply thread changes the committed state, so that thread
  * may read it without a lock.

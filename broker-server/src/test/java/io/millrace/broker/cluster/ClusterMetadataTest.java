@@ -144,7 +144,9 @@ class ClusterMetadataTest {
             .setContext(delete.getContext())
             .setName("orders")
             .setTopicId(first.getId())
-            .setChanges(TopicChanges.newBuilder().setSet(TopicSettings.newBuilder().setRetentionMillis(60_000)))
+            .setChanges(
+                TopicChanges.newBuilder()
+                    .setSet(TopicSettings.newBuilder().setRetentionMillis(60_000)))
             .build();
     assertError(
         cluster.join(metadata.alterTopic(alter)).getContext().getError(),
@@ -462,7 +464,7 @@ class ClusterMetadataTest {
     cluster.node(3).lagging = true;
     var alter = AlterTopicRequest.newBuilder().setName("orders");
     alter.getContextBuilder().setDeadlineMillis(10_000);
-    alter.getChangesBuilder().setRetentionMillis(60_000);
+    alter.getChangesBuilder().getSetBuilder().setRetentionMillis(60_000);
     var future = cluster.node(3).metadata.alterTopic(alter.build());
     cluster.scheduler.advance(10_000);
     assertError(future.join().getContext().getError(), ErrorCode.IN_PROGRESS, "was changed");

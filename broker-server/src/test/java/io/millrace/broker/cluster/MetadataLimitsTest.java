@@ -91,7 +91,10 @@ class MetadataLimitsTest {
     commit(create("a", 10, 3));
     setLimit(2, 5);
 
-    var retention = TopicChanges.newBuilder().setSet(TopicSettings.newBuilder().setRetentionMillis(60_000)).build();
+    var retention =
+        TopicChanges.newBuilder()
+            .setSet(TopicSettings.newBuilder().setRetentionMillis(60_000))
+            .build();
     assertThat(code(commit(Commands.alter("a", id("a"), retention)))).isEqualTo(ErrorCode.NONE);
     assertThat(code(commit(Commands.delete("a", id("a"))))).isEqualTo(ErrorCode.NONE);
     assertThat(code(commit(create("b", 5, 3)))).isEqualTo(ErrorCode.NONE);

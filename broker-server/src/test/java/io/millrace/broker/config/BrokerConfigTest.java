@@ -114,7 +114,6 @@ class BrokerConfigTest {
         .hasMessage("Invalid faults.allowed = yes: expected true or false");
   }
 
-
   @Test
   void advertisedDefaultsToListen() {
     BrokerConfig config = BrokerConfig.of(valid(), HEAP);

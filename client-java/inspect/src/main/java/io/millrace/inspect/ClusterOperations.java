@@ -1,12 +1,12 @@
 package io.millrace.inspect;
 
-import io.millrace.client.internal.admin.GroupDetails;
-import io.millrace.client.internal.admin.AdminImpl;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.admin.AdminImpl;
+import io.millrace.client.internal.admin.GroupDetails;
 import io.millrace.client.internal.metadata.ClusterView;
 import io.millrace.client.internal.metadata.PartitionCall;
 import io.millrace.client.internal.metadata.RequestDriver;
@@ -58,11 +58,11 @@ import java.util.function.Function;
 public final class ClusterOperations {
 
   private final AdminImpl admin;
- private final ClientContext context;
+  private final ClientContext context;
 
   private ClusterOperations(AdminImpl admin) {
- this.admin = admin;
- this.context = admin.context();
+    this.admin = admin;
+    this.context = admin.context();
   }
 
   /** Returns the operations for the client that {@code admin} belongs to. */
@@ -101,8 +101,7 @@ public final class ClusterOperations {
 
   /** Returns the state of every consumer group in one partition, sorted by group name. */
   public CompletableFuture<List<OffsetFetchResult>> groupsAt(TopicPartition partition) {
-    var groups =
-        admin.groups().groupsAt(partition, new ArrayList<>(), context.newDeadline());
+    var groups = admin.groups().groupsAt(partition, new ArrayList<>(), context.newDeadline());
     return context.callbacks().deliver(groups);
   }
 

@@ -74,7 +74,8 @@ public record GroupView(
   public static GroupView of(MillraceClient client, GroupDetails details, Duration readTime) {
     var diagnosis = new GroupDiagnosis(client, details, readTime);
     GroupDescribeResponse group =
-        Objects.requireNonNullElse(details.membership(), GroupDescribeResponse.getDefaultInstance());
+        Objects.requireNonNullElse(
+            details.membership(), GroupDescribeResponse.getDefaultInstance());
     List<String> errors = new ArrayList<>(details.brokerErrors());
     List<Partition> partitions = new ArrayList<>();
     for (OffsetFetchResult each : details.partitions()) {

@@ -19,7 +19,8 @@ import org.junit.jupiter.api.Test;
 class ClusterOperationsTest {
 
   private final FakeCluster cluster = new FakeCluster(3);
-  private final MillraceClient client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
+  private final MillraceClient client =
+      MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
   private final ClusterOperations operations = ClusterOperations.of(client.admin());
 
   @AfterEach
@@ -52,7 +53,8 @@ class ClusterOperationsTest {
   }
 
   @Test
-  void unknownBrokerIsReportedWithTheKnownIds() {
+  void statusComesFromTheNamedBroker() {
+    assertThat(get(operations.brokerStatus(2)).getBrokerId()).isEqualTo(2);
     assertThat(failure(operations.brokerStatus(9))).hasMessageContainingAll("9", "[1, 2, 3]");
   }
 }

@@ -2,10 +2,9 @@ package io.millrace.client.admin;
 
 import io.millrace.protocol.topic.TopicSetting;
 import java.util.HashSet;
-import java.util.Set;
 import java.util.Map;
-import java.time.Duration;
 import java.util.Optional;
+import java.util.Set;
 
 /**
  * New values for some of a topic's settings, which {@link TopicSettingsBuilder} describes. Other

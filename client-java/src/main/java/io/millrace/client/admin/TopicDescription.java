@@ -1,15 +1,15 @@
 package io.millrace.client.admin;
 
 import io.millrace.protocol.topic.TopicSetting;
-import java.util.Set;
-import java.util.Map;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
+import java.util.Set;
 import java.util.UUID;
 
 /**
- * A topic's settings and partitions. {@link TopicSettingsBuilder} describes the settings. A limit of
- * zero means unlimited.
+ * A topic's settings and partitions. {@link TopicSettingsBuilder} describes the settings. A limit
+ * of zero means unlimited.
  *
  * @param id distinguishes the topic from an earlier one with the same name
  * @param settings the effective values by key, without those that have no effect on this topic

@@ -9,9 +9,9 @@ import java.util.Map;
 import java.util.TreeMap;
 
 /**
- * The settings that can be chosen for a new topic and changed later. docs/reference/topic-settings.md
- * lists their keys, defaults and ranges. The broker checks the ranges, and rejects a value outside
- * them with INVALID_SETTING. Zero removes a limit.
+ * The settings that can be chosen for a new topic and changed later.
+ * docs/reference/topic-settings.md lists their keys, defaults and ranges. The broker checks the
+ * ranges, and rejects a value outside them with INVALID_SETTING. Zero removes a limit.
  *
  * @param <B> the concrete builder
  */

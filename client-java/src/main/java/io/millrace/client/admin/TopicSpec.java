@@ -1,9 +1,7 @@
 package io.millrace.client.admin;
 
-import java.util.Map;
 import io.millrace.client.internal.util.Checks;
-import java.time.Duration;
-import java.util.Objects;
+import java.util.Map;
 
 /**
  * A topic to create. Counts left at zero, and settings that are not set, take their default.
@@ -78,9 +76,6 @@ public final class TopicSpec {
       this.replicas = replicas;
       return this;
     }
-
-
-
 
     /**
      * Validates the name and the counts.

@@ -24,6 +24,18 @@ import java.nio.ByteBuffer;
  *      61      .  records               compressed as one block by the codec
  * </pre>
  *
+ * <p>For example, producer 7 sends its records 20 to 22, and the log ends at offset 4711:
+ *
+ * <pre>
+ *                         as sent    as stored
+ * baseOffset                    0         4711    the records get offsets 4711 to 4713
+ * partitionLeaderEpoch    ignored            5    the Raft term of the entry
+ * lastOffsetDelta               2            2
+ * producerId                    7            7
+ * baseSequence                 20           20    the next batch must start at 23
+ * crc                           x            x    unchanged, so the consumer can check it
+ * </pre>
+ *
  * <p>Buffers must be big endian and hold at least {@link #SIZE} bytes at the given position. All
  * access is absolute, so position and limit never change.
  */

@@ -28,7 +28,9 @@ public final class SegmentDefaults {
     // The active segment is never compacted, so a compacted topic keeps it small.
     long max = TopicSetting.isCompacted(topic) ? 16 * MIB : 128 * MIB;
     long limit = smallerLimit(topic.getRetentionBytes(), topic.getMaxPartitionBytes());
-    return limit == 0 ? max : Math.max(MIN_BYTES, Math.min(limit / SEGMENTS_PER_RETENTION_BYTES, max));
+    return limit == 0
+        ? max
+        : Math.max(MIN_BYTES, Math.min(limit / SEGMENTS_PER_RETENTION_BYTES, max));
   }
 
   static long millis(TopicSettingsOrBuilder topic) {

@@ -172,7 +172,8 @@ public enum TopicSetting {
       }
     }
     List<String> keys = Stream.of(values()).map(TopicSetting::key).toList();
-    throw new IllegalArgumentException("unknown setting '%.100s'; use one of %s".formatted(key, keys));
+    throw new IllegalArgumentException(
+        "unknown setting '%.100s'; use one of %s".formatted(key, keys));
   }
 
   /** Returns the settings that a topic runs with. Those without an effect on it are absent. */
@@ -293,7 +294,8 @@ public enum TopicSetting {
   /** The words of a choice may come in any order, as in Kafka's "delete,compact". */
   private EnumValueDescriptor choice(String text) {
     String sorted =
-        String.join(",", Stream.of(text.split(",")).map(String::strip).sorted().distinct().toList());
+        String.join(
+            ",", Stream.of(text.split(",")).map(String::strip).sorted().distinct().toList());
     return field.getEnumType().getValues().stream()
         .filter(value -> choiceOf(value).equals(sorted))
         .findFirst()
@@ -321,6 +323,7 @@ public enum TopicSetting {
 
   private IllegalArgumentException invalid(String text) {
     Object valid = range.type() == Range.Type.CHOICE ? String.join(" or ", choices()) : range;
-    return new IllegalArgumentException("%s %.100s%s must be %s".formatted(key, text, range.unit(), valid));
+    return new IllegalArgumentException(
+        "%s %.100s%s must be %s".formatted(key, text, range.unit(), valid));
   }
 }

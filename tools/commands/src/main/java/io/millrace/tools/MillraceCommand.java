@@ -1,14 +1,11 @@
 package io.millrace.tools;
 
-import java.util.Comparator;
-import io.millrace.tools.cli.CommandModule;
-import io.millrace.tools.cli.BaseCommand;
-import java.util.ServiceLoader;
-import java.util.ArrayList;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.millrace.tools.cli.BaseCommand;
 import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.CommandModule;
 import io.millrace.tools.cli.ErrorReporter;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Quantities;
@@ -29,10 +26,12 @@ import io.millrace.tools.user.AclCommand;
 import io.millrace.tools.user.UserCommand;
 import io.millrace.tools.where.WhereCommand;
 import java.io.PrintWriter;
-import java.lang.reflect.Constructor;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
+import java.util.ServiceLoader;
 import picocli.AutoComplete;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -69,7 +68,8 @@ public final class MillraceCommand {
           LogCommand.class,
           ExamplePlaceholder.class);
 
- private static final List<CommandModule> MODULES = ServiceLoader.load(CommandModule.class).stream().map(ServiceLoader.Provider::get).toList();
+  private static final List<CommandModule> MODULES =
+      ServiceLoader.load(CommandModule.class).stream().map(ServiceLoader.Provider::get).toList();
 
   private MillraceCommand() {}
 

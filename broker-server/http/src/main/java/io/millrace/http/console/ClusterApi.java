@@ -1,11 +1,11 @@
 package io.millrace.http.console;
 
 import io.millrace.client.admin.Admin;
-import io.millrace.inspect.ClusterOperations;
 import io.millrace.client.internal.admin.Conversions;
-import io.millrace.inspect.ClusterHealth;
-import io.millrace.inspect.RaftGroupView;
 import io.millrace.client.internal.util.Deadline;
+import io.millrace.inspect.ClusterHealth;
+import io.millrace.inspect.ClusterOperations;
+import io.millrace.inspect.RaftGroupView;
 import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.ReplicaRole;

@@ -1,39 +1,27 @@
 package io.millrace.http.console;
 
-import io.millrace.inspect.QueueView;
-import io.millrace.inspect.GroupView;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.admin.QueueAdmin;
-import io.millrace.client.admin.QueueSpec;
-import io.millrace.inspect.ClusterOperations;
 import io.millrace.client.internal.admin.Conversions;
-import io.millrace.client.internal.admin.GroupDetails;
-import io.millrace.inspect.DeadLetterTopics;
 import io.millrace.common.TopicPartition;
-import io.millrace.protocol.message.GroupDescribeResponse;
-import io.millrace.protocol.message.GroupMemberInfo;
+import io.millrace.inspect.ClusterOperations;
+import io.millrace.inspect.DeadLetterTopics;
+import io.millrace.inspect.GroupView;
+import io.millrace.inspect.QueueView;
 import io.millrace.protocol.message.OffsetFetchResult;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Objects;
 
 /** Describes consumer groups and queues, and explains their lag. Thread-safe. */
 final class ConsumerApi {
 
   private static final int MAX_DEAD_RECORDS = 100;
 
-
-
-
-
   /** The first unprocessed offset of a group, and the processed ranges above it. */
   record Position(String name, long offset, List<ProcessedRange> processed, long lag) {}
-
-
-
 
   private final MillraceClient client;
   private final ClusterOperations operations;
@@ -56,8 +44,6 @@ final class ConsumerApi {
     return GroupView.of(client, Calls.await(operations.describeGroup(name)), Duration.ZERO);
   }
 
-
-
   List<QueueView> queues() throws InterruptedException {
     QueueAdmin admin = client.admin().queues();
     var calls =
@@ -68,7 +54,6 @@ final class ConsumerApi {
     }
     return queues;
   }
-
 
   List<Position> positions(TopicPartition partition) throws InterruptedException {
     List<Position> positions = new ArrayList<>();

@@ -164,8 +164,10 @@ final class MetadataImages {
     return new TopicEntry(
         image.getName(),
         Uuids.of(image.getId()),
-        image.hasOldSettings() ? OldTopicSettings.toOverrides(image.getOldSettings()) : image.getOverrides(),
- partitions,
+        image.hasOldSettings()
+            ? OldTopicSettings.toOverrides(image.getOldSettings())
+            : image.getOverrides(),
+        partitions,
         image.getCreatedIndex(),
         image.getPreviousCountsList());
   }

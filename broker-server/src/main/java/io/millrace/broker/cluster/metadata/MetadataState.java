@@ -28,13 +28,10 @@ public final class MetadataState {
 
   /**
    * The initial feature level. A release that adds a type of log entry raises the maximum, and
-   * proposes that type only once the cluster has reached it (compare KIP-584). Nothing needs that yet.
+   * proposes that type only once the cluster has reached it (compare KIP-584). Nothing needs that
+   * yet.
    */
   public static final int FIRST_FEATURE_LEVEL = 1;
-
-
-
-
 
   /** The highest level that this version supports. */
   public static final int MAX_FEATURE_LEVEL = 5;

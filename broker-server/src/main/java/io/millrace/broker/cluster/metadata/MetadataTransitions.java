@@ -1,6 +1,5 @@
 package io.millrace.broker.cluster.metadata;
 
-import io.millrace.protocol.topic.TopicSetting;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.message.AllocateProducerIds;
 import io.millrace.broker.cluster.message.AlterTopic;
@@ -18,6 +17,7 @@ import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.TopicSettings;
+import io.millrace.protocol.topic.TopicSetting;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
@@ -89,7 +89,10 @@ final class MetadataTransitions {
     if (state.topic(id) != null || state.deleted(id) != null) {
       throw new CommandRejectedException("topic id %s was used before; choose a new one", id);
     }
-    TopicSettings settings = command.hasOldSettings() ? OldTopicSettings.toOverrides(command.getOldSettings()) : command.getSettings();
+    TopicSettings settings =
+        command.hasOldSettings()
+            ? OldTopicSettings.toOverrides(command.getOldSettings())
+            : command.getSettings();
     List<PartitionEntry> partitions =
         command.getAssignmentsList().stream()
             .map(assignment -> newPartition(state, assignment, settings.getReplicas()))
@@ -145,7 +148,10 @@ final class MetadataTransitions {
     } else if (command.getOldChanges().hasPartitions()) {
       topic = grow(state, topic, command.getOldChanges().getPartitions(), command);
     }
-    TopicSettings settings = command.hasOldChanges() ? OldTopicSettings.changed(topic, command) : TopicSettingsRules.changed(topic.overrides(), command.getChanges());
+    TopicSettings settings =
+        command.hasOldChanges()
+            ? OldTopicSettings.changed(topic, command)
+            : TopicSettingsRules.changed(topic.overrides(), command.getChanges());
     if (TopicSetting.isCompacted(settings) && !topic.previousCounts().isEmpty()) {
       throw new CommandRejectedException(
           ErrorCode.INVALID_SETTING,
@@ -160,7 +166,8 @@ final class MetadataTransitions {
     return command.getId();
   }
 
-  private static TopicEntry grow(MetadataState state, TopicEntry topic, int requested, AlterTopic command) {
+  private static TopicEntry grow(
+      MetadataState state, TopicEntry topic, int requested, AlterTopic command) {
     int current = topic.partitions().size();
     if (requested == current) {
       return topic;

@@ -5,8 +5,8 @@ import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.TopicSetting;
 
 /**
- * Reads the metadata of data directories from before topics stored only their overrides. Those
- * hold every value, so a value that equals its default is taken to be no override.
+ * Reads the metadata of data directories from before topics stored only their overrides. Those hold
+ * every value, so a value that equals its default is taken to be no override.
  *
  * <p>One broker may read an old checkpoint while another replays the old log. Both arrive at the
  * same overrides, because each conversion depends only on the complete old settings.
@@ -39,7 +39,8 @@ final class OldTopicSettings {
         .getAllFields()
         .forEach(
             (field, value) ->
-                old.setField(TopicSettings.getDescriptor().findFieldByName(field.getName()), value));
+                old.setField(
+                    TopicSettings.getDescriptor().findFieldByName(field.getName()), value));
     old.setEverCompacted(old.getEverCompacted() || TopicSetting.isCompacted(old));
     return toOverrides(old.build());
   }

@@ -1,6 +1,5 @@
 package io.millrace.broker.cluster.metadata;
 
-import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
@@ -8,6 +7,7 @@ import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.message.QueueFilter;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueSettings;
+import io.millrace.protocol.topic.TopicSetting;
 import java.util.Arrays;
 import java.util.concurrent.TimeUnit;
 

@@ -1,7 +1,7 @@
 package io.millrace.broker.cluster.metadata;
 
-import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.protocol.message.TopicSettings;
+import io.millrace.protocol.topic.TopicSetting;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
@@ -30,8 +30,21 @@ public record TopicEntry(
     previousCounts = List.copyOf(previousCounts);
   }
 
-  TopicEntry(String name, UUID id, TopicSettings overrides, List<PartitionEntry> partitions, long createdIndex, List<Integer> previousCounts) {
-    this(name, id, overrides, TopicSetting.effective(overrides), partitions, createdIndex, previousCounts);
+  TopicEntry(
+      String name,
+      UUID id,
+      TopicSettings overrides,
+      List<PartitionEntry> partitions,
+      long createdIndex,
+      List<Integer> previousCounts) {
+    this(
+        name,
+        id,
+        overrides,
+        TopicSetting.effective(overrides),
+        partitions,
+        createdIndex,
+        previousCounts);
   }
 
   /** Returns the number of added partitions that clients cannot see yet. */

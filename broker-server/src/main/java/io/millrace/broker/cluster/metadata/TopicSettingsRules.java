@@ -1,20 +1,18 @@
 package io.millrace.broker.cluster.metadata;
 
-import java.util.stream.Stream;
-import io.millrace.protocol.topic.SegmentDefaults;
-import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.CleanupPolicy;
-import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
+import io.millrace.protocol.topic.SegmentDefaults;
+import io.millrace.protocol.topic.TopicSetting;
 import java.util.Set;
-import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /**
  * Validates topic names, counts and combinations of settings; {@link TopicSetting} has the range of
- * each setting. The checks throw {@link CommandRejectedException}. They apply only to new proposals, so later versions may change them.
+ * each setting. The checks throw {@link CommandRejectedException}. They apply only to new
+ * proposals, so later versions may change them.
  */
 public final class TopicSettingsRules {
 
@@ -100,15 +98,10 @@ public final class TopicSettingsRules {
     long minLag = topic.getMinCompactionLagMillis();
     long maxLag = topic.getMaxCompactionLagMillis();
     if (maxLag != 0 && maxLag < minLag) {
-      throw invalid("max-compaction-lag %d ms must be at least min-compaction-lag %d ms", maxLag, minLag);
+      throw invalid(
+          "max-compaction-lag %d ms must be at least min-compaction-lag %d ms", maxLag, minLag);
     }
   }
-
-
-
-
-
-
 
   /** Returns what a new topic stores: the overrides, with any missing count filled in. */
   public static TopicSettings withCounts(TopicSettings given, int registeredBrokers) {
@@ -122,7 +115,6 @@ public final class TopicSettingsRules {
   private static TopicChanges setting(TopicSettings values) {
     return TopicChanges.newBuilder().setSet(values).build();
   }
-
 
   /** Validates the changes to a topic with these overrides. */
   public static void checkChanges(TopicSettings overrides, TopicChanges changes) {
@@ -160,22 +152,23 @@ public final class TopicSettingsRules {
   public static TopicSettings changed(TopicSettings overrides, TopicChanges changes) {
     TopicSettings.Builder changed = overrides.toBuilder();
     changes.getResetList().forEach(key -> TopicSetting.of(key).clear(changed));
-    TopicSetting.toMap(changes.getSet()).forEach((key, value) -> TopicSetting.of(key).set(changed, value));
-    return changed.setEverCompacted(overrides.getEverCompacted() || TopicSetting.isCompacted(changed)).build();
+    TopicSetting.toMap(changes.getSet())
+        .forEach((key, value) -> TopicSetting.of(key).set(changed, value));
+    return changed
+        .setEverCompacted(overrides.getEverCompacted() || TopicSetting.isCompacted(changed))
+        .build();
   }
 
   /** Returns the age at which segments roll, or 0 for never. Only closed ones can be compacted. */
   public static long rollMillis(TopicSettings settings) {
-    return SegmentDefaults.smallerLimit(settings.getSegmentMillis(), settings.getMaxCompactionLagMillis());
+    return SegmentDefaults.smallerLimit(
+        settings.getSegmentMillis(), settings.getMaxCompactionLagMillis());
   }
 
   /** Returns the size at which segments roll. A larger one than the retention size defeats that. */
   public static long rollBytes(TopicSettings settings) {
     return SegmentDefaults.smallerLimit(settings.getSegmentBytes(), settings.getRetentionBytes());
   }
-
-
-
 
   /** Requires a broker for each replica, and a reachable majority so that the topic is usable. */
   public static void checkBrokers(int replicas, int registered, int reachable) {
@@ -189,7 +182,6 @@ public final class TopicSettingsRules {
           reachable);
     }
   }
-
 
   private static CommandRejectedException invalid(String format, Object... args) {
     return new CommandRejectedException(ErrorCode.INVALID_SETTING, format, args);

@@ -34,8 +34,4 @@ public record SegmentReport(
     List<CorruptRange> corrupt,
     EpochTable epochs,
     RecoveryPointSlot recoveryPoint,
-    String indexProblem) {
-
-
-
-}
+    String indexProblem) {}

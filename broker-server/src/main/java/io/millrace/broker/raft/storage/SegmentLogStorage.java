@@ -6,7 +6,6 @@ import com.alipay.sofa.jraft.option.LogStorageOptions;
 import com.alipay.sofa.jraft.storage.LogStorage;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.log.BatchEntry;
-import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.ConfigurationAt;
@@ -31,6 +30,17 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Durability: {@link #appendEntries} returns once the topic's fsync policy is satisfied. JRaft
  * then counts this replica towards the commit quorum.
+ *
+ * <p>For example, on a follower whose last two entries came from a leader that has failed:
+ *
+ * <pre>
+ * JRaft calls                  the log
+ * getTerm(7)                   answers 2, as the new leader expects, so 1 to 7 match
+ * getTerm(8)                   answers 2, but the leader's entry 8 has term 3
+ * truncateSuffix(7)            removes 8 and 9, which were never committed
+ * appendEntries([8, 9, 10])    writes all three, fsyncs once and returns 3
+ *                              only now does JRaft tell the leader that it has them
+ * </pre>
  *
  * <p>Exceptions go to the failure callback, and JRaft sees a failed result. Throwing into JRaft
  * would leave pending proposals without a response.

@@ -1,6 +1,5 @@
 package io.millrace.broker.raft.transport;
 
-import java.util.function.LongConsumer;
 import static io.millrace.broker.raft.transport.RaftMessages.error;
 
 import com.alipay.sofa.jraft.entity.PeerId;
@@ -18,6 +17,7 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowResponse;
 import com.google.protobuf.Message;
 import io.millrace.broker.io.DiskSpace;
 import java.util.function.Consumer;
+import java.util.function.LongConsumer;
 
 /**
  * Validates Raft requests and passes them to a JRaft node, which trusts its input.
@@ -47,7 +47,8 @@ public final class NodeMessages implements RaftMessageHandler {
       AppendEntriesGuard guard,
       InstallSnapshotGuard.Log log,
       DiskSpace diskSpace,
-      PreVoteListener preVotes, LongConsumer fsyncUpTo) {
+      PreVoteListener preVotes,
+      LongConsumer fsyncUpTo) {
     this.fsyncUpTo = fsyncUpTo;
     this.preVotes = preVotes;
     this.self = self;

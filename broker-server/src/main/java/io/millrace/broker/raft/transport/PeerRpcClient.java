@@ -166,7 +166,11 @@ final class PeerRpcClient implements RpcClient {
       return;
     }
     RaftHeader header =
-        RaftHeader.newBuilder().setType(type.code()).setGroup(group.groupId).setFsync(group.requiresFsync.getAsBoolean()).build();
+        RaftHeader.newBuilder()
+            .setType(type.code())
+            .setGroup(group.groupId)
+            .setFsync(group.requiresFsync.getAsBoolean())
+            .build();
     ByteBuf payload = RaftMessages.encode(PooledByteBufAllocator.DEFAULT, (Message) request);
     network.request(
         brokerId,

@@ -1,10 +1,7 @@
 package io.millrace.broker.replica.compaction;
 
-import io.millrace.protocol.topic.SegmentDefaults;
-import io.millrace.protocol.topic.TopicSetting;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
-import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.Backoff;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.Meters;
@@ -20,6 +17,8 @@ import io.millrace.broker.raft.Replica;
 import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.protocol.message.TopicSettings;
+import io.millrace.protocol.topic.SegmentDefaults;
+import io.millrace.protocol.topic.TopicSetting;
 import java.io.IOException;
 import java.util.List;
 import java.util.Map;

@@ -1,6 +1,5 @@
 package io.millrace.broker.replica.compaction;
 
-import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.log.SegmentSummary;
 import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.protocol.message.CompactedInfo;
@@ -41,8 +40,7 @@ record CompactionPolicy(TopicSettings settings, LongUnaryOperator nowForAge) {
         due |= maxLag > 0 && hasAge(segment.firstLogTime(), maxLag);
       }
     }
-    due |=
-        dirtyBytes >= settings.getMinDirtyRatio() * (dirtyBytes + file.getBytes());
+    due |= dirtyBytes >= settings.getMinDirtyRatio() * (dirtyBytes + file.getBytes());
     return due ? end : file.getEndOffset();
   }
 

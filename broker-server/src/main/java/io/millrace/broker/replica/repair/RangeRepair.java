@@ -213,7 +213,8 @@ final class RangeRepair {
       target.saveCorruption(e.firstIndex(), reason);
       return Outcome.CONTINUE;
     }
-    if (target.log().recovery().truncatedAfterSyncFailure() && !target.spec.syncsBeforeAck(target.state())) {
+    if (target.log().recovery().truncatedAfterSyncFailure()
+        && !target.spec.syncsBeforeAck(target.state())) {
       target.saveHealth(StoredHealth.STORED_SUSPECT, "an fsync failed and the log was truncated");
       return Outcome.CONTINUE;
     }

@@ -1,6 +1,5 @@
 package io.millrace.broker.cluster.metadata;
 
-import io.millrace.protocol.message.TopicSettings;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.Commands;
@@ -8,6 +7,7 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.TopicChanges;
+import io.millrace.protocol.message.TopicSettings;
 import java.util.List;
 import java.util.UUID;
 import org.junit.jupiter.api.BeforeEach;
@@ -45,7 +45,9 @@ class GrowthTransitionsTest {
 
   @Test
   void grownTopicCannotBeCompacted() {
-    var compact = TopicChanges.newBuilder().setSet(TopicSettings.newBuilder().setCleanupPolicy(CleanupPolicy.CLEANUP_COMPACT));
+    var compact =
+        TopicChanges.newBuilder()
+            .setSet(TopicSettings.newBuilder().setCleanupPolicy(CleanupPolicy.CLEANUP_COMPACT));
     assertThat(apply(Commands.alter("t", ID, compact.build())))
         .isEqualTo(ErrorCode.INVALID_SETTING);
   }

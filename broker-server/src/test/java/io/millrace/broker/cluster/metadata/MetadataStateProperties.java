@@ -1,6 +1,5 @@
 package io.millrace.broker.cluster.metadata;
 
-import io.millrace.protocol.message.TopicSettings;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
@@ -9,6 +8,7 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.message.TopicChanges;
+import io.millrace.protocol.message.TopicSettings;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -60,7 +60,9 @@ class MetadataStateProperties {
                             Commands.alter(
                                 n,
                                 id,
-                                TopicChanges.newBuilder().setSet(TopicSettings.newBuilder().setRetentionMillis(millis)).build()))),
+                                TopicChanges.newBuilder()
+                                    .setSet(TopicSettings.newBuilder().setRetentionMillis(millis))
+                                    .build()))),
             Tuple.of(
                 6,
                 Combinators.combine(broker, replica.array(ReplicaId[].class).ofMaxSize(5))

@@ -1,6 +1,5 @@
 package io.millrace.broker.cluster.metadata;
 
-import io.millrace.protocol.message.TopicSettings;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -11,6 +10,7 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.TopicChanges;
+import io.millrace.protocol.message.TopicSettings;
 import java.util.List;
 import java.util.UUID;
 import org.junit.jupiter.api.BeforeEach;
@@ -171,7 +171,9 @@ class MetadataStateTest {
     apply(Commands.create("orders", FIRST, List.of(1, 2, 3)));
     TopicEntry before = state.topic("orders");
     TopicChanges changes =
-        TopicChanges.newBuilder().setSet(TopicSettings.newBuilder().setRetentionMillis(60_000).setSegmentBytes(1 << 20)).build();
+        TopicChanges.newBuilder()
+            .setSet(TopicSettings.newBuilder().setRetentionMillis(60_000).setSegmentBytes(1 << 20))
+            .build();
     assertThat(MetadataResults.isDone(apply(Commands.alter("orders", FIRST, changes)))).isTrue();
     TopicEntry after = state.topic("orders");
     assertThat(after.settings())
@@ -179,6 +181,7 @@ class MetadataStateTest {
             before.settings().toBuilder()
                 .setRetentionMillis(60_000)
                 .setSegmentBytes(1 << 20)
+                .setSegmentMillis(6000)
                 .build());
     assertThat(after.partitions()).isEqualTo(before.partitions());
     assertThat(MetadataState.ofImage(state.image())).isEqualTo(state);

@@ -58,7 +58,8 @@ class OldTopicSettingsTest {
             OldTopicChanges.newBuilder().setCleanupPolicy(CleanupPolicy.CLEANUP_DELETE),
             OldTopicChanges.newBuilder().setRetentionMillis(0).setPartitions(4))) {
       var topic = new TopicEntry("t", new UUID(0, 1), overrides, List.of(), 1, List.of());
-      overrides = OldTopicSettings.changed(topic, AlterTopic.newBuilder().setOldChanges(changes).build());
+      overrides =
+          OldTopicSettings.changed(topic, AlterTopic.newBuilder().setOldChanges(changes).build());
     }
 
     TopicSettings checkpoint =

@@ -1,7 +1,5 @@
 package io.millrace.broker.cluster.metadata;
 
-import java.util.List;
-import io.millrace.protocol.topic.TopicSetting;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
@@ -11,6 +9,8 @@ import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
+import io.millrace.protocol.topic.TopicSetting;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -36,7 +36,8 @@ class TopicSettingsRulesTest {
   }
 
   /** Returns the overrides after a valid change. */
-  private static TopicSettings alter(TopicSettings overrides, TopicSettings.Builder set, String... reset) {
+  private static TopicSettings alter(
+      TopicSettings overrides, TopicSettings.Builder set, String... reset) {
     var changes = TopicChanges.newBuilder().setSet(set).addAllReset(List.of(reset)).build();
     TopicSettingsRules.checkChanges(overrides, changes);
     return TopicSettingsRules.changed(overrides, changes);
@@ -75,7 +76,13 @@ class TopicSettingsRulesTest {
                 .setReplicas(3)
                 .setFsync(FsyncPolicy.FSYNC_ALWAYS)
                 .setSegmentBytes(128L << 20)
-                .setMaxRecordBytes(1 << 20).setCleanupPolicy(CleanupPolicy.CLEANUP_DELETE).setRetentionMillis(0).setRetentionBytes(0).setMaxPartitionBytes(0).setSegmentMillis(0).build());
+                .setMaxRecordBytes(1 << 20)
+                .setCleanupPolicy(CleanupPolicy.CLEANUP_DELETE)
+                .setRetentionMillis(0)
+                .setRetentionBytes(0)
+                .setMaxPartitionBytes(0)
+                .setSegmentMillis(0)
+                .build());
     assertThat(created(settings().build(), 2).getReplicas()).isEqualTo(1);
     assertThat(created(settings().build(), 5).getReplicas()).isEqualTo(3);
     assertThat(created(three, 1)).isEqualTo(three);
@@ -84,10 +91,8 @@ class TopicSettingsRulesTest {
   @Test
   void theIntervalHasADefaultOnlyWithItsPolicy() {
     TopicSettings given = settings().setFsync(FsyncPolicy.FSYNC_INTERVAL).build();
-    assertThat(created(given, 3).getFsyncIntervalMillis())
-        .isEqualTo(1000);
-    assertThat(created(settings().build(), 3).getFsyncIntervalMillis())
-        .isZero();
+    assertThat(created(given, 3).getFsyncIntervalMillis()).isEqualTo(1000);
+    assertThat(created(settings().build(), 3).getFsyncIntervalMillis()).isZero();
   }
 
   @ParameterizedTest
@@ -160,25 +165,18 @@ class TopicSettingsRulesTest {
         settings().setMaxPartitionBytes(2 << 20).setRetentionBytes(2 << 20),
         "max-partition-bytes 2097152",
         "above retention-bytes 2097152");
-    assertThat(
-            created(settings().setMaxPartitionBytes(20 << 20).build(), 3)
-                .getSegmentBytes())
+    assertThat(created(settings().setMaxPartitionBytes(20 << 20).build(), 3).getSegmentBytes())
         .isEqualTo(1 << 20);
   }
 
   @Test
   void segmentsFollowTheLimitsUnlessTheyAreGiven() {
-    TopicSettings capped =
-        created(settings().setRetentionBytes(500 << 20).build(), 3);
+    TopicSettings capped = created(settings().setRetentionBytes(500 << 20).build(), 3);
     assertThat(capped.getSegmentBytes()).isEqualTo(25 << 20);
     assertThat(capped.getSegmentMillis()).isZero();
-    assertThat(
-            created(settings().setRetentionBytes(1L << 40).build(), 3)
-                .getSegmentBytes())
+    assertThat(created(settings().setRetentionBytes(1L << 40).build(), 3).getSegmentBytes())
         .isEqualTo(128 << 20);
-    assertThat(
-            created(settings().setRetentionBytes(1 << 20).build(), 3)
-                .getSegmentBytes())
+    assertThat(created(settings().setRetentionBytes(1 << 20).build(), 3).getSegmentBytes())
         .isEqualTo(64 << 10);
 
     assertThat(segmentMillisFor(10_000)).isEqualTo(1000);
@@ -198,11 +196,8 @@ class TopicSettingsRulesTest {
   }
 
   private static long segmentMillisFor(long retentionMillis) {
-    return created(
-            settings().setRetentionMillis(retentionMillis).build(), 3)
-        .getSegmentMillis();
+    return created(settings().setRetentionMillis(retentionMillis).build(), 3).getSegmentMillis();
   }
-
 
   @Test
   void temporaryChangeLeavesNoTrace() {
@@ -224,7 +219,8 @@ class TopicSettingsRulesTest {
 
   @Test
   void retentionWaitsWhileThePolicyIsCompact() {
-    var compacted = settings().setCleanupPolicy(CleanupPolicy.CLEANUP_COMPACT).setRetentionMillis(5000).build();
+    var compacted =
+        settings().setCleanupPolicy(CleanupPolicy.CLEANUP_COMPACT).setRetentionMillis(5000).build();
     TopicSettings deleting = alter(compacted, settings(), "cleanup-policy");
 
     assertThat(TopicSetting.effective(compacted).getRetentionMillis()).isZero();
@@ -242,9 +238,12 @@ class TopicSettingsRulesTest {
   void invalidChangesAreRejected() {
     TopicSettings plain = settings().build();
 
-    assertThat(rejection(() -> alter(plain, settings().setSegmentBytes(0)))).hasMessageContaining("segment-bytes 0");
-    assertThat(rejection(() -> alter(plain, settings(), "segment-size"))).hasMessageContainingAll("'segment-size'", "segment-bytes");
-    assertThat(rejection(() -> alter(plain, settings().setMinDirtyRatio(Double.NaN)))).hasMessageContaining("min-dirty-ratio NaN");
+    assertThat(rejection(() -> alter(plain, settings().setSegmentBytes(0))))
+        .hasMessageContaining("segment-bytes 0");
+    assertThat(rejection(() -> alter(plain, settings(), "segment-size")))
+        .hasMessageContainingAll("'segment-size'", "segment-bytes");
+    assertThat(rejection(() -> alter(plain, settings().setMinDirtyRatio(Double.NaN))))
+        .hasMessageContaining("min-dirty-ratio NaN");
   }
 
   @Test
@@ -252,7 +251,8 @@ class TopicSettingsRulesTest {
     TopicSettings.Builder compact = settings().setCleanupPolicy(CleanupPolicy.CLEANUP_COMPACT);
     TopicSettings plain = TopicSettingsRules.withCounts(settings().build(), 3);
 
-    assertThat(TopicSetting.effective(alter(plain, compact))).isEqualTo(created(compact.build(), 3));
+    assertThat(TopicSetting.effective(alter(plain, compact)))
+        .isEqualTo(created(compact.build(), 3));
   }
 
   @Test

@@ -37,15 +37,31 @@ class RaftTransportTest {
     var entry = EntryMeta.newBuilder().setTerm(1).setType(EntryType.ENTRY_TYPE_NO_OP);
     var request =
         AppendEntriesRequest.newBuilder()
-            .setGroupId("g").setServerId("a").setPeerId("b").setTerm(1)
-            .setPrevLogTerm(1).setPrevLogIndex(40).setCommittedIndex(40)
-            .addEntries(entry).addEntries(entry).build();
-    var header = RaftHeader.newBuilder().setType(RaftMessageType.APPEND_ENTRIES.code()).setGroup("g").setFsync(fsync).build();
+            .setGroupId("g")
+            .setServerId("a")
+            .setPeerId("b")
+            .setTerm(1)
+            .setPrevLogTerm(1)
+            .setPrevLogIndex(40)
+            .setCommittedIndex(40)
+            .addEntries(entry)
+            .addEntries(entry)
+            .build();
+    var header =
+        RaftHeader.newBuilder()
+            .setType(RaftMessageType.APPEND_ENTRIES.code())
+            .setGroup("g")
+            .setFsync(fsync)
+            .build();
     var follower = new Follower();
 
     try (var transport = new RaftTransport(2, sender -> {}, null, peer -> null)) {
       transport.add("g", follower);
-      transport.handle(1, header, RaftMessages.encode(UnpooledByteBufAllocator.DEFAULT, request), (response, payload) -> {});
+      transport.handle(
+          1,
+          header,
+          RaftMessages.encode(UnpooledByteBufAllocator.DEFAULT, request),
+          (response, payload) -> {});
 
       assertThat(follower.requiredOnArrival.join()).isEqualTo(expectedIndex);
     }

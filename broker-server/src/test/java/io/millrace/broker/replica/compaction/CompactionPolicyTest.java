@@ -16,7 +16,7 @@ class CompactionPolicyTest {
       List.of(segment(0), segment(1), segment(2), segment(3));
 
   private final TopicSettings.Builder settings =
-      TopicSettings.newBuilder().setTombstoneRetentionMillis(500);
+      TopicSettings.newBuilder().setTombstoneRetentionMillis(500).setMinDirtyRatio(0.5);
   private long now = 40_000;
 
   @Test

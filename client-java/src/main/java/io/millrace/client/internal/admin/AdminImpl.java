@@ -4,7 +4,6 @@ import com.google.protobuf.Message;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.CommittedOffset;
-import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.admin.QueueAdmin;
@@ -46,13 +45,17 @@ import java.util.concurrent.CompletableFuture;
 /** Implements {@link Admin} on top of the {@link RequestDriver}. */
 public final class AdminImpl implements Admin {
 
-  public static final PartitionCall.Format<DeleteRecordsPartition, ?, DeleteRecordsResult> DELETE_RECORDS =
-      new PartitionCall.Format<>(
-          Api.DELETE_RECORDS,
-          (ctx, entries) ->
-              DeleteRecordsRequest.newBuilder().setContext(ctx).addAllPartitions(entries).build(),
-          DeleteRecordsResponse::getResultsList,
-          DeleteRecordsResult::getError);
+  public static final PartitionCall.Format<DeleteRecordsPartition, ?, DeleteRecordsResult>
+      DELETE_RECORDS =
+          new PartitionCall.Format<>(
+              Api.DELETE_RECORDS,
+              (ctx, entries) ->
+                  DeleteRecordsRequest.newBuilder()
+                      .setContext(ctx)
+                      .addAllPartitions(entries)
+                      .build(),
+              DeleteRecordsResponse::getResultsList,
+              DeleteRecordsResult::getError);
 
   final ClientContext context;
   private final RequestDriver requests;

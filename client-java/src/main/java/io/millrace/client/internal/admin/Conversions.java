@@ -1,6 +1,5 @@
 package io.millrace.client.internal.admin;
 
-import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.CommittedOffset;
@@ -23,6 +22,7 @@ import io.millrace.protocol.message.ReplicaInfo;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicInfo;
 import io.millrace.protocol.message.TopicSettings;
+import io.millrace.protocol.topic.TopicSetting;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -56,9 +56,11 @@ public final class Conversions {
     };
   }
 
-
   static TopicSettings settings(TopicSpec spec) {
-    return settings(spec.settings()).setPartitions(spec.partitions()).setReplicas(spec.replicas()).build();
+    return settings(spec.settings())
+        .setPartitions(spec.partitions())
+        .setReplicas(spec.replicas())
+        .build();
   }
 
   private static TopicSettings.Builder settings(Map<String, String> values) {
@@ -68,7 +70,8 @@ public final class Conversions {
   }
 
   static TopicChanges changes(TopicChange change) {
-    var changes = TopicChanges.newBuilder().setSet(settings(change.settings())).addAllReset(change.reset());
+    var changes =
+        TopicChanges.newBuilder().setSet(settings(change.settings())).addAllReset(change.reset());
     change.partitions().ifPresent(changes::setPartitions);
     return changes.build();
   }
@@ -81,9 +84,9 @@ public final class Conversions {
         id.remaining() == 2 * Long.BYTES ? new UUID(id.getLong(), id.getLong()) : new UUID(0, 0),
         settings.getReplicas(),
         fsync(settings.getFsync()),
-cleanupPolicy(settings),
-Collections.unmodifiableMap(TopicSetting.toMap(settings)),
-Collections.unmodifiableSet(TopicSetting.toMap(info.getOverrides()).keySet()),
+        cleanupPolicy(settings),
+        Collections.unmodifiableMap(TopicSetting.toMap(settings)),
+        Collections.unmodifiableSet(TopicSetting.toMap(info.getOverrides()).keySet()),
         info.getDurability(),
         info.getPendingPartitions(),
         info.getPartitionsList().stream().map(Conversions::partition).toList());

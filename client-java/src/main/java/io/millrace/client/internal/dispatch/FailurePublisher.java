@@ -1,7 +1,6 @@
 package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.admin.Admin;
-import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
@@ -25,8 +24,8 @@ import java.util.function.Function;
 
 /**
  * Writes copies of failed records to dead-letter topics. A missing topic is created with the
- * partitions and replicas of the original topic. It always fsyncs, because the original may
- * change to that policy later. Copies are partitioned by key.
+ * partitions and replicas of the original topic. It always fsyncs, because the original may change
+ * to that policy later. Copies are partitioned by key.
  *
  * <p>Thread-safe. The producer is created on first use.
  */
@@ -113,7 +112,11 @@ public final class FailurePublisher {
 
   /** Returns the settings of a topic that holds copies of the records of {@code origin}. */
   private static TopicSpec specLike(TopicDescription origin, String topic) {
-    return TopicSpec.builder(topic).partitions(origin.partitions().size()).replicas(origin.replicas()).maxRecordBytes(MAX_RECORD_BYTES).build();
+    return TopicSpec.builder(topic)
+        .partitions(origin.partitions().size())
+        .replicas(origin.replicas())
+        .maxRecordBytes(MAX_RECORD_BYTES)
+        .build();
   }
 
   private static boolean hasCode(Throwable error, ErrorCode code) {

@@ -43,7 +43,6 @@ import io.millrace.protocol.message.RecoverGroupResponse;
 import io.millrace.protocol.message.ResponseContext;
 import io.millrace.protocol.message.UserAlterResponse;
 import io.millrace.protocol.message.UserListResponse;
-import java.util.function.Function;
 
 /**
  * A request kind as the client sends it.
@@ -57,22 +56,29 @@ public record Api<R extends Message>(ApiKind kind, Effect effect) {
   public static final Api<ProduceResponse> PRODUCE = idempotent(ApiKind.PRODUCE);
   public static final Api<FetchResponse> FETCH = idempotent(ApiKind.FETCH);
   public static final Api<ListOffsetsResponse> LIST_OFFSETS = readOnly(ApiKind.LIST_OFFSETS);
-  public static final Api<InitProducerIdResponse> INIT_PRODUCER_ID = readOnly(ApiKind.INIT_PRODUCER_ID);
+  public static final Api<InitProducerIdResponse> INIT_PRODUCER_ID =
+      readOnly(ApiKind.INIT_PRODUCER_ID);
   public static final Api<CreateTopicResponse> CREATE_TOPIC = once(ApiKind.CREATE_TOPIC);
   public static final Api<DeleteTopicResponse> DELETE_TOPIC = once(ApiKind.DELETE_TOPIC);
   public static final Api<AlterTopicResponse> ALTER_TOPIC = once(ApiKind.ALTER_TOPIC);
-  public static final Api<DeleteRecordsResponse> DELETE_RECORDS = idempotent(ApiKind.DELETE_RECORDS);
+  public static final Api<DeleteRecordsResponse> DELETE_RECORDS =
+      idempotent(ApiKind.DELETE_RECORDS);
   public static final Api<BrokerStatusResponse> BROKER_STATUS = idempotent(ApiKind.BROKER_STATUS);
-  public static final Api<GroupHeartbeatResponse> GROUP_HEARTBEAT = idempotent(ApiKind.GROUP_HEARTBEAT);
+  public static final Api<GroupHeartbeatResponse> GROUP_HEARTBEAT =
+      idempotent(ApiKind.GROUP_HEARTBEAT);
   public static final Api<ClaimResponse> CLAIM = idempotent(ApiKind.CLAIM);
   public static final Api<CommitResponse> COMMIT = idempotent(ApiKind.COMMIT);
-  public static final Api<PartitionDigestsResponse> PARTITION_DIGESTS = idempotent(ApiKind.PARTITION_DIGESTS);
-  public static final Api<PartitionSalvageResponse> PARTITION_SALVAGE = idempotent(ApiKind.PARTITION_SALVAGE);
+  public static final Api<PartitionDigestsResponse> PARTITION_DIGESTS =
+      idempotent(ApiKind.PARTITION_DIGESTS);
+  public static final Api<PartitionSalvageResponse> PARTITION_SALVAGE =
+      idempotent(ApiKind.PARTITION_SALVAGE);
   public static final Api<OffsetFetchResponse> OFFSET_FETCH = readOnly(ApiKind.OFFSET_FETCH);
-  public static final Api<NetworkFaultsResponse> NETWORK_FAULTS = idempotent(ApiKind.NETWORK_FAULTS);
+  public static final Api<NetworkFaultsResponse> NETWORK_FAULTS =
+      idempotent(ApiKind.NETWORK_FAULTS);
   public static final Api<ReassignResponse> REASSIGN = idempotent(ApiKind.REASSIGN);
   public static final Api<DecommissionResponse> DECOMMISSION = idempotent(ApiKind.DECOMMISSION);
-  public static final Api<RebuildReplicaResponse> REBUILD_REPLICA = idempotent(ApiKind.REBUILD_REPLICA);
+  public static final Api<RebuildReplicaResponse> REBUILD_REPLICA =
+      idempotent(ApiKind.REBUILD_REPLICA);
   public static final Api<RecoverGroupResponse> RECOVER_GROUP = idempotent(ApiKind.RECOVER_GROUP);
   public static final Api<GroupListResponse> GROUP_LIST = idempotent(ApiKind.GROUP_LIST);
   public static final Api<GroupDescribeResponse> GROUP_DESCRIBE = readOnly(ApiKind.GROUP_DESCRIBE);
@@ -99,7 +105,6 @@ public record Api<R extends Message>(ApiKind kind, Effect effect) {
     IDEMPOTENT,
     NON_IDEMPOTENT
   }
-
 
   private static <R extends Message> Api<R> readOnly(ApiKind kind) {
     return new Api<>(kind, Effect.NONE);

@@ -1,6 +1,5 @@
 package io.millrace.client.internal.produce;
 
-import io.millrace.protocol.batch.BatchValidator;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.DeliveryTimeoutException;
@@ -15,6 +14,7 @@ import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
+import io.millrace.protocol.batch.BatchValidator;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.LeaderHint;
 import io.millrace.protocol.message.ProduceResponse;
@@ -194,7 +194,8 @@ final class BatchOutcomes {
       return false;
     }
     batch.invalidSinceNanos = Math.min(batch.invalidSinceNanos, Ticks.now());
-    boolean brokersMayDisagree = tooLarge && Ticks.now() - batch.invalidSinceNanos < METADATA_LAG_NANOS;
+    boolean brokersMayDisagree =
+        tooLarge && Ticks.now() - batch.invalidSinceNanos < METADATA_LAG_NANOS;
     if (brokersMayDisagree || !metadata.isRefreshedSince(batch.invalidSinceNanos)) {
       return true;
     }

@@ -104,7 +104,9 @@ final class TopicRoute {
    * grown, its need for keys has changed, or its size limit has fallen. Sender thread only.
    */
   boolean isOutdatedBy(TopicView view) {
-    return view.partitions() > queues.length || view.requiresKeys() != queuesRequireKeys || view.maxRecordBytes() < queuesMaxRecordBytes;
+    return view.partitions() > queues.length
+        || view.requiresKeys() != queuesRequireKeys
+        || view.maxRecordBytes() < queuesMaxRecordBytes;
   }
 
   long suspendedNanos() {

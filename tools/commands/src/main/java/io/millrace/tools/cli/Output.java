@@ -1,11 +1,10 @@
 package io.millrace.tools.cli;
 
-import java.util.stream.Stream;
-import java.time.Duration;
-import java.lang.reflect.RecordComponent;
 import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
 import java.io.PrintStream;
+import java.lang.reflect.RecordComponent;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.LinkedHashMap;
@@ -14,6 +13,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /**
  * Prints a command's results as aligned tables, JSON or tab-separated values.
@@ -57,7 +57,8 @@ public final class Output {
     /** Returns a copy without the given column. */
     public Rows without(String column) {
       int index = columns.indexOf(column);
-      return new Rows(without(columns, index), lines.stream().map(line -> without(line, index)).toList());
+      return new Rows(
+          without(columns, index), lines.stream().map(line -> without(line, index)).toList());
     }
 
     private static <T> List<T> without(List<T> cells, int index) {

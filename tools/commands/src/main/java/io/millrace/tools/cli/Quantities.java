@@ -106,9 +106,9 @@ public final class Quantities {
       return duration.toSeconds() + "s";
     }
     if (duration.toMinutesPart() != 0) {
-return duration.toMinutes() + "m";
-}
-return duration.toHoursPart() != 0 ? duration.toHours() + "h" : duration.toDays() + "d";
+      return duration.toMinutes() + "m";
+    }
+    return duration.toHoursPart() != 0 ? duration.toHours() + "h" : duration.toDays() + "d";
   }
 
   /** Formats a size the way a user would type it. */

@@ -1,15 +1,9 @@
 package io.millrace.tools.dlq;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
 import io.millrace.common.TopicPartition;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.ClientCommand;
 import java.util.LinkedHashMap;
 import java.util.Map;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -25,8 +19,6 @@ import picocli.CommandLine.Option;
 final class DlqPurgeCommand extends ClientCommand {
   private static final int MARK_EVERY = 500;
 
-
-
   @Mixin private DeadLetterOptions options;
 
   @Option(names = "--dry-run", description = "Count the records without changing anything.")
@@ -37,20 +29,20 @@ final class DlqPurgeCommand extends ClientCommand {
     DeadLetterOptions.Selection selection = options.selection(DeadLetterOptions.Selection.ALL);
     String topic = options.topic();
     DeadLetters letters = new DeadLetters(client(), topic, requestTimeout());
-      boolean all = selection.isAll();
-      long purged = all ? letters.open() : mark(letters, selection);
-      if (all && !dryRun) {
-        for (TopicPartition tp : letters.partitions()) {
-          // Use the snapshot's end offset, so that newer dead letters survive.
-          await(admin().deleteRecords(tp, letters.end(tp)));
-        }
+    boolean all = selection.isAll();
+    long purged = all ? letters.open() : mark(letters, selection);
+    if (all && !dryRun) {
+      for (TopicPartition tp : letters.partitions()) {
+        // Use the snapshot's end offset, so that newer dead letters survive.
+        await(admin().deleteRecords(tp, letters.end(tp)));
       }
-      Map<String, Object> fields = new LinkedHashMap<>();
-      fields.put("topic", topic);
-      fields.put(dryRun ? "wouldPurge" : "purged", purged);
-      fields.put("open", new DeadLetters(client(), topic, requestTimeout()).open());
-      output().fields(fields);
-}
+    }
+    Map<String, Object> fields = new LinkedHashMap<>();
+    fields.put("topic", topic);
+    fields.put(dryRun ? "wouldPurge" : "purged", purged);
+    fields.put("open", new DeadLetters(client(), topic, requestTimeout()).open());
+    output().fields(fields);
+  }
 
   private long mark(DeadLetters letters, DeadLetterOptions.Selection selection)
       throws InterruptedException {

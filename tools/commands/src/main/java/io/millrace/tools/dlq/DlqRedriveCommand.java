@@ -1,21 +1,16 @@
 package io.millrace.tools.dlq;
 
-import io.millrace.tools.cli.ClientCommand;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.inspect.Formats;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.UsageException;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
-import java.util.concurrent.Callable;
 import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -31,8 +26,6 @@ import picocli.CommandLine.Option;
     })
 final class DlqRedriveCommand extends ClientCommand {
   private static final long MIN_RETURNED = 5;
-
-
 
   @Mixin private DeadLetterOptions options;
 
@@ -70,45 +63,44 @@ final class DlqRedriveCommand extends ClientCommand {
     DeadLetterOptions.Selection selection = options.selection(DeadLetterOptions.Selection.ALL);
     String topic = options.topic();
     DeadLetters letters = new DeadLetters(client(), topic, requestTimeout());
-      var plan = new Redrive.Plan(selection, rate, stopAt / 100, MIN_RETURNED);
-      var redrive = new Redrive(client(), letters, plan, requestTimeout());
-      if (dryRun) {
-        dryRun(letters, plan, redrive);
-        return;
-      }
-      Redrive.Result result = redrive.run(progress());
-      Map<String, Object> fields = new LinkedHashMap<>();
-      fields.put("topic", topic);
-      fields.put("redriven", result.sent());
-      fields.put("failedAgain", result.returned());
-      fields.put("skipped", result.skipped());
-      fields.put("stopped", result.stopped());
-      List<String> emptyGroups = result.sent() == 0 ? List.of() : emptyGroups(client(), result);
-      fields.put("groupsWithoutMembers", emptyGroups);
-      fields.put("open", new DeadLetters(client(), topic, requestTimeout()).open());
-      output().fields(fields);
-      if (!emptyGroups.isEmpty()) {
-        output()
-            .message(
-                "the records are waiting in "
-                    + String.join(", ", result.targets())
-                    + ": group "
-                    + String.join(", ", emptyGroups)
-                    + " has no members; start a consumer to process them");
-      }
-      if (result.skipped() > 0) {
-        throw new CommandException(
-            "%s could not be redriven, starting with %s. Inspect what is left with 'dlq show', and remove it with 'dlq purge'",
-            Formats.count(result.skipped(), "dead letter"), result.firstSkipped());
-      }
-      failIf(result.stopped());
+    var plan = new Redrive.Plan(selection, rate, stopAt / 100, MIN_RETURNED);
+    var redrive = new Redrive(client(), letters, plan, requestTimeout());
+    if (dryRun) {
+      dryRun(letters, plan, redrive);
+      return;
+    }
+    Redrive.Result result = redrive.run(progress());
+    Map<String, Object> fields = new LinkedHashMap<>();
+    fields.put("topic", topic);
+    fields.put("redriven", result.sent());
+    fields.put("failedAgain", result.returned());
+    fields.put("skipped", result.skipped());
+    fields.put("stopped", result.stopped());
+    List<String> emptyGroups = result.sent() == 0 ? List.of() : emptyGroups(client(), result);
+    fields.put("groupsWithoutMembers", emptyGroups);
+    fields.put("open", new DeadLetters(client(), topic, requestTimeout()).open());
+    output().fields(fields);
+    if (!emptyGroups.isEmpty()) {
+      output()
+          .message(
+              "the records are waiting in "
+                  + String.join(", ", result.targets())
+                  + ": group "
+                  + String.join(", ", emptyGroups)
+                  + " has no members; start a consumer to process them");
+    }
+    if (result.skipped() > 0) {
+      throw new CommandException(
+          "%s could not be redriven, starting with %s. Inspect what is left with 'dlq show', and remove it with 'dlq purge'",
+          Formats.count(result.skipped(), "dead letter"), result.firstSkipped());
+    }
+    failIf(result.stopped());
   }
 
   /** Returns the consumer groups that have redriven records but no members. */
   private List<String> emptyGroups(MillraceClient client, Redrive.Result result)
       throws InterruptedException {
-    GroupAdmin.Listing listing =
-        await(client.admin().groups().list());
+    GroupAdmin.Listing listing = await(client.admin().groups().list());
     Set<String> idleGroups =
         listing.groups().stream()
             .filter(group -> group.members() == 0)

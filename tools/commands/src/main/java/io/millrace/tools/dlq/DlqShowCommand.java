@@ -1,20 +1,15 @@
 package io.millrace.tools.dlq;
 
-import io.millrace.tools.cli.ClientCommand;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -25,8 +20,6 @@ final class DlqShowCommand extends ClientCommand {
   private static final int MAX_VALUE_CHARS = 80;
   private static final int DEFAULT_LIMIT = 20;
 
-
-
   @Mixin private DeadLetterOptions options;
 
   @Option(names = "--stack", description = "Include the stack trace of the last failure.")
@@ -36,39 +29,38 @@ final class DlqShowCommand extends ClientCommand {
   protected void run() throws InterruptedException {
     DeadLetterOptions.Selection selection = options.selection(DEFAULT_LIMIT);
     DeadLetters letters = new DeadLetters(client(), options.topic(), requestTimeout());
-      var columns =
-          new ArrayList<>(
-              List.of(
-                  "letter",
-                  "origin",
-                  "key",
-                  "value",
-                  "attempts",
-                  "kind",
-                  "firstFailure",
-                  "lastFailure",
-                  "reason"));
-      // Stack traces do not fit in table cells.
-      boolean stacksBelowTable = stack && output().isTable();
-      var stacks = new LinkedHashMap<String, String>();
-      if (stack && !stacksBelowTable) {
-        columns.add("stack");
-      }
-      var rows = new Rows(columns);
-      letters.forEachOpen(
-          selection,
-          letter -> {
-            add(rows, letter);
-            if (stacksBelowTable && stack(letter) != null) {
-              stacks.put(letter.partition() + ":" + letter.offset(), stack(letter));
-            }
-            return true;
-          });
-      output().rows(rows);
-      stacks.forEach((letter, text) -> output().message("\n" + letter + "  " + text));
-      output()
-          .message(rows.lines().size() + " of " + letters.open() + " open dead letters");
-}
+    var columns =
+        new ArrayList<>(
+            List.of(
+                "letter",
+                "origin",
+                "key",
+                "value",
+                "attempts",
+                "kind",
+                "firstFailure",
+                "lastFailure",
+                "reason"));
+    // Stack traces do not fit in table cells.
+    boolean stacksBelowTable = stack && output().isTable();
+    var stacks = new LinkedHashMap<String, String>();
+    if (stack && !stacksBelowTable) {
+      columns.add("stack");
+    }
+    var rows = new Rows(columns);
+    letters.forEachOpen(
+        selection,
+        letter -> {
+          add(rows, letter);
+          if (stacksBelowTable && stack(letter) != null) {
+            stacks.put(letter.partition() + ":" + letter.offset(), stack(letter));
+          }
+          return true;
+        });
+    output().rows(rows);
+    stacks.forEach((letter, text) -> output().message("\n" + letter + "  " + text));
+    output().message(rows.lines().size() + " of " + letters.open() + " open dead letters");
+  }
 
   private void add(Rows rows, ConsumerRecord<byte[], byte[]> letter) {
     FailureHeaders h = FailureHeaders.of(letter);

@@ -1,31 +1,17 @@
 package io.millrace.tools.group;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.inspect.GroupView;
-import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
-import io.millrace.inspect.ClusterOperations;
-import io.millrace.client.internal.admin.Conversions;
 import io.millrace.client.internal.admin.GroupDetails;
 import io.millrace.inspect.DeadLetterTopics;
 import io.millrace.inspect.Formats;
-import io.millrace.protocol.message.AssignedPartition;
-import io.millrace.protocol.message.GroupMemberInfo;
-import io.millrace.protocol.message.GroupPhase;
-import io.millrace.protocol.message.OffsetFetchResult;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.inspect.GroupView;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Deletion;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -44,7 +30,6 @@ import picocli.CommandLine.Parameters;
     })
 public final class GroupCommand {
 
-
   static String phase(GroupAdmin.State phase) {
     return switch (phase) {
       case EMPTY -> "empty";
@@ -54,25 +39,22 @@ public final class GroupCommand {
     };
   }
 
-
-
   @Command(name = "list", description = "List consumer groups with their member counts and lag.")
   static final class ListGroups extends ClientCommand {
 
-
     @Override
     protected void run() throws InterruptedException {
-      
+
       GroupAdmin.Listing listing = await(admin().groups().list());
       var rows =
           Rows.of(
-                  "group",
-                  "state",
-                  "members",
-                  "partitions",
-                  "lagRecords",
-                  "lagMillis",
-                  "retentionLeftMillis");
+              "group",
+              "state",
+              "members",
+              "partitions",
+              "lagRecords",
+              "lagMillis",
+              "retentionLeftMillis");
       for (GroupAdmin.Group group : listing.groups()) {
         if (group.name().equals(DeadLetterTopics.PROGRESS_GROUP)) {
           continue; // An internal group, covered by 'dlq list'.
@@ -88,7 +70,7 @@ public final class GroupCommand {
       }
       output().rows(rows);
       failIfIncomplete(listing.brokerErrors());
-}
+    }
   }
 
   @Command(
@@ -96,13 +78,13 @@ public final class GroupCommand {
       description = "Show a group's members, committed offsets, claims and lag.")
   static final class Describe extends ClientCommand {
 
-
     @Parameters(paramLabel = "GROUP", description = "Consumer group name.")
     private String group;
 
     @Override
     protected void run() throws InterruptedException {
-GroupView view = GroupView.of(client(), await(operations().describeGroup(group)), Duration.ZERO);
+      GroupView view =
+          GroupView.of(client(), await(operations().describeGroup(group)), Duration.ZERO);
       Map<String, Object> fields = new LinkedHashMap<>();
       fields.put("group", group);
       fields.put("state", phase(view.state()));
@@ -114,14 +96,11 @@ GroupView view = GroupView.of(client(), await(operations().describeGroup(group))
         fields.put("notes", Rows.of(GroupView.Note.class, view.notes()));
       }
       var responded = view.partitions().stream().filter(each -> each.highWatermark() != null);
-      fields.put("partitions", Rows.of(GroupView.Partition.class, responded.toList()).without("reasons"));
+      fields.put(
+          "partitions", Rows.of(GroupView.Partition.class, responded.toList()).without("reasons"));
       output().fields(fields);
       failIfIncomplete(view.errors());
-}
-
-
-
-
+    }
   }
 
   @Command(
@@ -131,7 +110,6 @@ GroupView view = GroupView.of(client(), await(operations().describeGroup(group))
         "Fails if the group has members, unless --force is given."
       })
   static final class Delete extends ClientCommand {
-
 
     @Mixin private Deletion deletion;
 
@@ -159,24 +137,22 @@ GroupView view = GroupView.of(client(), await(operations().describeGroup(group))
       }
       String group = deletion.name();
       GroupAdmin groups = admin().groups();
-        // Describing the group first rejects a misspelled name.
-        GroupDetails description =
-            await(
-                operations().describeGroup(group));
-        int members =
-            description.membership() == null ? 0 : description.membership().getMembersCount();
-        int partitions = await(groups.delete(group, force));
-        Map<String, Object> fields = new LinkedHashMap<>();
-        fields.put("deleted", group);
-        fields.put("partitions", partitions);
-        output().fields(fields);
-        if (members > 0) {
-          output()
-              .message(
-                  "the group had "
-                      + Formats.count(members, "member")
-                      + "; any that are still running will rejoin without committed offsets");
-        }
-}
+      // Describing the group first rejects a misspelled name.
+      GroupDetails description = await(operations().describeGroup(group));
+      int members =
+          description.membership() == null ? 0 : description.membership().getMembersCount();
+      int partitions = await(groups.delete(group, force));
+      Map<String, Object> fields = new LinkedHashMap<>();
+      fields.put("deleted", group);
+      fields.put("partitions", partitions);
+      output().fields(fields);
+      if (members > 0) {
+        output()
+            .message(
+                "the group had "
+                    + Formats.count(members, "member")
+                    + "; any that are still running will rejoin without committed offsets");
+      }
+    }
   }
 }

@@ -1,31 +1,22 @@
 package io.millrace.tools.group;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.TopicPartition;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.records.StartPoint;
 import io.millrace.tools.topic.Topics;
 import java.time.DateTimeException;
-import java.time.Duration;
 import java.time.ZoneId;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -37,8 +28,6 @@ import picocli.CommandLine.Parameters;
       "Fails if the group has members, unless --force is given."
     })
 final class ResetCommand extends ClientCommand {
-
-
 
   @Parameters(paramLabel = "GROUP", description = "Consumer group name.")
   private String group;
@@ -94,22 +83,21 @@ final class ResetCommand extends ClientCommand {
                   + " needs --partition: each partition has its own offsets");
     }
     OffsetSpec spec = spec();
-      Map<TopicPartition, Long> targetOffsets = targetOffsets(spec);
-      GroupAdmin groups = admin().groups();
-      GroupAdmin.Listing before = await(groups.list());
-      Map<TopicPartition, Long> done =
-          await(groups.reset(group, targetOffsets, force));
-      var rows = Rows.of("group", "topic", "partition", "committed");
-      targetOffsets
-          .keySet()
-          .forEach(each -> rows.add(group, topic, each.partition(), done.get(each)));
-      output().rows(rows);
-      if (before.brokerErrors().isEmpty()
-          && before.groups().stream().noneMatch(each -> each.name().equals(group))) {
-        progress()
-            .step("created group " + group + "; its first consumer will start at these offsets");
-      }
-}
+    Map<TopicPartition, Long> targetOffsets = targetOffsets(spec);
+    GroupAdmin groups = admin().groups();
+    GroupAdmin.Listing before = await(groups.list());
+    Map<TopicPartition, Long> done = await(groups.reset(group, targetOffsets, force));
+    var rows = Rows.of("group", "topic", "partition", "committed");
+    targetOffsets
+        .keySet()
+        .forEach(each -> rows.add(group, topic, each.partition(), done.get(each)));
+    output().rows(rows);
+    if (before.brokerErrors().isEmpty()
+        && before.groups().stream().noneMatch(each -> each.name().equals(group))) {
+      progress()
+          .step("created group " + group + "; its first consumer will start at these offsets");
+    }
+  }
 
   private OffsetSpec spec() {
     if (target.time == null) {
@@ -125,8 +113,7 @@ final class ResetCommand extends ClientCommand {
     }
   }
 
-  private Map<TopicPartition, Long> targetOffsets(OffsetSpec spec)
-      throws InterruptedException {
+  private Map<TopicPartition, Long> targetOffsets(OffsetSpec spec) throws InterruptedException {
     TopicDescription described = Topics.existing(admin(), topic, requestTimeout());
     if (partition != null) {
       Topics.requirePartition(topic, partition, described.partitions().size());

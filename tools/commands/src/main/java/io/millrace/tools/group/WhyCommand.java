@@ -1,27 +1,16 @@
 package io.millrace.tools.group;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.inspect.GroupView;
-import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.inspect.ClusterOperations;
-import io.millrace.client.internal.admin.GroupDetails;
 import io.millrace.inspect.Formats;
-import io.millrace.protocol.message.GroupMemberInfo;
-import io.millrace.protocol.message.OffsetFetchResult;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
+import io.millrace.inspect.GroupView;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.dlq.DeadLetters;
 import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
-import java.util.concurrent.Callable;
 import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Parameters;
 
 /** {@code millrace group why}. */
@@ -30,21 +19,22 @@ import picocli.CommandLine.Parameters;
     description = "Explain why a consumer group is lagging, and list its idle members.")
 final class WhyCommand extends ClientCommand {
 
-
-
   @Parameters(paramLabel = "GROUP", description = "Consumer group name.")
   private String group;
 
   @Override
   protected void run() throws InterruptedException {
-    GroupView view = GroupView.of(client(), await(operations().describeGroup(group)), requestTimeout());
+    GroupView view =
+        GroupView.of(client(), await(operations().describeGroup(group)), requestTimeout());
     var rows = Rows.of("topic", "partition", "lagRecords", "reason");
     for (GroupView.Partition each : view.partitions()) {
-      rows.add(each.topic(), each.partition(), each.lagRecords(), String.join("; ", each.reasons()));
+      rows.add(
+          each.topic(), each.partition(), each.lagRecords(), String.join("; ", each.reasons()));
     }
     for (GroupView.Member each : view.members()) {
       if (!each.reasons().isEmpty()) {
-        rows.add(null, null, null, "member " + each.member() + ": " + String.join("; ", each.reasons()));
+        rows.add(
+            null, null, null, "member " + each.member() + ": " + String.join("; ", each.reasons()));
       }
     }
     output().rows(rows);
@@ -52,10 +42,8 @@ final class WhyCommand extends ClientCommand {
     failIfIncomplete(view.errors());
   }
 
-
   /** Dead letters count as processed, so the lag does not include them. */
-  private void printDeadLetters(List<GroupView.Partition> partitions)
-      throws InterruptedException {
+  private void printDeadLetters(List<GroupView.Partition> partitions) throws InterruptedException {
     List<String> existing = await(admin().listTopics());
     Set<String> topics =
         partitions.stream()

@@ -1,7 +1,5 @@
 package io.millrace.tools.local;
 
-import io.millrace.tools.cli.Subcommand;
-import io.millrace.tools.cli.BaseCommand;
 import io.millrace.broker.BrokerMain;
 import io.millrace.broker.auth.AdminFile;
 import io.millrace.broker.config.BrokerConfig;
@@ -10,9 +8,9 @@ import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.broker.security.ClusterSecretFile;
-import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.BaseCommand;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Subcommand;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.partition.DecommissionCommand;
 import java.io.IOException;
@@ -22,7 +20,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -144,10 +141,9 @@ public final class BrokerCommand extends BaseCommand {
       }
       output().fields(fields);
       if (secretCreated && voters.size() > 1) {
-        progress()
-            .step("copy %s to the other brokers (mode 600) before formatting them", secret);
+        progress().step("copy %s to the other brokers (mode 600) before formatting them", secret);
       }
-}
+    }
 
     private char[] readAdminPassword() throws IOException {
       char[] password = context.terminal().readNewPassword(admin).toCharArray();

@@ -1,15 +1,14 @@
 package io.millrace.tools.local;
 
-import io.millrace.tools.cli.BaseCommand;
 import io.millrace.client.MillraceClient;
-import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.ClusterHealth;
+import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.DecommissionAction;
+import io.millrace.tools.cli.BaseCommand;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.ClusterFile.Member;
-import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import java.io.IOException;
 import java.nio.file.Path;

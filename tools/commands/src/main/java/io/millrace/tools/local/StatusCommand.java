@@ -1,23 +1,21 @@
 package io.millrace.tools.local;
 
-import io.millrace.tools.cli.Subcommand;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.errors.AuthenticationException;
+import io.millrace.common.MillraceException;
 import io.millrace.inspect.ClusterHealth;
 import io.millrace.inspect.Formats;
 import io.millrace.inspect.ProcessState;
 import io.millrace.inspect.RaftGroupView;
-import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.FlowFaults;
 import io.millrace.protocol.message.PossibleLoss;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.Subcommand;
 import java.io.IOException;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -25,7 +23,6 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
-import java.util.concurrent.Callable;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
@@ -42,7 +39,6 @@ import picocli.CommandLine.Option;
     })
 final class StatusCommand extends Subcommand {
   private static final int MAX_ROWS = 40;
-
 
   @Option(
       names = "--bootstrap",

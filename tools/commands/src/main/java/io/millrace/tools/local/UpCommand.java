@@ -1,14 +1,11 @@
 package io.millrace.tools.local;
 
-import io.millrace.tools.cli.Subcommand;
 import io.millrace.inspect.Formats;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.Subcommand;
 import io.millrace.tools.cli.UsageException;
 import java.io.IOException;
 import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -29,7 +26,6 @@ final class UpCommand extends Subcommand {
         Java     load the credentials and call MillraceClient.connect(properties)
         Kafka    use the kafka config as client properties, or run: kcat -F KCAT_CONFIG -L
         browser  trust the CA certificate, and log in with the user and password in the credentials""";
-
 
   @Option(
       names = "--brokers",
@@ -100,5 +96,5 @@ final class UpCommand extends Subcommand {
     if (cluster.file().secure()) {
       output().message(SECURE_USAGE);
     }
-}
+  }
 }

@@ -1,6 +1,5 @@
 package io.millrace.tools.log;
 
-import io.millrace.tools.cli.Subcommand;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
@@ -13,16 +12,14 @@ import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.broker.log.segment.SegmentTruncatedException;
 import io.millrace.broker.raft.storage.HardStateFile;
-import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.Subcommand;
 import io.millrace.tools.cli.UsageException;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -68,8 +65,7 @@ final class DumpCommand extends Subcommand {
       throw new UsageException("--from-index and --from-offset cannot be combined");
     }
     Path path = location.resolve(context);
-    printer =
-        new DumpPrinter(output().format(), context.terminal().out(), annotate, records);
+    printer = new DumpPrinter(output().format(), context.terminal().out(), annotate, records);
     try {
       switch (PathKind.of(disk, path)) {
         case SEGMENT -> dumpSegment(path, PathKind.isNewestSegment(disk, path));

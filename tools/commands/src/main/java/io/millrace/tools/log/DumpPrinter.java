@@ -140,7 +140,7 @@ final class DumpPrinter {
         entry ? batch.term() : "-",
         header.isControl()
             ? "(" + header.baseOffset() + ")"
-            : VerifyCommand.range(header.baseOffset(), header.nextOffset()),
+            : range(header.baseOffset(), header.nextOffset()),
         header.recordCount(),
         batch.size(),
         batch.position(),
@@ -251,5 +251,13 @@ final class DumpPrinter {
 
   private static Long orNull(long value) {
     return value == -1 ? null : value;
+  }
+
+  /** Formats {@code [first, next)} with inclusive bounds. */
+  private static String range(long first, long next) {
+    if (next <= first) {
+      return "none";
+    }
+    return next == first + 1 ? Long.toString(first) : first + "-" + (next - 1);
   }
 }

@@ -5,7 +5,6 @@ import io.millrace.broker.raft.storage.HardStateFile;
 import io.millrace.tools.cli.Output;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 
@@ -22,8 +21,7 @@ final class HardStateDump {
   }
 
   static Map<String, Object> fields(Path file, HardStateFile.Content content) {
-    var rows =
-        Output.Rows.of("group", "term", "votedFor", "health", "reason", "recoveryPoint");
+    var rows = Output.Rows.of("group", "term", "votedFor", "health", "reason", "recoveryPoint");
     for (GroupRecord group : latest(content).values()) {
       rows.add(
           group.getGroup(),

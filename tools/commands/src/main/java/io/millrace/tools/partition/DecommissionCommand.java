@@ -1,18 +1,10 @@
 package io.millrace.tools.partition;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.Admin;
-import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.DecommissionAction;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.UsageException;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -48,36 +40,35 @@ public final class DecommissionCommand extends ClientCommand {
     if (cancel && forget) {
       throw new UsageException("--cancel and --forget are mutually exclusive");
     }
-      if (cancel || forget) {
-        await(
-            operations()
-                .decommission(
-                    broker,
-                    cancel
-                        ? DecommissionAction.DECOMMISSION_CANCEL
-                        : DecommissionAction.DECOMMISSION_FORGET));
-        progress()
-            .step(
-                cancel
-                    ? "broker " + broker + " is no longer being decommissioned"
-                    : "broker " + broker + " was removed from the cluster");
-        return;
-      }
+    if (cancel || forget) {
       await(
-          operations().decommission(broker, DecommissionAction.DECOMMISSION_BEGIN));
-      if (wait.await(() -> remaining(), progress())) {
-        progress()
-            .step(
-                "broker "
-                    + broker
-                    + " has no replicas left. For a local cluster, run: bin/millrace"
-                    + " cluster remove "
-                    + broker
-                    + ". Otherwise stop the broker and run: bin/millrace broker decommission "
-                    + broker
-                    + " --forget");
-      }
-}
+          operations()
+              .decommission(
+                  broker,
+                  cancel
+                      ? DecommissionAction.DECOMMISSION_CANCEL
+                      : DecommissionAction.DECOMMISSION_FORGET));
+      progress()
+          .step(
+              cancel
+                  ? "broker " + broker + " is no longer being decommissioned"
+                  : "broker " + broker + " was removed from the cluster");
+      return;
+    }
+    await(operations().decommission(broker, DecommissionAction.DECOMMISSION_BEGIN));
+    if (wait.await(() -> remaining(), progress())) {
+      progress()
+          .step(
+              "broker "
+                  + broker
+                  + " has no replicas left. For a local cluster, run: bin/millrace"
+                  + " cluster remove "
+                  + broker
+                  + ". Otherwise stop the broker and run: bin/millrace broker decommission "
+                  + broker
+                  + " --forget");
+    }
+  }
 
   private String remaining() throws InterruptedException {
     BrokerInfo info =

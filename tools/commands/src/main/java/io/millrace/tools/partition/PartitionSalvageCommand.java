@@ -1,20 +1,13 @@
 package io.millrace.tools.partition;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.inspect.ClusterOperations;
-import io.millrace.inspect.Formats;
 import io.millrace.common.MillraceException;
+import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.EntryRange;
 import io.millrace.protocol.message.PartitionSalvageRequest;
 import io.millrace.protocol.message.PartitionSalvageResponse;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
@@ -22,10 +15,8 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -50,8 +41,6 @@ final class PartitionSalvageCommand extends ClientCommand {
   private static final List<String> COLUMNS =
       List.of("broker", "state", "corruptOffsets", "keptToOffset", "readableToOffset", "waitsFor");
 
-
-
   @Parameters(paramLabel = "TOPIC", description = "Topic name.")
   private String topic;
 
@@ -73,25 +62,24 @@ final class PartitionSalvageCommand extends ClientCommand {
     if (acceptLossFrom != null && acceptLossFrom < 0) {
       throw new UsageException("--accept-loss-from " + acceptLossFrom + " must not be negative");
     }
-      TopicDescription described = Topics.existing(admin(), topic, requestTimeout());
-      Topics.requirePartition(topic, partition, described.partitions().size());
-      TopicDescription.Partition replicas = described.partitions().get(partition);
-      String group = "t-" + described.id() + "-" + partition;
-      Map<Integer, PartitionSalvageResponse> plans = request(replicas, group, null);
-      Loss loss = Loss.of(plans);
-      var fields = new LinkedHashMap<String, Object>();
-      fields.put("topic", topic);
-      fields.put("partition", partition);
-      fields.put("replicas", rows(replicas, plans));
-      fields.put("keptToOffset", loss == null ? null : loss.keptNextOffset());
-      fields.put(
-          "keptFromOffset", loss == null || !loss.atLogStart() ? null : loss.keptFromOffset());
-      fields.put("lostOffsets", loss == null || loss.records() == 0 ? null : loss.text());
-      if (acceptLossFrom != null) {
-        fields.put("salvaging", execute(replicas, group, plans));
-      }
-      output().fields(fields);
-      failIf(loss == null);
+    TopicDescription described = Topics.existing(admin(), topic, requestTimeout());
+    Topics.requirePartition(topic, partition, described.partitions().size());
+    TopicDescription.Partition replicas = described.partitions().get(partition);
+    String group = "t-" + described.id() + "-" + partition;
+    Map<Integer, PartitionSalvageResponse> plans = request(replicas, group, null);
+    Loss loss = Loss.of(plans);
+    var fields = new LinkedHashMap<String, Object>();
+    fields.put("topic", topic);
+    fields.put("partition", partition);
+    fields.put("replicas", rows(replicas, plans));
+    fields.put("keptToOffset", loss == null ? null : loss.keptNextOffset());
+    fields.put("keptFromOffset", loss == null || !loss.atLogStart() ? null : loss.keptFromOffset());
+    fields.put("lostOffsets", loss == null || loss.records() == 0 ? null : loss.text());
+    if (acceptLossFrom != null) {
+      fields.put("salvaging", execute(replicas, group, plans));
+    }
+    output().fields(fields);
+    failIf(loss == null);
   }
 
   /** The offsets that salvage would discard, combined over all replicas. */
@@ -129,7 +117,8 @@ final class PartitionSalvageCommand extends ClientCommand {
     }
   }
 
-  private boolean execute(TopicDescription.Partition replicas,
+  private boolean execute(
+      TopicDescription.Partition replicas,
       String group,
       Map<Integer, PartitionSalvageResponse> plans)
       throws InterruptedException {
@@ -169,7 +158,8 @@ final class PartitionSalvageCommand extends ClientCommand {
   }
 
   /** Sends the request to every replica. A null {@code lossFrom} requests only a report. */
-  private Map<Integer, PartitionSalvageResponse> request(TopicDescription.Partition replicas, String group, Long lossFrom)
+  private Map<Integer, PartitionSalvageResponse> request(
+      TopicDescription.Partition replicas, String group, Long lossFrom)
       throws InterruptedException {
     var requests = new TreeMap<Integer, CompletableFuture<PartitionSalvageResponse>>();
     replicas

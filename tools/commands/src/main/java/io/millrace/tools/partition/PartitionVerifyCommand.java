@@ -1,19 +1,12 @@
 package io.millrace.tools.partition;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.topic.Topics;
 import java.util.LinkedHashMap;
-import java.util.List;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -26,8 +19,6 @@ import picocli.CommandLine.Parameters;
           + " differ, are unreadable or are unavailable."
     })
 final class PartitionVerifyCommand extends ClientCommand {
-
-
 
   @Parameters(paramLabel = "TOPIC", description = "Topic name.")
   private String topic;
@@ -43,26 +34,25 @@ final class PartitionVerifyCommand extends ClientCommand {
     var rows = Rows.of("partition", "brokers", "firstEntry", "lastEntry", "result");
     boolean equal = true;
     Admin admin = admin();
-      TopicDescription described = Topics.existing(admin, topic, requestTimeout());
-      if (partition != null) {
-        Topics.requirePartition(topic, partition, described.partitions().size());
+    TopicDescription described = Topics.existing(admin, topic, requestTimeout());
+    if (partition != null) {
+      Topics.requirePartition(topic, partition, described.partitions().size());
+    }
+    var verifier = new ReplicaVerifier(admin, topic, requestTimeout(), progress()::step);
+    for (TopicDescription.Partition each : described.partitions()) {
+      if (partition == null || partition == each.partition()) {
+        ReplicaVerifier.Verdict verdict = verifier.verify(each);
+        equal &= verdict.isEqual();
+        DigestComparison compared = verdict.compared();
+        boolean nothing = compared == null || compared.comparedTo() == 0;
+        rows.add(
+            each.partition(),
+            verdict.brokers(),
+            nothing ? null : compared.comparedFrom(),
+            nothing ? null : compared.comparedTo() - 1,
+            verdict.isEqual() ? "equal" : verdict.problem());
       }
-      var verifier =
-          new ReplicaVerifier(admin, topic, requestTimeout(), progress()::step);
-      for (TopicDescription.Partition each : described.partitions()) {
-        if (partition == null || partition == each.partition()) {
-          ReplicaVerifier.Verdict verdict = verifier.verify(each);
-          equal &= verdict.isEqual();
-          DigestComparison compared = verdict.compared();
-          boolean nothing = compared == null || compared.comparedTo() == 0;
-          rows.add(
-              each.partition(),
-              verdict.brokers(),
-              nothing ? null : compared.comparedFrom(),
-              nothing ? null : compared.comparedTo() - 1,
-              verdict.isEqual() ? "equal" : verdict.problem());
-        }
-      }
+    }
     var fields = new LinkedHashMap<String, Object>();
     fields.put("topic", topic);
     fields.put("partitions", rows);

@@ -1,29 +1,20 @@
 package io.millrace.tools.partition;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.inspect.ClusterOperations;
-import io.millrace.inspect.Formats;
 import io.millrace.common.TopicPartition;
+import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionMove;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -101,29 +92,26 @@ final class ReassignCommand extends ClientCommand {
     if (partition != null && task.brokers == null) {
       throw new UsageException("--partition " + partition + " requires --brokers");
     }
-      if (task.progress) {
-        var changing = Reassignments.partitions(Reassignments.metadata(admin(), requestTimeout()));
-        output().rows(Reassignments.rows(admin(), changing, requestTimeout()));
-        return;
+    if (task.progress) {
+      var changing = Reassignments.partitions(Reassignments.metadata(admin(), requestTimeout()));
+      output().rows(Reassignments.rows(admin(), changing, requestTimeout()));
+      return;
+    }
+    if (task.cancel) {
+      cancel();
+      return;
+    }
+    List<PartitionMove> plan =
+        task.rebalance ? await(operations().planReassignment(topics)) : explicit();
+    print(plan);
+    if (apply && !plan.isEmpty()) {
+      await(operations().reassign(plan));
+      if (wait.await(() -> remaining(plan), progress())) {
+        requireDone(plan, Reassignments.metadata(admin(), requestTimeout()));
+        progress().step("reassignment complete");
       }
-      if (task.cancel) {
-        cancel();
-        return;
-      }
-      List<PartitionMove> plan =
-          task.rebalance
-              ? await(operations().planReassignment(topics))
-              : explicit();
-      print(plan);
-      if (apply && !plan.isEmpty()) {
-        await(operations().reassign(plan));
-        if (wait.await(() -> remaining(plan), progress())) {
-          requireDone(plan, Reassignments.metadata(admin(), requestTimeout()));
-          progress().step("reassignment complete");
-        }
-      }
-}
-
+    }
+  }
 
   private List<PartitionMove> explicit() throws InterruptedException {
     TopicDescription topic = Topics.existing(admin(), topics.get(0), requestTimeout());

@@ -1,8 +1,8 @@
 package io.millrace.tools.partition;
 
 import io.millrace.client.admin.Admin;
-import io.millrace.inspect.ClusterOperations;
 import io.millrace.common.MillraceException;
+import io.millrace.inspect.ClusterOperations;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionInfo;

@@ -1,10 +1,6 @@
 package io.millrace.tools.partition;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
-import io.millrace.inspect.ClusterOperations;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.BrokerInfo;
@@ -14,11 +10,8 @@ import io.millrace.protocol.message.RecoverGroupRequest;
 import io.millrace.protocol.message.RecoverGroupResponse;
 import io.millrace.protocol.message.SurvivingReplica;
 import io.millrace.protocol.message.TopicInfo;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.PartitionName;
 import io.millrace.tools.cli.UsageException;
@@ -31,11 +24,9 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.Callable;
 import java.util.stream.Collectors;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -49,8 +40,6 @@ import picocli.CommandLine.Parameters;
           + " acknowledged."
     })
 final class RecoverCommand extends ClientCommand {
-
-
 
   /** The Raft groups to recover. */
   private static final class Subject {
@@ -111,43 +100,42 @@ final class RecoverCommand extends ClientCommand {
     if (subject.partition != null) {
       PartitionName.parse(subject.partition); // Validate before connecting.
     }
-      ClusterDescription cluster = await(admin().describeCluster());
-      int brokerId = broker == null ? cluster.respondingBroker() : broker;
-      if (seen) {
-        seen(brokerId);
-        return;
-      }
-      List<Group> groups = groups(brokerId);
-      if (groups.isEmpty()) {
-        progress().step("every partition has a leader");
-        return;
-      }
-      Map<Group, RecoverGroupResponse> reports = new LinkedHashMap<>();
-      var skipped = new ArrayList<String>();
-      for (Group group : groups) {
-        try {
-          reports.put(group, request(brokerId, group, ""));
-        } catch (MillraceException e) {
-          if (!subject.all) {
-            throw e;
-          }
-          skipped.add(group + ": " + e.getMessage());
+    ClusterDescription cluster = await(admin().describeCluster());
+    int brokerId = broker == null ? cluster.respondingBroker() : broker;
+    if (seen) {
+      seen(brokerId);
+      return;
+    }
+    List<Group> groups = groups(brokerId);
+    if (groups.isEmpty()) {
+      progress().step("every partition has a leader");
+      return;
+    }
+    Map<Group, RecoverGroupResponse> reports = new LinkedHashMap<>();
+    var skipped = new ArrayList<String>();
+    for (Group group : groups) {
+      try {
+        reports.put(group, request(brokerId, group, ""));
+      } catch (MillraceException e) {
+        if (!subject.all) {
+          throw e;
         }
+        skipped.add(group + ": " + e.getMessage());
       }
-      print(reports);
-      skipped.forEach(progress()::step);
-      if (!unsafe) {
-        progress()
-            .step("nothing was changed; use --unsafe to recover from the chosen replicas");
-        failIf(reports.isEmpty());
-return;
-      }
-      String name = clusterId == null ? promptForClusterId(cluster.clusterId()) : clusterId;
-      for (Group group : reports.keySet()) {
-        RecoverGroupResponse done = request(brokerId, group, name);
-        progress().step(group + ": " + done.getText());
-      }
-      failIf(!skipped.isEmpty());
+    }
+    print(reports);
+    skipped.forEach(progress()::step);
+    if (!unsafe) {
+      progress().step("nothing was changed; use --unsafe to recover from the chosen replicas");
+      failIf(reports.isEmpty());
+      return;
+    }
+    String name = clusterId == null ? promptForClusterId(cluster.clusterId()) : clusterId;
+    for (Group group : reports.keySet()) {
+      RecoverGroupResponse done = request(brokerId, group, name);
+      progress().step(group + ": " + done.getText());
+    }
+    failIf(!skipped.isEmpty());
   }
 
   private void seen(int brokerId) throws InterruptedException {
@@ -194,9 +182,7 @@ return;
       TopicPartition named = PartitionName.parse(subject.partition);
       return List.of(new Group(named.topic(), named.partition()));
     }
-    return withoutLeader(
-        await(operations().brokerMetadata(brokerId)),
-        lost);
+    return withoutLeader(await(operations().brokerMetadata(brokerId)), lost);
   }
 
   /** Metadata can still name a dead leader, so an unreachable leader counts as none. */
@@ -220,14 +206,14 @@ return;
   private void print(Map<Group, RecoverGroupResponse> reports) {
     var rows =
         Rows.of(
-                "partition",
-                "broker",
-                "reachable",
-                "lastTerm",
-                "lastEntry",
-                "logStartOffset",
-                "logEndOffset",
-                "chosen");
+            "partition",
+            "broker",
+            "reachable",
+            "lastTerm",
+            "lastEntry",
+            "logStartOffset",
+            "logEndOffset",
+            "chosen");
     reports.forEach(
         (group, response) -> {
           for (SurvivingReplica held : response.getHeldList()) {

@@ -1,17 +1,9 @@
 package io.millrace.tools.partition;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
-import io.millrace.inspect.ClusterOperations;
 import io.millrace.common.TopicPartition;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.PartitionName;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -30,7 +22,6 @@ public final class ReplicaCommand {
       })
   static final class Rebuild extends ClientCommand {
 
-
     @Parameters(paramLabel = "TOPIC/P", description = "Partition, for example orders/0.")
     private String partition;
 
@@ -44,8 +35,7 @@ public final class ReplicaCommand {
     @Override
     protected void run() throws InterruptedException {
       TopicPartition named = PartitionName.parse(partition);
-      await(
-            operations().rebuildReplica(named, broker));
+      await(operations().rebuildReplica(named, broker));
       progress()
           .step(
               "the replica of "
@@ -53,6 +43,6 @@ public final class ReplicaCommand {
                   + " on broker "
                   + broker
                   + " is resyncing; see: bin/millrace cluster status");
-}
+    }
   }
 }

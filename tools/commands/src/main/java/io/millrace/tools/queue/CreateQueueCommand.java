@@ -1,10 +1,8 @@
 package io.millrace.tools.queue;
 
-import io.millrace.tools.cli.ClientCommand;
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueSpec;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.UsageException;
 import java.time.Duration;
 import java.util.ArrayList;

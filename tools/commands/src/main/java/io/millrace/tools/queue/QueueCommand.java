@@ -1,17 +1,12 @@
 package io.millrace.tools.queue;
 
-import io.millrace.tools.cli.ClientCommand;
 import io.millrace.client.admin.QueueAdmin;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Deletion;
-import io.millrace.tools.cli.ExitCodes;
-import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Output.Rows;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -39,7 +34,10 @@ public final class QueueCommand {
   static final class ListQueues extends ClientCommand {
     @Override
     protected void run() throws InterruptedException {
-      var calls = await(admin().queues().list()).stream().map(spec -> admin().queues().describe(spec.name())).toList();
+      var calls =
+          await(admin().queues().list()).stream()
+              .map(spec -> admin().queues().describe(spec.name()))
+              .toList();
       List<Map<String, Object>> lines = new ArrayList<>();
       List<String> errors = new ArrayList<>();
       for (var call : calls) {
@@ -72,8 +70,9 @@ public final class QueueCommand {
       QueueAdmin.Description queue = await(admin().queues().describe(name));
       output().fields(QueueFields.details(queue));
       if (queue.spec().blockKeyOnFailure() && queue.counts().dead() > 0) {
-        output().message(
-            "\nunblock a key with: queue retry|skip " + name + " --partition P --offset N");
+        output()
+            .message(
+                "\nunblock a key with: queue retry|skip " + name + " --partition P --offset N");
       }
       failIfIncomplete(queue.errors());
     }
@@ -154,6 +153,6 @@ public final class QueueCommand {
         await(admin().queues().delete(deletion.name()));
         output().fields(Map.of("deleted", deletion.name()));
       }
-}
+    }
   }
 }

@@ -1,9 +1,9 @@
 package io.millrace.tools.queue;
 
-import io.millrace.tools.cli.Output;
-import io.millrace.inspect.QueueView;
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueSpec;
+import io.millrace.inspect.QueueView;
+import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Output.Rows;
 import java.util.LinkedHashMap;
 import java.util.Map;

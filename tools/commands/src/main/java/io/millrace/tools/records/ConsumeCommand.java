@@ -1,7 +1,5 @@
 package io.millrace.tools.records;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.QueueSpec;
@@ -9,13 +7,10 @@ import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.inspect.Formats;
 import io.millrace.common.TopicPartition;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
+import io.millrace.inspect.Formats;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.UsageException;
@@ -26,10 +21,8 @@ import java.time.ZoneId;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -46,8 +39,6 @@ public final class ConsumeCommand extends ClientCommand {
 
   /** Large enough that the network limits the throughput, not the prefetch. */
   private static final Prefetch PREFETCH = Prefetch.of(50_000).withMaxPollRecords(5_000);
-
-
 
   @Parameters(paramLabel = "TOPIC", description = "Topic to read.")
   private String topic;
@@ -128,21 +119,20 @@ public final class ConsumeCommand extends ClientCommand {
     } else {
       consumeQueue(handler);
     }
-}
+  }
 
   private void consumeQueue(PrintingHandler handler) throws InterruptedException {
     if (!partitions.isEmpty() || from != null) {
       throw new UsageException("--queue cannot be used with --partition or --from");
     }
-    for (QueueSpec queue :
-          await(admin().queues().list())) {
-        if (queue.name().equals(group.queue()) && !queue.topic().equals(topic)) {
-          throw new CommandException(
-              "queue %s consumes topic %s, not %s", queue.name(), queue.topic(), topic);
-        }
+    for (QueueSpec queue : await(admin().queues().list())) {
+      if (queue.name().equals(group.queue()) && !queue.topic().equals(topic)) {
+        throw new CommandException(
+            "queue %s consumes topic %s, not %s", queue.name(), queue.topic(), topic);
       }
-      context.onSignal(handler::stop, SIGNAL_GRACE);
-      new QueueConsumeRun(handler, progress()).run(client(), group.queueConfig());
+    }
+    context.onSignal(handler::stop, SIGNAL_GRACE);
+    new QueueConsumeRun(handler, progress()).run(client(), group.queueConfig());
   }
 
   private void consumeInGroup(StartPoint start, PrintingHandler handler)
@@ -157,9 +147,9 @@ public final class ConsumeCommand extends ClientCommand {
           "--max with --ack before would lose the prefetched records; use --timeout instead");
     }
     Topics.existing(admin(), topic, requestTimeout());
-      var run = new GroupConsumeRun(client(), config, handler);
-      context.onSignal(handler::stop, SIGNAL_GRACE);
-      progress().step(run.summary(run.run(progress())));
+    var run = new GroupConsumeRun(client(), config, handler);
+    context.onSignal(handler::stop, SIGNAL_GRACE);
+    progress().step(run.summary(run.run(progress())));
   }
 
   private void read(StartPoint start, RecordFormat recordFormat)

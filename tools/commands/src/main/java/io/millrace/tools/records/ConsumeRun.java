@@ -1,8 +1,8 @@
 package io.millrace.tools.records;
 
 import io.millrace.client.consumer.Reader;
-import io.millrace.inspect.Formats;
 import io.millrace.common.TopicPartition;
+import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.SignalException;

@@ -1,14 +1,10 @@
 package io.millrace.tools.records;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.topic.Topics;
 import java.io.IOException;
@@ -16,7 +12,6 @@ import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -31,7 +26,6 @@ import picocli.CommandLine.Parameters;
     })
 public final class ProduceCommand extends ClientCommand {
   private static final Duration REPORT_TIME = Duration.ofSeconds(5);
-
 
   @Mixin private ProducerOptions producerOptions;
   @Mixin private InputOptions input;
@@ -73,5 +67,5 @@ public final class ProduceCommand extends ClientCommand {
         run.report(output());
       }
     }
-}
+  }
 }

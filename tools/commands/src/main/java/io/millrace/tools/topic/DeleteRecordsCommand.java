@@ -1,26 +1,18 @@
 package io.millrace.tools.topic;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.TopicPartition;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.UsageException;
-import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -32,8 +24,6 @@ import picocli.CommandLine.Parameters;
       "The records become unreadable at once. Their files are deleted later."
     })
 final class DeleteRecordsCommand extends ClientCommand {
-
-
 
   @Parameters(paramLabel = "TOPIC", description = "Topic name.")
   private String topic;
@@ -61,16 +51,15 @@ final class DeleteRecordsCommand extends ClientCommand {
   @Override
   protected void run() throws InterruptedException {
     checkUsage();
-      TopicDescription described = Topics.existing(admin(), topic, requestTimeout());
-      Map<TopicPartition, CompletableFuture<Long>> deletions = new LinkedHashMap<>();
-      ends(described)
-          .forEach((each, end) -> deletions.put(each, admin().deleteRecords(each, end)));
-      var rows = Rows.of("topic", "partition", "logStartOffset");
-      for (var deletion : deletions.entrySet()) {
-        rows.add(topic, deletion.getKey().partition(), await(deletion.getValue()));
-      }
-      output().rows(rows);
-}
+    TopicDescription described = Topics.existing(admin(), topic, requestTimeout());
+    Map<TopicPartition, CompletableFuture<Long>> deletions = new LinkedHashMap<>();
+    ends(described).forEach((each, end) -> deletions.put(each, admin().deleteRecords(each, end)));
+    var rows = Rows.of("topic", "partition", "logStartOffset");
+    for (var deletion : deletions.entrySet()) {
+      rows.add(topic, deletion.getKey().partition(), await(deletion.getValue()));
+    }
+    output().rows(rows);
+  }
 
   private void checkUsage() {
     if (!bound.all && partition == null) {
@@ -86,8 +75,7 @@ final class DeleteRecordsCommand extends ClientCommand {
   }
 
   /** Returns the first offset to keep in each partition. */
-  private Map<TopicPartition, Long> ends(TopicDescription described)
-      throws InterruptedException {
+  private Map<TopicPartition, Long> ends(TopicDescription described) throws InterruptedException {
     if (!bound.all) {
       return Map.of(new TopicPartition(topic, partition), bound.before);
     }

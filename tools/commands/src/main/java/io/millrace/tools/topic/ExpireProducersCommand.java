@@ -1,18 +1,10 @@
 package io.millrace.tools.topic;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.inspect.ClusterOperations;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.ClientCommand;
 import java.time.Duration;
 import java.util.Map;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -39,8 +31,8 @@ final class ExpireProducersCommand extends ClientCommand {
   @Override
   protected void run() throws InterruptedException {
     Duration timeout = requestTimeout();
-      TopicDescription described = Topics.existing(admin(), topic, timeout);
-      await(operations().expireProducers(described, idle));
-      output().fields(Map.of("partitions", described.partitions().size()));
-}
+    TopicDescription described = Topics.existing(admin(), topic, timeout);
+    await(operations().expireProducers(described, idle));
+    output().fields(Map.of("partitions", described.partitions().size()));
+  }
 }

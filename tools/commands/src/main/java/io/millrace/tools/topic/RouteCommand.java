@@ -1,26 +1,18 @@
 package io.millrace.tools.topic;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.internal.produce.Murmur2;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.ClientCommand;
 import java.nio.charset.StandardCharsets;
 import java.util.LinkedHashMap;
 import java.util.Map;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /** {@code millrace topic route}. */
 @Command(name = "route", description = "Show the partition that a key maps to.")
 final class RouteCommand extends ClientCommand {
-
-
 
   @Parameters(paramLabel = "TOPIC", description = "Topic name.")
   private String topic;
@@ -31,13 +23,13 @@ final class RouteCommand extends ClientCommand {
   @Override
   protected void run() throws InterruptedException {
     TopicDescription described = Topics.existing(admin(), topic, requestTimeout());
-      int partition =
-          Murmur2.partition(key.getBytes(StandardCharsets.UTF_8), described.partitions().size());
-      Map<String, Object> fields = new LinkedHashMap<>();
-      fields.put("topic", topic);
-      fields.put("key", key);
-      fields.put("partition", partition);
-      fields.put("leader", described.partitions().get(partition).leader());
-      output().fields(fields);
-}
+    int partition =
+        Murmur2.partition(key.getBytes(StandardCharsets.UTF_8), described.partitions().size());
+    Map<String, Object> fields = new LinkedHashMap<>();
+    fields.put("topic", topic);
+    fields.put("key", key);
+    fields.put("partition", partition);
+    fields.put("leader", described.partitions().get(partition).leader());
+    output().fields(fields);
+  }
 }

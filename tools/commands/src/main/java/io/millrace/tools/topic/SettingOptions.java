@@ -13,7 +13,7 @@ import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Spec;
 import picocli.CommandLine.TypeConversionException;
 
-/** A mixin with one option for each row of {@link TopicSetting}. The broker checks the ranges. */
+/** A mixin with one option for each row of {@link TopicSetting}. */
 final class SettingOptions {
   private final Map<String, OptionSpec> options = new TreeMap<>();
 
@@ -59,6 +59,7 @@ final class SettingOptions {
     try {
       TopicSettings.Builder parsed = TopicSettings.newBuilder();
       setting.set(parsed, value);
+      setting.check(parsed);
       return setting.get(parsed);
     } catch (IllegalArgumentException e) {
       throw new TypeConversionException(e.getMessage());

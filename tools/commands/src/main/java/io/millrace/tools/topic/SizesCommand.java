@@ -1,20 +1,13 @@
 package io.millrace.tools.topic;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.ClusterDescription;
-import io.millrace.inspect.ClusterOperations;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.SegmentStatus;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.UsageException;
 import java.nio.file.Files;
@@ -27,11 +20,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.UUID;
-import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -44,7 +35,6 @@ import picocli.CommandLine.Parameters;
       "Exits with code 1 if a broker is unreachable."
     })
 final class SizesCommand extends ClientCommand {
-
 
   @Parameters(paramLabel = "TOPIC", arity = "0..1", description = "Topic to show per replica.")
   private String topic;
@@ -60,40 +50,37 @@ final class SizesCommand extends ClientCommand {
       throw new UsageException("--segments needs a TOPIC");
     }
     Function<BrokerReplica, String> directories =
-          topic == null
-              ? each -> null
-              : directories(Topics.existing(admin(), topic, requestTimeout()).id());
-      var unreachable = new ArrayList<Integer>();
-      List<BrokerReplica> held = fetchReplicas(unreachable);
-      var fields = new LinkedHashMap<String, Object>();
-      if (topic == null) {
-        fields.put("topics", topicRows(held));
-      } else {
-        fields.put("topic", topic);
-        fields.put("replicas", replicaRows(held, topic, directories));
-        if (of(held, topic).stream()
-            .anyMatch(each -> each.status().getCompacted().getEndOffset() > 0)) {
-          fields.put("compacted", compactedRows(held, topic));
-        }
-        if (segments) {
-          fields.put("segments", segmentRows(held, topic));
-        }
+        topic == null
+            ? each -> null
+            : directories(Topics.existing(admin(), topic, requestTimeout()).id());
+    var unreachable = new ArrayList<Integer>();
+    List<BrokerReplica> held = fetchReplicas(unreachable);
+    var fields = new LinkedHashMap<String, Object>();
+    if (topic == null) {
+      fields.put("topics", topicRows(held));
+    } else {
+      fields.put("topic", topic);
+      fields.put("replicas", replicaRows(held, topic, directories));
+      if (of(held, topic).stream()
+          .anyMatch(each -> each.status().getCompacted().getEndOffset() > 0)) {
+        fields.put("compacted", compactedRows(held, topic));
       }
-      if (!unreachable.isEmpty()) {
-        fields.put("unreachableBrokers", unreachable);
+      if (segments) {
+        fields.put("segments", segmentRows(held, topic));
       }
-      output().fields(fields);
-      failIf(!unreachable.isEmpty());
+    }
+    if (!unreachable.isEmpty()) {
+      fields.put("unreachableBrokers", unreachable);
+    }
+    output().fields(fields);
+    failIf(!unreachable.isEmpty());
   }
 
-  private List<BrokerReplica> fetchReplicas(List<Integer> unreachable)
-      throws InterruptedException {
+  private List<BrokerReplica> fetchReplicas(List<Integer> unreachable) throws InterruptedException {
     var responses = new TreeMap<Integer, CompletableFuture<BrokerStatusResponse>>();
     ClusterDescription cluster = await(admin().describeCluster());
     for (ClusterDescription.Broker broker : cluster.brokers()) {
-      responses.put(
-          broker.id(),
-          operations().brokerStatus(broker.id(), segments ? topic : ""));
+      responses.put(broker.id(), operations().brokerStatus(broker.id(), segments ? topic : ""));
     }
     var held = new ArrayList<BrokerReplica>();
     for (Map.Entry<Integer, CompletableFuture<BrokerStatusResponse>> response :
@@ -104,8 +91,7 @@ final class SizesCommand extends ClientCommand {
             .forEach(status -> held.add(new BrokerReplica(response.getKey(), status)));
       } catch (MillraceException e) {
         unreachable.add(response.getKey());
-        progress()
-            .step("Broker " + response.getKey() + " is unreachable: " + e.getMessage());
+        progress().step("Broker " + response.getKey() + " is unreachable: " + e.getMessage());
       }
     }
     held.sort(
@@ -117,8 +103,7 @@ final class SizesCommand extends ClientCommand {
 
   /** Returns one row per topic, including the metadata log. */
   static Rows topicRows(List<BrokerReplica> held) {
-    var rows =
-        Rows.of("topic", "partitions", "replicas", "segments", "bytes", "leaderBytes");
+    var rows = Rows.of("topic", "partitions", "replicas", "segments", "bytes", "leaderBytes");
     var byTopic = new LinkedHashMap<String, List<BrokerReplica>>();
     for (BrokerReplica each : held) {
       byTopic.computeIfAbsent(each.status().getTopic(), name -> new ArrayList<>()).add(each);
@@ -155,14 +140,14 @@ final class SizesCommand extends ClientCommand {
       List<BrokerReplica> held, String topic, Function<BrokerReplica, String> directory) {
     var rows =
         Rows.of(
-                "partition",
-                "broker",
-                "leads",
-                "segments",
-                "bytes",
-                "logStartOffset",
-                "logEndOffset",
-                "directory");
+            "partition",
+            "broker",
+            "leads",
+            "segments",
+            "bytes",
+            "logStartOffset",
+            "logEndOffset",
+            "directory");
     for (BrokerReplica each : of(held, topic)) {
       ReplicaStatus status = each.status();
       rows.add(
@@ -179,8 +164,7 @@ final class SizesCommand extends ClientCommand {
   }
 
   private static Rows compactedRows(List<BrokerReplica> held, String topic) {
-    var rows =
-        Rows.of("partition", "broker", "compactedBelow", "records", "tombstones", "bytes");
+    var rows = Rows.of("partition", "broker", "compactedBelow", "records", "tombstones", "bytes");
     for (BrokerReplica each : of(held, topic)) {
       CompactedInfo file = each.status().getCompacted();
       rows.add(
@@ -197,17 +181,17 @@ final class SizesCommand extends ClientCommand {
   static Rows segmentRows(List<BrokerReplica> held, String topic) {
     var rows =
         Rows.of(
-                "partition",
-                "broker",
-                "firstOffset",
-                "nextOffset",
-                "firstIndex",
-                "lastIndex",
-                "bytes",
-                "closed",
-                "firstLogTime",
-                "lastLogTime",
-                "maxTimestamp");
+            "partition",
+            "broker",
+            "firstOffset",
+            "nextOffset",
+            "firstIndex",
+            "lastIndex",
+            "bytes",
+            "closed",
+            "firstLogTime",
+            "lastLogTime",
+            "maxTimestamp");
     for (BrokerReplica each : of(held, topic)) {
       for (SegmentStatus segment : each.status().getSegmentListList()) {
         rows.add(

@@ -1,29 +1,21 @@
 package io.millrace.tools.topic;
 
-import io.millrace.protocol.topic.TopicSetting;
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
-import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.inspect.Formats;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.inspect.Formats;
+import io.millrace.protocol.topic.TopicSetting;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Deletion;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.Function;
 import java.util.regex.Pattern;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -47,7 +39,6 @@ import picocli.CommandLine.Parameters;
     })
 public final class TopicCommand {
 
-
   @Command(name = "create", description = "Create a topic and wait for its leaders.")
   static final class Create extends ClientCommand {
     @Parameters(paramLabel = "TOPIC", description = "Topic name.")
@@ -59,7 +50,7 @@ public final class TopicCommand {
     protected void run() throws InterruptedException {
       TopicSpec spec = settings.spec(topic);
       output().fields(described(await(admin().createTopic(spec))));
-}
+    }
   }
 
   @Command(name = "list", description = "List the topics.")
@@ -72,7 +63,7 @@ public final class TopicCommand {
             topic.name(), topic.partitions().size(), topic.replicas(), Formats.of(topic.fsync()));
       }
       output().rows(rows);
-}
+    }
   }
 
   @Command(name = "describe", description = "Show a topic's settings, durability and partitions.")
@@ -82,9 +73,8 @@ public final class TopicCommand {
 
     @Override
     protected void run() throws InterruptedException {
-      output()
-          .fields(described(Topics.existing(admin(), topic, requestTimeout())));
-}
+      output().fields(described(Topics.existing(admin(), topic, requestTimeout())));
+    }
   }
 
   @Command(name = "delete", description = "Permanently delete a topic, its records and its queues.")
@@ -102,19 +92,19 @@ public final class TopicCommand {
       }
       String topic = deletion.name();
       try {
- await(delete(admin(), topic));
- } catch (MillraceException e) {
- throw Topics.explained(e, admin(), topic, requestTimeout());
- }
- // The deletion has succeeded even if the listing fails.
- List<String> others = await(admin().listTopics().exceptionally(e -> List.of()));
+        await(delete(admin(), topic));
+      } catch (MillraceException e) {
+        throw Topics.explained(e, admin(), topic, requestTimeout());
+      }
+      // The deletion has succeeded even if the listing fails.
+      List<String> others = await(admin().listTopics().exceptionally(e -> List.of()));
       progress().step("topic " + topic + " deleted");
       Pattern ofGroups = Pattern.compile(Pattern.quote(topic) + "\\..+\\.dlq");
       List<String> left = others.stream().filter(ofGroups.asMatchPredicate()).toList();
       if (!left.isEmpty()) {
         progress().step("Its dead-letter topics were kept: " + String.join(", ", left));
       }
-}
+    }
 
     /** Deletes a topic, and names the queues that are removed with it. */
     private CompletableFuture<Void> delete(Admin admin, String topic) {
@@ -134,8 +124,7 @@ public final class TopicCommand {
                         () ->
                             queues.forEach(
                                 queue ->
-                                    progress()
-                                        .step("queue " + queue + " deleted with its topic")));
+                                    progress().step("queue " + queue + " deleted with its topic")));
               });
     }
 
@@ -164,7 +153,8 @@ public final class TopicCommand {
   /** Returns a value for the output, with null for "unlimited". */
   private static Object typed(TopicSetting setting, String value) {
     return switch (setting.range().type()) {
-      case MILLIS, BYTES -> setting.range().zeroIsUnlimited() && value.equals("0") ? null : Long.valueOf(value);
+      case MILLIS, BYTES ->
+          setting.range().zeroIsUnlimited() && value.equals("0") ? null : Long.valueOf(value);
       case RATIO -> Double.valueOf(value);
       case CHOICE -> value;
     };

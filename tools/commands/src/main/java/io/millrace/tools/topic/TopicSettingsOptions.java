@@ -1,19 +1,14 @@
 package io.millrace.tools.topic;
 
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
-import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.UsageException;
-import java.time.Duration;
-import java.util.Objects;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
-/** The options for a new topic. The cluster supplies the defaults and checks the limits. */
+/** The options for a new topic. The cluster supplies the defaults. */
 public final class TopicSettingsOptions {
 
   @Option(
@@ -36,7 +31,6 @@ public final class TopicSettingsOptions {
     requireAboveZero("--replicas", replicas, "1, 3 or 5");
   }
 
-
   public TopicSpec spec(String topic) {
     return spec(topic, 0, 0);
   }
@@ -44,9 +38,10 @@ public final class TopicSettingsOptions {
   /** Returns the topic specification, using the given counts for unset options. */
   public TopicSpec spec(String topic, int defaultPartitions, int defaultReplicas) {
     validate();
-    TopicSpec.Builder spec = TopicSpec.builder(topic)
-        .partitions(partitions == null ? defaultPartitions : partitions)
-        .replicas(replicas == null ? defaultReplicas : replicas);
+    TopicSpec.Builder spec =
+        TopicSpec.builder(topic)
+            .partitions(partitions == null ? defaultPartitions : partitions)
+            .replicas(replicas == null ? defaultReplicas : replicas);
     settings.values().forEach(spec::set);
     return spec.build();
   }
@@ -55,10 +50,16 @@ public final class TopicSettingsOptions {
   public void requireSame(TopicDescription topic) {
     require(topic, "--partitions", partitions, topic.partitions().size());
     require(topic, "--replicas", replicas, topic.replicas());
-    settings.values().forEach((key, value) -> require(topic, "--" + key, value, topic.settings().getOrDefault(key, "no such setting")));
+    settings
+        .values()
+        .forEach(
+            (key, value) ->
+                require(
+                    topic,
+                    "--" + key,
+                    value,
+                    topic.settings().getOrDefault(key, "no such setting")));
   }
-
-
 
   private static void requireAboveZero(String option, Number value, String limits) {
     if (value != null && value.longValue() <= 0) {

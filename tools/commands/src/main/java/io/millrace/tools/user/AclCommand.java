@@ -1,9 +1,8 @@
 package io.millrace.tools.user;
 
-import io.millrace.tools.cli.BaseCommand;
 import io.millrace.client.admin.Acl;
 import io.millrace.inspect.Formats;
-import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.BaseCommand;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.UsageException;

@@ -1,7 +1,6 @@
 package io.millrace.tools.user;
 
 import io.millrace.tools.cli.BaseCommand;
-import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.Deletion;
 import io.millrace.tools.cli.Output.Rows;

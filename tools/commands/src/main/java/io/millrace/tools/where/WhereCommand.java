@@ -1,27 +1,21 @@
 package io.millrace.tools.where;
 
-import io.millrace.tools.cli.ClientCommand;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
-import io.millrace.inspect.ClusterOperations;
-import io.millrace.inspect.RecordScanner;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
+import io.millrace.inspect.RecordScanner;
 import io.millrace.protocol.message.MemberNote;
 import io.millrace.protocol.message.OffsetFetchResult;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.records.Offsets;
@@ -33,10 +27,8 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.concurrent.Callable;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -52,8 +44,6 @@ public final class WhereCommand extends ClientCommand {
 
   private static final int MAX_KEY_CHARS = 80;
   private static final int READ_MILLIS = 5_000;
-
-
 
   @Parameters(
       paramLabel = "TOPIC/PARTITION/OFFSET",
@@ -92,7 +82,7 @@ public final class WhereCommand extends ClientCommand {
     if (!errors.isEmpty()) {
       throw new CommandException("The result is incomplete: " + String.join("; ", errors));
     }
-}
+  }
 
   private void show(MillraceClient client, RecordLocation location) throws InterruptedException {
     TopicDescription topic = Topics.existing(admin(), location.topic(), requestTimeout());
@@ -106,8 +96,7 @@ public final class WhereCommand extends ClientCommand {
     }
     // Read the record first, so that the group offsets are at least as recent.
     ConsumerRecord<byte[], byte[]> read = location.offset() < start ? null : read(client, location);
-    List<DeliveryStatus> statuses =
-        inConsumerGroups(location, read == null ? null : read.key());
+    List<DeliveryStatus> statuses = inConsumerGroups(location, read == null ? null : read.key());
     statuses.addAll(inQueues(admin().queues(), location));
     var search = new DeadLetterSearch(client, requestTimeout(), searchRecords, searchTime);
     Rows rows = rows(statuses, search, location, read == null ? -1 : read.timestampMillis());
@@ -167,8 +156,7 @@ public final class WhereCommand extends ClientCommand {
     return statuses;
   }
 
-  private List<MemberNote> notesOfOwner(DeliveryStatus status)
-      throws InterruptedException {
+  private List<MemberNote> notesOfOwner(DeliveryStatus status) throws InterruptedException {
     try {
       var group = operations().describeGroup(status.group());
       return Stream.ofNullable(await(group).membership())

@@ -34,7 +34,7 @@ class QuantitiesTest {
   }
 
   @ParameterizedTest
-  @CsvSource({"0,0", "250ms,250ms", "90s,90s", "120s,2m", "60m,1h", "36525d,876600h"})
+  @CsvSource({"0,0", "250ms,250ms", "90s,90s", "120s,2m", "60m,1h", "36h,36h", "48h,2d"})
   void formatsDurations(String text, String words) {
     assertThat(Quantities.text(Quantities.duration(text))).isEqualTo(words);
   }

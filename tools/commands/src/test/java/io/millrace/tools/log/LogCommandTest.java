@@ -205,7 +205,6 @@ class LogCommandTest {
         .toList();
   }
 
-
   @Test
   void reportsCorruptionWithExitCodeOne() throws IOException {
     StoredLog.writeMany(log, 40, 2048);
@@ -240,7 +239,8 @@ class LogCommandTest {
     assertThat(dump.out()).containsPattern("meta-shop +7 +b1:0:0 +OK").contains("t-x-0");
 
     flip(raft.resolve("votes.b"), 20);
-    assertThat(run("log", "dump", raft.resolve("votes.b").toString()).exitCode()).isEqualTo(ExitCodes.FAILED);
+    assertThat(run("log", "dump", raft.resolve("votes.b").toString()).exitCode())
+        .isEqualTo(ExitCodes.FAILED);
   }
 
   @Test

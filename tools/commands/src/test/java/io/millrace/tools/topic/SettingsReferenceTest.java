@@ -12,8 +12,8 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 /**
- * Checks the table in the reference page against {@link TopicSetting}. After a change, run this test
- * with {@code -Dmillrace.write.reference=true}, which rewrites the table.
+ * Checks the table in the reference page against {@link TopicSetting}. After a change, run this
+ * test with {@code -Dmillrace.write.reference=true}, which rewrites the table.
  */
 class SettingsReferenceTest {
 

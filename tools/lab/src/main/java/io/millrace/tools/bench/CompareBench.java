@@ -1,15 +1,12 @@
 package io.millrace.tools.bench;
 
-import io.millrace.tools.cli.ClientCommand;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.inspect.Formats;
 import io.millrace.client.producer.ProducerConfig;
-import io.millrace.tools.cli.CommandContext;
+import io.millrace.inspect.Formats;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Quantities;
@@ -29,7 +26,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.concurrent.Callable;
 import org.apache.kafka.common.KafkaException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -103,7 +99,7 @@ final class CompareBench extends ClientCommand {
         print(output());
       }
     }
-}
+  }
 
   private void compareAll(List<Scenario> scenarios, ProducerConfig config)
       throws IOException, InterruptedException {
@@ -111,7 +107,7 @@ final class CompareBench extends ClientCommand {
         new CpuMeter(kafkaPids.stream().map(CompareBench::process).toList(), localBrokers());
     var millraceMeter = new CpuMeter(kafkaMeter.others(), kafkaMeter.brokers());
     MillraceClient client = client();
- try (var kafka = new KafkaDriver(kafkaBootstrap, kafkaProperties, requestTimeout())) {
+    try (var kafka = new KafkaDriver(kafkaBootstrap, kafkaProperties, requestTimeout())) {
       var millrace = new MillraceDriver(client, requestTimeout());
       if (report != null) {
         Files.createDirectories(report);
@@ -120,7 +116,8 @@ final class CompareBench extends ClientCommand {
       for (Scenario scenario : scenarios) {
         progress().step("%d of %d: %s", finished.size() + 1, scenarios.size(), scenario);
         try (var theirs = new Contender(kafka, kafkaMeter, scenario, config, this::checkSignal);
-            var ours = new Contender(millrace, millraceMeter, scenario, config, this::checkSignal)) {
+            var ours =
+                new Contender(millrace, millraceMeter, scenario, config, this::checkSignal)) {
           warmUp(ours, theirs);
           finished.add(measure(scenario, ours, theirs));
           writeReport();

@@ -1,19 +1,13 @@
 package io.millrace.tools.bench;
 
-import io.millrace.client.producer.ProducerConfig;
-import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.Prefetch;
-import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
-import io.millrace.tools.cli.CommandContext;
+import io.millrace.client.producer.ProducerConfig;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Quantities;
-import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.records.Offsets;
 import io.millrace.tools.topic.Topics;
-import java.time.Duration;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -31,7 +25,6 @@ final class ConsumeBench extends ThroughputBench {
       paramLabel = "N",
       description = "Number of records to fetch ahead. Default: ${DEFAULT-VALUE}")
   private int prefetch = 100_000;
-
 
   @Override
   void measure() throws InterruptedException {
@@ -61,10 +54,9 @@ final class ConsumeBench extends ThroughputBench {
             polled.forEach(record -> action.accept(record.value()));
             return polled.size();
           };
-      Trial.Phase measured = readAfterWarmUp(count, part -> trial.read(receiver, part, requestTimeout()));
+      Trial.Phase measured =
+          readAfterWarmUp(count, part -> trial.read(receiver, part, requestTimeout()));
       output().fields(fields("consume", target, measured, measured.latencyMicros()));
     }
   }
-
-
 }

@@ -6,7 +6,9 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.UUID;
 
-/** Runs one {@link Scenario} repeatedly against one system, on a topic that it creates and deletes. */
+/**
+ * Runs one {@link Scenario} repeatedly against one system, on a topic that it creates and deletes.
+ */
 final class Contender implements AutoCloseable {
   /** A backlog must span several polls, because the first one is not measured. */
   static final int MIN_BACKLOG_RECORDS = 2_000;
@@ -74,7 +76,8 @@ final class Contender implements AutoCloseable {
       double joinMillis = joining.nanos() / 1e6;
       CpuMeter.Sample start = meter.sample();
       long wanted = Math.max(1, (long) (trial.acked() * MEASURED_BACKLOG) - first);
-      Map<Metric, Double> metrics = meter.since(start, trial.read(receiver, wanted, config.deliveryTimeout()).records());
+      Map<Metric, Double> metrics =
+          meter.since(start, trial.read(receiver, wanted, config.deliveryTimeout()).records());
       metrics.put(Metric.JOIN, joinMillis);
       return metrics;
     }

@@ -1,19 +1,17 @@
 package io.millrace.tools.bench;
 
-import io.millrace.tools.cli.Subcommand;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.SignalException;
+import io.millrace.tools.cli.Subcommand;
 import io.millrace.tools.local.LocalCluster;
 import java.io.IOException;
 import java.time.Duration;
@@ -22,7 +20,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Set;
 import java.util.UUID;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -86,7 +83,7 @@ final class FailoverBench extends Subcommand {
         throw new SignalException("after %d of %d runs", results.size(), runs);
       }
     }
-}
+  }
 
   private List<FailoverRun.Result> measure(
       LocalCluster cluster, MillraceClient client, TopicDescription topic)

@@ -3,7 +3,6 @@ package io.millrace.tools.bench;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Stopwatch;
@@ -16,7 +15,6 @@ import io.millrace.tools.fault.Workload;
 import io.millrace.tools.local.LocalCluster;
 import io.millrace.tools.records.Outcomes;
 import java.io.IOException;
-import java.net.Socket;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -40,7 +38,6 @@ final class FailoverRun {
 
   /** Longer than the producer's default delivery timeout. */
   private static final Duration TIMEOUT = Duration.ofSeconds(150);
-
 
   enum Fault {
     kill,
@@ -134,7 +131,9 @@ final class FailoverRun {
             MillraceClient.connect(cluster.clientConfig(cluster.file().addresses()).build());
         var readBack = ReadBack.open(control, topic, records, verifier);
         var workload = new Workload(client.producer(), records, verifier)) {
-      workload.start(new Workload.Plan(1, options.rate, Long.MAX_VALUE, Duration.ZERO), Workload.AckListener.NONE);
+      workload.start(
+          new Workload.Plan(1, options.rate, Long.MAX_VALUE, Duration.ZERO),
+          Workload.AckListener.NONE);
       boolean warmedUp = awaitSteadyAcks(workload, WARM_UP);
       workload.acks().resetGaps();
       if (!warmedUp || !awaitSteadyAcks(workload, options.steady)) {
@@ -191,7 +190,6 @@ final class FailoverRun {
       }
     }
   }
-
 
   private void verify(Outcomes outcomes) {
     LoadVerifier.Counts counts = verifier.counts();

@@ -1,7 +1,7 @@
 package io.millrace.tools.bench;
 
-import io.millrace.inspect.Formats;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.Calls;
 import java.time.Duration;
 import java.util.HashMap;

@@ -1,27 +1,25 @@
 package io.millrace.tools.bench;
 
-import io.millrace.tools.cli.Subcommand;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.inspect.ClusterOperations;
-import io.millrace.inspect.Formats;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
+import io.millrace.inspect.ClusterOperations;
+import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.SignalException;
 import io.millrace.tools.cli.Stopwatch;
+import io.millrace.tools.cli.Subcommand;
 import io.millrace.tools.cli.Waits;
 import io.millrace.tools.local.LocalCluster;
 import java.io.IOException;
@@ -38,7 +36,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
-import java.util.concurrent.Callable;
 import java.util.concurrent.Future;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -128,7 +125,7 @@ final class PartitionsBench extends Subcommand {
       output().fields(fields);
       deleteTopics();
     }
-}
+  }
 
   private void measureCreation(Admin admin, Producer<byte[], byte[]> producer)
       throws InterruptedException {

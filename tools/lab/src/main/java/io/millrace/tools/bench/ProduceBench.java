@@ -1,23 +1,11 @@
 package io.millrace.tools.bench;
 
-import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.TopicDescription;
-import io.millrace.inspect.Formats;
-import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
-import io.millrace.client.producer.ProducerRecord;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Progress;
+import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.Quantities;
-import io.millrace.tools.cli.Throttler;
 import io.millrace.tools.fault.TestTopicOptions;
-import io.millrace.tools.records.Outcomes;
 import io.millrace.tools.records.ProducerOptions;
-import java.time.Duration;
-import java.util.Arrays;
 import java.util.Map;
-import java.util.Random;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -30,7 +18,6 @@ import picocli.CommandLine.Option;
       "With --rate, latency is measured from each record's scheduled time, so it includes stalls."
     })
 final class ProduceBench extends ThroughputBench {
-
 
   @Mixin private ProducerOptions producerOptions;
   @Mixin private TestTopicOptions topicOptions;
@@ -50,7 +37,6 @@ final class ProduceBench extends ThroughputBench {
 
   @Option(names = "--rate", paramLabel = "N", description = "Maximum records per second.")
   private double rate;
-
 
   @Override
   void measure() throws InterruptedException {
@@ -73,7 +59,4 @@ final class ProduceBench extends ThroughputBench {
       output().fields(fields);
     }
   }
-
-
-
 }

@@ -1,24 +1,12 @@
 package io.millrace.tools.bench;
 
-import io.millrace.tools.cli.Stopwatch;
-import org.HdrHistogram.Recorder;
-import java.util.function.Consumer;
-import static java.nio.charset.StandardCharsets.UTF_8;
-
-import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.QueueSpec;
-import io.millrace.client.admin.TopicDescription;
-import io.millrace.inspect.Formats;
 import io.millrace.client.producer.ProducerConfig;
-import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueRecord;
-import io.millrace.client.queue.QueueSubscription;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.cli.Waits;
 import io.millrace.tools.records.Outcomes;
 import io.millrace.tools.records.ProducerOptions;
@@ -26,15 +14,15 @@ import io.millrace.tools.topic.TopicSettingsOptions;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.Random;
-import java.util.concurrent.Future;
+import java.util.function.Consumer;
+import org.HdrHistogram.Recorder;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /**
- * {@code millrace bench queue}. One consumer polls and acknowledges each record. A record counts when
- * its ack is confirmed.
+ * {@code millrace bench queue}. One consumer polls and acknowledges each record. A record counts
+ * when its ack is confirmed.
  */
 @Command(
     name = "queue",
@@ -45,7 +33,6 @@ import picocli.CommandLine.Option;
     })
 final class QueueBench extends ThroughputBench {
   private static final int REPLICAS = 3;
-
 
   private final Outcomes acks = new Outcomes();
   private final Recorder ackMicros = new Recorder(3);
@@ -85,21 +72,22 @@ final class QueueBench extends ThroughputBench {
       description = "Send one record at a time, to an empty queue and a waiting consumer.")
   private boolean lone;
 
-
   @Override
   void measure() throws InterruptedException {
     settings.validate();
     Quantities.requireAtLeast("--records", records, 1L);
     Quantities.requireAtLeast("--keys", keys, 1);
     Quantities.requireInRange("--prefetch", prefetch, 1, 100_000);
-    Quantities.requireInRange("--size", size, lone ? Long.BYTES : 0L, (long) ProducerOptions.MAX_RECORD_BYTES);
+    Quantities.requireInRange(
+        "--size", size, lone ? Long.BYTES : 0L, (long) ProducerOptions.MAX_RECORD_BYTES);
     if (records == null) {
       records = lone || prefetch < 100 ? 2_000L : 300_000L;
     }
     topic += "-" + System.currentTimeMillis();
     QueueSpec queue = QueueSpec.builder(topic, topic).ordered(ordered).build();
     int brokers = await(admin().describeCluster()).brokers().size();
-    var target = await(admin().createTopic(settings.spec(topic, 1, brokers >= REPLICAS ? REPLICAS : 1)));
+    var target =
+        await(admin().createTopic(settings.spec(topic, 1, brokers >= REPLICAS ? REPLICAS : 1)));
     try {
       await(admin().queues().create(queue));
       Trial.Phase measured = sendAndDrain();
@@ -121,7 +109,8 @@ final class QueueBench extends ThroughputBench {
   private Trial.Phase sendAndDrain() throws InterruptedException {
     var builder = ProducerConfig.builder();
     ProducerConfig config = (lone ? builder.linger(Duration.ZERO) : builder).build();
-    try (var consumer = client().queueConsumer(QueueConsumerConfig.builder(topic).prefetch(prefetch).build());
+    try (var consumer =
+            client().queueConsumer(QueueConsumerConfig.builder(topic).prefetch(prefetch).build());
         Trial trial = newTrial(config)) {
       Driver.Receiver receiver = (timeout, action) -> acknowledge(consumer.poll(timeout), action);
       trial.startSending(sender(config), new Trial.Load((int) size, ordered ? keys : 0));
@@ -135,13 +124,21 @@ final class QueueBench extends ThroughputBench {
     }
   }
 
-  private Trial.Phase drain(Trial trial, Driver.Receiver receiver, long count) throws InterruptedException {
+  private Trial.Phase drain(Trial trial, Driver.Receiver receiver, long count)
+      throws InterruptedException {
     Stopwatch elapsed = Stopwatch.start();
     Trial.Phase read = trial.read(receiver, count, requestTimeout());
     if (!Waits.until(requestTimeout(), 1, () -> acks.inFlight() == 0) || acks.failed() > 0) {
-      throw new CommandException("the run is not valid: %,d acks are unconfirmed, and these failed: %s", acks.inFlight(), acks.failures());
+      throw new CommandException(
+          "the run is not valid: %,d acks are unconfirmed, and these failed: %s",
+          acks.inFlight(), acks.failures());
     }
-    return new Trial.Phase(read.records(), read.bytes(), elapsed.nanos(), ackMicros.getIntervalHistogram(), read.endToEndMicros());
+    return new Trial.Phase(
+        read.records(),
+        read.bytes(),
+        elapsed.nanos(),
+        ackMicros.getIntervalHistogram(),
+        read.endToEndMicros());
   }
 
   private int acknowledge(List<QueueRecord<byte[], byte[]>> polled, Consumer<byte[]> action) {
@@ -156,11 +153,4 @@ final class QueueBench extends ThroughputBench {
     }
     return polled.size();
   }
-
-
-
-
-
-
-
 }

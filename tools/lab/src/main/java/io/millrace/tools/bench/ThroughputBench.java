@@ -1,10 +1,9 @@
 package io.millrace.tools.bench;
 
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.inspect.Formats;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.ClientCommand;
-import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.SignalException;

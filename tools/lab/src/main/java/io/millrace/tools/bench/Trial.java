@@ -1,7 +1,7 @@
 package io.millrace.tools.bench;
 
-import io.millrace.inspect.Formats;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Stopwatch;
@@ -145,7 +145,8 @@ final class Trial implements AutoCloseable {
     while (records < minRecords) {
       onProgress.run();
       Stopwatch poll = Stopwatch.start();
-      int polled = receiver.poll(POLL_TIMEOUT, value -> readBytes += value == null ? 0 : value.length);
+      int polled =
+          receiver.poll(POLL_TIMEOUT, value -> readBytes += value == null ? 0 : value.length);
       if (polled > 0) {
         latencyMicros.recordValueWithCount(poll.nanos() / 1_000, polled);
         received.addAndGet(polled);
@@ -176,7 +177,9 @@ final class Trial implements AutoCloseable {
       ByteBuffer.wrap(value).putLong(dueNanos);
     }
     byte[] key =
-        load.keys() == 0 ? null : ByteBuffer.allocate(Long.BYTES).putLong(sent % load.keys()).array();
+        load.keys() == 0
+            ? null
+            : ByteBuffer.allocate(Long.BYTES).putLong(sent % load.keys()).array();
     sent++;
     sender.send(partition, key, value, error -> onAck(dueNanos, error));
   }

@@ -1,19 +1,18 @@
 package io.millrace.tools.fault;
 
-import io.millrace.tools.cli.Subcommand;
 import io.millrace.client.MillraceClient;
+import io.millrace.common.MillraceException;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.Formats;
 import io.millrace.inspect.ProcessState;
-import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.FlowFaults;
 import io.millrace.protocol.message.PeerFaults;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.ClusterFile;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Quantities;
+import io.millrace.tools.cli.Subcommand;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.local.ClusterCommand;
 import io.millrace.tools.local.LocalCluster;
@@ -22,7 +21,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.TreeMap;
-import java.util.concurrent.Callable;
 import java.util.function.Function;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -115,7 +113,6 @@ public final class FaultCommands {
   static final class Slow extends Subcommand {
     private static final Duration MAX_DELAY = Duration.ofSeconds(10);
 
-
     @Mixin private ClusterCommand.BrokerId broker;
 
     @Option(names = "--latency", paramLabel = "TIME", description = "Delay in each direction.")
@@ -175,6 +172,6 @@ public final class FaultCommands {
       if (!errors.isEmpty()) {
         throw new CommandException(String.join("; ", errors));
       }
-}
+    }
   }
 }

@@ -1,12 +1,8 @@
 package io.millrace.tools.fault;
 
-import io.millrace.tools.cli.ClientCommand;
-import io.millrace.client.MillraceClient;
-import io.millrace.inspect.Formats;
 import io.millrace.client.producer.ProducerConfig;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ConnectOptions;
-import io.millrace.tools.cli.ExitCodes;
+import io.millrace.inspect.Formats;
+import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.Stopwatch;
@@ -15,7 +11,6 @@ import io.millrace.tools.cli.Waits;
 import io.millrace.tools.records.ProducerOptions;
 import java.time.Duration;
 import java.util.LinkedHashMap;
-import java.util.concurrent.Callable;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
@@ -100,11 +95,11 @@ public final class LoadCommand extends ClientCommand {
     ProducerConfig config = producerOptions.config(requestTimeout());
     LoadRecords records = LoadRecords.ofSize(topic, (int) size);
     var target = topicOptions.ensure(admin(), topic, requestTimeout());
-      try (var readBack = ReadBack.open(client(), target, records, verifier);
-          var workload = new Workload(client().producer(config), records, verifier)) {
-        sendAndRead(workload, readBack, config.deliveryTimeout());
-        report(workload);
-      }
+    try (var readBack = ReadBack.open(client(), target, records, verifier);
+        var workload = new Workload(client().producer(config), records, verifier)) {
+      sendAndRead(workload, readBack, config.deliveryTimeout());
+      report(workload);
+    }
   }
 
   private void sendAndRead(Workload workload, ReadBack readBack, Duration deliveryTimeout)

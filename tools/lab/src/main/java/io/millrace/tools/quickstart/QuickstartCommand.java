@@ -1,17 +1,15 @@
 package io.millrace.tools.quickstart;
 
-import io.millrace.tools.cli.Subcommand;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.Stopwatch;
+import io.millrace.tools.cli.Subcommand;
 import io.millrace.tools.cli.Waits;
 import io.millrace.tools.fault.LoadRecords;
 import io.millrace.tools.fault.LoadVerifier;
@@ -28,7 +26,6 @@ import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
-import java.util.concurrent.Callable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 

@@ -1,9 +1,9 @@
 package io.millrace.tools.fault.torture;
 
-import io.millrace.inspect.ClusterOperations;
 import io.millrace.client.internal.metadata.PartitionCall;
 import io.millrace.client.internal.network.Api;
 import io.millrace.common.TopicPartition;
+import io.millrace.inspect.ClusterOperations;
 import io.millrace.protocol.message.ClaimPartition;
 import io.millrace.protocol.message.ClaimRequest;
 import io.millrace.protocol.message.ClaimResponse;

@@ -4,10 +4,10 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.QueueSpec;
-import io.millrace.inspect.Formats;
 import io.millrace.client.queue.QueueConsumer;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueRecord;
+import io.millrace.inspect.Formats;
 import io.millrace.tools.fault.torture.QueueChecker.Action;
 import java.nio.ByteBuffer;
 import java.time.Duration;

@@ -1,15 +1,13 @@
 package io.millrace.tools.fault.torture;
 
-import io.millrace.tools.cli.Subcommand;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.ClusterHome;
-import io.millrace.tools.cli.CommandContext;
-import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.Stopwatch;
+import io.millrace.tools.cli.Subcommand;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.local.LocalCluster;
 import java.io.IOException;
@@ -23,7 +21,6 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Random;
 import java.util.Set;
-import java.util.concurrent.Callable;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -146,8 +143,7 @@ public final class TortureCommand extends Subcommand {
       throw new UsageException("--fsync must be always, interval or os");
     }
     if (!ClientProxy.isSupported() && faults.removeAll(ClientProxy.FAULTS)) {
-      progress()
-          .step("skipping %s, which need 127.0.0.2 and 127.0.0.3", ClientProxy.FAULTS);
+      progress().step("skipping %s, which need 127.0.0.2 and 127.0.0.3", ClientProxy.FAULTS);
     }
     if (faults.isEmpty()) {
       throw new UsageException("--faults names no fault that works on broker processes");
