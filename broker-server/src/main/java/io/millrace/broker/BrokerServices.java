@@ -20,7 +20,7 @@ import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.peer.PeerClient;
-import io.millrace.broker.security.ServerTls;
+import io.millrace.broker.credentials.ServerTls;
 import io.netty.util.Timer;
 import java.net.InetSocketAddress;
 import java.util.concurrent.Executor;

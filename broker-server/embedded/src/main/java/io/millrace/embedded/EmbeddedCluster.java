@@ -10,7 +10,7 @@ import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.broker.replica.BrokerStorage;
-import io.millrace.broker.security.ClusterSecretFile;
+import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
 import java.io.IOException;

@@ -109,7 +109,7 @@ class ArchitectureTest {
         .that()
         .resideInAPackage("io.millrace.broker..")
         .and()
-        .resideOutsideOfPackages("..broker.config", "..broker.security")
+        .resideOutsideOfPackages("..broker.config", "..broker.credentials")
         .and()
         .haveNameNotMatching(
             ".*\\.(LocalDisk|LocalFile|PrivateFiles|DirectoryLock|DataDirectory)(\\$.*)?")

@@ -5,7 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.broker.security.TestTls;
+import io.millrace.broker.credentials.TestTls;
 import io.millrace.client.admin.Acl;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;

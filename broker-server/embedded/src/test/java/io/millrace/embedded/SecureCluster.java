@@ -1,8 +1,8 @@
 package io.millrace.embedded;
 
 import io.millrace.broker.config.TlsFiles;
-import io.millrace.broker.security.CertificateAuthority;
-import io.millrace.broker.security.TestTls;
+import io.millrace.broker.credentials.CertificateAuthority;
+import io.millrace.broker.credentials.TestTls;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Acl;

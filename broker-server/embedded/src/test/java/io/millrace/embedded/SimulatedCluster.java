@@ -5,7 +5,7 @@ import ch.qos.logback.classic.Logger;
 import ch.qos.logback.classic.spi.ILoggingEvent;
 import ch.qos.logback.core.AppenderBase;
 import io.millrace.broker.io.SimulatedDisk;
-import io.millrace.broker.security.CertificateAuthority;
+import io.millrace.broker.credentials.CertificateAuthority;
 import io.millrace.tools.FreePorts;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.fault.torture.ClientProxy;

@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.broker.config.TlsFiles;
-import io.millrace.broker.security.CertificateAuthority;
+import io.millrace.broker.credentials.CertificateAuthority;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Acl;

@@ -1,7 +1,7 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.common.Account;
-import io.millrace.broker.security.PeerTranscript;
+import io.millrace.broker.credentials.PeerTranscript;
 import java.net.InetAddress;
 import java.util.Set;
 

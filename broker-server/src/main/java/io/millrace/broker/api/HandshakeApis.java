@@ -2,10 +2,10 @@ package io.millrace.broker.api;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.datadir.LocalBroker;
-import io.millrace.broker.security.ClusterSecret;
-import io.millrace.broker.security.PeerCredentials;
-import io.millrace.broker.security.PeerTls;
-import io.millrace.broker.security.PeerTranscript;
+import io.millrace.broker.credentials.ClusterSecret;
+import io.millrace.broker.credentials.PeerCredentials;
+import io.millrace.broker.credentials.PeerTls;
+import io.millrace.broker.credentials.PeerTranscript;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameFormat;

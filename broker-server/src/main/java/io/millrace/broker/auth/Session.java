@@ -3,7 +3,7 @@ package io.millrace.broker.auth;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.message.UserImage;
-import io.millrace.broker.security.ClusterSecret;
+import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.auth.Scram;
 import java.util.HexFormat;

@@ -2,7 +2,7 @@ package io.millrace.broker.auth;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.message.AlterUser;
-import io.millrace.broker.security.ClusterSecret;
+import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.protocol.auth.Scram;
 import io.millrace.protocol.message.AclEntries;
 import io.millrace.protocol.message.AclEntry;

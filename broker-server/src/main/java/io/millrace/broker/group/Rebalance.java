@@ -72,8 +72,8 @@ record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
     return new Rebalance(
         minEpoch,
         removed,
-        NextEntry.of(
-            new NextEntry.Input(
+        TargetAssignment.of(
+            new TargetAssignment.Input(
                 group, entry, members.values(), successors, ownedPartitions, rejected, topics)));
   }
 
@@ -84,7 +84,7 @@ record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
   /** Returns whether the new state needs a log entry. */
   boolean changes(ConsumerGroupEntry entry) {
     boolean nothingThere = entry == null && next.members().isEmpty();
-    return !nothingThere && NextEntry.differs(entry, next);
+    return !nothingThere && TargetAssignment.differs(entry, next);
   }
 
   private static long aboveFences(MemberEntry member, Map<GroupPartition, Long> rejected) {

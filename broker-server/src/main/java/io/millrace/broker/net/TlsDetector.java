@@ -3,8 +3,8 @@ package io.millrace.broker.net;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.broker.common.FatalErrorHandler;
-import io.millrace.broker.security.PeerTls;
-import io.millrace.broker.security.ServerTls;
+import io.millrace.broker.credentials.PeerTls;
+import io.millrace.broker.credentials.ServerTls;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.Unpooled;
 import io.netty.channel.ChannelHandlerContext;

@@ -2,9 +2,9 @@ package io.millrace.broker.peer;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
-import io.millrace.broker.security.ClusterSecret;
-import io.millrace.broker.security.PeerTls;
-import io.millrace.broker.security.PeerTranscript;
+import io.millrace.broker.credentials.ClusterSecret;
+import io.millrace.broker.credentials.PeerTls;
+import io.millrace.broker.credentials.PeerTranscript;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.MalformedFrameException;

@@ -1,7 +1,7 @@
 package io.millrace.broker.peer;
 
 import com.google.protobuf.Message;
-import io.millrace.broker.security.PeerCredentials;
+import io.millrace.broker.credentials.PeerCredentials;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.message.PeerChannel;

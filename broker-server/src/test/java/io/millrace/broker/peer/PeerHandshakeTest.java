@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.security.ClusterSecret;
-import io.millrace.broker.security.PeerTranscript;
+import io.millrace.broker.credentials.ClusterSecret;
+import io.millrace.broker.credentials.PeerTranscript;
 import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.PeerHelloRequest;
 import io.millrace.protocol.message.PeerHelloResponse;

@@ -2,7 +2,7 @@ package io.millrace.http.server;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.millrace.broker.security.ServerTls;
+import io.millrace.broker.credentials.ServerTls;
 import io.netty.channel.socket.SocketChannel;
 import io.netty.handler.codec.http.HttpHeaderNames;
 import io.netty.handler.codec.http.HttpRequest;

@@ -4,7 +4,7 @@ import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.ConnectionEviction;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.HostPort;
-import io.millrace.broker.security.ServerTls;
+import io.millrace.broker.credentials.ServerTls;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.channel.ChannelFuture;
 import io.netty.channel.ChannelHandlerContext;

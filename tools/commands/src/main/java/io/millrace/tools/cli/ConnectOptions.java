@@ -1,6 +1,6 @@
 package io.millrace.tools.cli;
 
-import io.millrace.broker.security.ClusterSecretFile;
+import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;

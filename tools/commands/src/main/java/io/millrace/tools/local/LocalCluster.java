@@ -9,7 +9,7 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.io.PrivateFiles;
 import io.millrace.broker.replica.BrokerStorage;
-import io.millrace.broker.security.ClusterSecretFile;
+import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.inspect.ClusterHealth;

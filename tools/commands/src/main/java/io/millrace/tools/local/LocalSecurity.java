@@ -2,7 +2,7 @@ package io.millrace.tools.local;
 
 import io.millrace.broker.auth.AdminFile;
 import io.millrace.broker.config.TlsFiles;
-import io.millrace.broker.security.CertificateAuthority;
+import io.millrace.broker.credentials.CertificateAuthority;
 import io.millrace.tools.cli.ClusterFile;
 import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.ClusterHome;

@@ -2,7 +2,7 @@ package io.millrace.tools.local;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.security.ClusterSecretFile;
+import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.tools.TestTerminal;
 import io.millrace.tools.cli.ExitCodes;
 import java.io.IOException;

@@ -1,4 +1,4 @@
-package io.millrace.broker.security;
+package io.millrace.broker.credentials;
 
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.io.LocalDisk;

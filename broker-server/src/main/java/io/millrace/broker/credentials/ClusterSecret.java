@@ -1,4 +1,4 @@
-package io.millrace.broker.security;
+package io.millrace.broker.credentials;
 
 import java.security.GeneralSecurityException;
 import java.security.MessageDigest;

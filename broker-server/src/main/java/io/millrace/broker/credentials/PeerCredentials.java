@@ -1,4 +1,4 @@
-package io.millrace.broker.security;
+package io.millrace.broker.credentials;
 
 /**
  * The credentials with which brokers authenticate each other.

@@ -1,4 +1,4 @@
-package io.millrace.broker.security;
+package io.millrace.broker.credentials;
 
 import com.google.protobuf.ByteString;
 import io.millrace.protocol.message.PeerHelloRequest;

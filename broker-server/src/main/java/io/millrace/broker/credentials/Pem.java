@@ -1,4 +1,4 @@
-package io.millrace.broker.security;
+package io.millrace.broker.credentials;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 

@@ -1,4 +1,4 @@
-package io.millrace.broker.security;
+package io.millrace.broker.credentials;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;

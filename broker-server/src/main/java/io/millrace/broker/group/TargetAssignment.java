@@ -22,7 +22,7 @@ import java.util.UUID;
  * <p>A partition that stays with its member keeps its claim epoch, so processing continues without
  * a new claim. Other partitions get the new group epoch, written as 0 until the entry is applied.
  */
-final class NextEntry {
+final class TargetAssignment {
 
   private static final long EPOCH_OF_THE_ENTRY = 0;
 
@@ -44,7 +44,7 @@ final class NextEntry {
       Map<String, Map<GroupPartition, Long>> rejected,
       ClusterTopics topics) {}
 
-  private NextEntry() {}
+  private TargetAssignment() {}
 
   static ConsumerGroupEntry of(Input input) {
     Assignor assignor = assignor(input);
