@@ -16,6 +16,8 @@
     <module>client-java/inspect</module>
     <module>broker-server/jraft-patched</module>
     <module>broker-server</module>
+    <module>broker-server/auth</module>
+    <module>broker-server/queue</module>
     <module>broker-server/http</module>
     <module>broker-server/kafka</module>
     <module>tools/commands</module>
@@ -128,6 +130,16 @@
       <dependency>
         <groupId>io.millrace</groupId>
         <artifactId>millrace-broker</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.millrace</groupId>
+        <artifactId>millrace-auth</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.millrace</groupId>
+        <artifactId>millrace-queue</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

@@ -21,6 +21,14 @@
     </dependency>
     <dependency>
       <groupId>io.millrace</groupId>
+      <artifactId>millrace-auth</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.millrace</groupId>
+      <artifactId>millrace-queue</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.millrace</groupId>
       <artifactId>millrace-http</artifactId>
     </dependency>
     <dependency>
@@ -193,6 +201,14 @@
             <relocation>
               <pattern>io.millrace.kafka</pattern>
               <shadedPattern>io.millrace.embedded.shaded.kafka</shadedPattern>
+            </relocation>
+            <relocation>
+              <pattern>io.millrace.auth</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.auth</shadedPattern>
+            </relocation>
+            <relocation>
+              <pattern>io.millrace.queue</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.queue</shadedPattern>
             </relocation>
             <relocation>
               <pattern>com.google.gson</pattern>

@@ -22,16 +22,18 @@ import io.millrace.broker.cluster.ProducerIds;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.ConfigException;
+import io.millrace.broker.config.ConfigKey;
+import io.millrace.broker.config.HostPort;
 import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.net.NetworkConfig;
 import io.millrace.broker.net.NetworkMetrics;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.peer.NetworkFaults;
-import io.millrace.broker.queue.QueueApis;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BarrierProgressRequest;
-import java.io.IOException;
+import java.net.InetAddress;
 import org.slf4j.LoggerFactory;
 
 /** Wires the request handlers and the server that calls them. */
@@ -44,16 +46,14 @@ final class ApiLayer {
   final DecompressionQueue decompression;
   final MetadataApis metadataApis;
   final GroupApis groupApis;
-  final AuthLayer auth;
+  final Routes routes = new Routes();
 
-  private final Routes routes = new Routes();
   private final BrokerContext context;
   private final RaftLayer raft;
   private final ClusterLayer cluster;
   private final PartitionLayer partitions;
 
-  ApiLayer(BrokerContext context, RaftLayer raft, ClusterLayer cluster, PartitionLayer partitions)
-      throws IOException {
+  ApiLayer(BrokerContext context, RaftLayer raft, ClusterLayer cluster, PartitionLayer partitions) {
     this.context = context;
     this.raft = raft;
     this.cluster = cluster;
@@ -101,7 +101,6 @@ final class ApiLayer {
     addDataRoutes();
     addClusterRoutes();
     addAdminRoutes();
-    auth = new AuthLayer(context, raft, cluster, routes, server); // Last, to guard all routes.
   }
 
   private void addDataRoutes() {
@@ -131,8 +130,6 @@ final class ApiLayer {
         (request, responder) ->
             responder.respondWhenDone(
                 partitions.barriers.read(request.header(BarrierProgressRequest.parser()))));
-    new QueueApis(partitions.queues, metadataApis, cluster.registrar::isCaughtUp, context.events)
-        .register(routes);
     new PeerApis(
             id,
             raft.transport,
@@ -177,5 +174,25 @@ final class ApiLayer {
             context.readPool,
             context.adminPool)
         .register(routes);
+  }
+
+  /** Throws {@link ConfigException} if other machines could use the broker without a login. */
+  static void checkListeners(BrokerConfig config) {
+    if (config.get(BrokerConfig.AUTH_ENABLED)
+        || config.get(BrokerConfig.AUTH_ALLOW_ANONYMOUS_REMOTE)) {
+      return;
+    }
+    for (ConfigKey<HostPort> key : BrokerConfig.LISTENERS) {
+      // An unresolvable host is null here, and fails when it is bound.
+      InetAddress address = config.get(key) == null ? null : config.get(key).resolve().getAddress();
+      if (address != null && !address.isLoopbackAddress()) {
+        throw new ConfigException(
+            key.name()
+                + " = "
+                + config.get(key)
+                + " would let other machines read and delete all data. Set auth.enabled=true, bind"
+                + " to 127.0.0.1, or accept the risk with auth.allow.anonymous.remote=true");
+      }
+    }
   }
 }

@@ -1,7 +1,5 @@
 package io.millrace.broker;
 
-import io.micrometer.core.instrument.MeterRegistry;
-import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
@@ -12,9 +10,10 @@ import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
-import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
+import io.millrace.broker.credentials.PeerCredentials;
+import io.millrace.broker.credentials.PeerSecurity;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataDirectoryException;
 import io.millrace.broker.datadir.LocalBroker;
@@ -25,8 +24,6 @@ import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.raft.JRaftRuntime;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.replica.BrokerStorage;
-import io.millrace.broker.credentials.PeerCredentials;
-import io.millrace.broker.credentials.PeerSecurity;
 import io.millrace.protocol.message.Gauge;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;
@@ -34,13 +31,11 @@ import java.net.InetSocketAddress;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
-import java.util.ServiceLoader;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
-import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -68,9 +63,8 @@ public final class Broker implements AutoCloseable {
   private final PartitionLayer partitions;
   private final ApiLayer api;
   private final MonitorLayer monitor;
-  private final List<Listener> listeners;
-  private final Map<ConfigKey<HostPort>, InetSocketAddress> listenerAddresses =
-      new ConcurrentHashMap<>();
+  final Extensions extensions;
+  final Map<ConfigKey<HostPort>, InetSocketAddress> listenerAddresses = new ConcurrentHashMap<>();
   private volatile InetSocketAddress advertised;
   private volatile boolean stopped;
 
@@ -83,10 +77,10 @@ public final class Broker implements AutoCloseable {
    */
   public static Broker start(BrokerConfig config, Disk disk, Consumer<String> onFatalError)
       throws IOException {
-    AuthLayer.checkListeners(config);
+    ApiLayer.checkListeners(config);
     int id = config.get(BrokerConfig.BROKER_ID);
     PeerCredentials credentials = PeerSecurity.load(config);
-    List<Listener> listeners = loadListeners(config);
+    Extensions extensions = Extensions.load(config);
     JRaftRuntime.ensureStarted();
     CompletableFuture<Broker> started = new CompletableFuture<>();
     Consumer<String> stopAction =
@@ -100,8 +94,8 @@ public final class Broker implements AutoCloseable {
       var handler = new FatalErrorHandler(stopAction);
       var context =
           new BrokerContext(
-              config, credentials, disk, directory, handler, newMeterRegistry(listeners));
-      broker = new Broker(context, listeners);
+              config, credentials, disk, directory, handler, extensions.newMeterRegistry());
+      broker = new Broker(context, extensions);
       broker.startLayers();
       started.complete(broker);
       return broker;
@@ -114,8 +108,8 @@ public final class Broker implements AutoCloseable {
     }
   }
 
-  private Broker(BrokerContext context, List<Listener> listeners) throws IOException {
-    this.listeners = listeners;
+  private Broker(BrokerContext context, Extensions extensions) throws IOException {
+    this.extensions = extensions;
     this.context = context;
     raft = new RaftLayer(context, this::address, this::brokersOf);
     cluster = new ClusterLayer(context, raft, this::transferLeadership);
@@ -130,6 +124,13 @@ public final class Broker implements AutoCloseable {
 
   /** Listens first so that peers can connect, and registers last, when everything is running. */
   private void startLayers() throws IOException {
+    var services = new BrokerServices(this, context, raft, cluster, partitions, api, monitor);
+    for (Extension extension : extensions.all()) {
+      extension.install(services);
+    }
+    FatalErrorHandler handler = context.executors.fatalErrorHandler();
+    raft.metadataGroup.addListener(
+        () -> extensions.checkMetadata(raft.metadataGroup.state(), handler));
     HostPort configured = context.config.get(BrokerConfig.ADVERTISED);
     advertised = configured.resolve();
     InetSocketAddress bound = api.server.start(context.config.get(BrokerConfig.LISTEN).resolve());
@@ -143,9 +144,8 @@ public final class Broker implements AutoCloseable {
     raft.start();
     cluster.start();
     partitions.start();
-    var services = new BrokerServices(context, raft, cluster, partitions, api, monitor, advertised);
-    for (Listener listener : listeners) {
-      listenerAddresses.put(listener.setting(), listener.start(services));
+    for (Extension extension : extensions.all()) {
+      extension.start(services);
     }
     cluster.registrar.register(
         new BrokerEntry(
@@ -158,33 +158,9 @@ public final class Broker implements AutoCloseable {
             false,
             kafkaAddress(),
             context.config.get(BrokerConfig.MAX_PARTITIONS)));
-    api.auth.users.commitAdminFile(context.scheduler, context.diskPool);
     context.scheduler.schedule(RECOVERY_CHECK_MILLIS, this::checkRecovered);
     context.scheduler.schedule(DISK_CHECK_MILLIS, this::checkDisk);
     checkCertificate();
-  }
-
-  private static MeterRegistry newMeterRegistry(List<Listener> listeners) {
-    return listeners.stream()
-        .flatMap(listener -> listener.newMeterRegistry().stream())
-        .findFirst()
-        .orElseGet(SimpleMeterRegistry::new);
-  }
-
-  private static List<Listener> loadListeners(BrokerConfig config) {
-    return Stream.of(BrokerConfig.HTTP_LISTEN, BrokerConfig.KAFKA_LISTEN)
-        .filter(setting -> config.get(setting) != null)
-        .map(Broker::loadListener)
-        .toList();
-  }
-
-  private static Listener loadListener(ConfigKey<HostPort> setting) {
-    for (Listener listener : ServiceLoader.load(Listener.class, Broker.class.getClassLoader())) {
-      if (listener.setting().equals(setting)) {
-        return listener;
-      }
-    }
-    throw new ConfigException(setting.name() + " is set, but its module is not on the class path");
   }
 
   private void checkCertificate() {
@@ -237,7 +213,7 @@ public final class Broker implements AutoCloseable {
     return advertised;
   }
 
-  /** Returns the bound address of an optional {@link Listener}, or null if it is disabled. */
+  /** Returns the bound address of an optional listener, or null if it is disabled. */
   public InetSocketAddress address(ConfigKey<HostPort> setting) {
     return listenerAddresses.get(setting);
   }
@@ -375,14 +351,14 @@ public final class Broker implements AutoCloseable {
 
   /** Stops each component before the ones that it uses. */
   private void stopLayers() {
-    listeners.forEach(Listener::close);
+    extensions.all().forEach(Extension::stop);
     raft.peers.close(); // Otherwise closing the connections would report the peers as down.
     partitions.stopBackgroundTasks();
     cluster.announcer.close();
     raft.replicas.close(); // Writes checkpoints and fsyncs the logs.
     partitions.transfers.close();
     partitions.fetches.close();
-    partitions.queues.close();
+    extensions.all().forEach(Extension::close);
     raft.network.close();
     api.server.close();
     raft.peerLoops.shutdownGracefully(0, 2, TimeUnit.SECONDS).awaitUninterruptibly(3000);

@@ -3,17 +3,21 @@ package io.millrace.broker;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
+import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.broker.datadir.DataDirectoryException;
 import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.replica.BrokerStorage;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs a broker as a process: {@code --config FILE}.
+ * Runs a broker as a process: {@code --config FILE}. With {@code --format FILE}, it only creates
+ * the data directory and the secret of a new cluster, so that the core can run without the tools.
  *
  * <p>It prints {@code READY broker=N listen=HOST:PORT} once it is listening, and shuts down cleanly
  * on SIGTERM. After a failed start or a fatal error, it prints the reason to standard error and
@@ -28,14 +32,36 @@ public final class BrokerMain {
   public static void main(String[] arguments) {
     // Covers this thread and the Raft thread pools, which do not belong to a particular broker.
     Thread.setDefaultUncaughtExceptionHandler(new FatalErrorHandler(reason -> halt(reason, 1)));
-    if (arguments.length != 2 || !arguments[0].equals("--config")) {
-      halt("usage: --config FILE (see docs/reference/broker-configuration.md)", 2);
+    if (arguments.length != 2 || !List.of("--config", "--format").contains(arguments[0])) {
+      halt(
+          "usage: --config FILE, or --format FILE (see docs/reference/broker-configuration.md)", 2);
     }
     try {
-      run(BrokerConfig.load(Path.of(arguments[1])));
+      BrokerConfig config = BrokerConfig.load(Path.of(arguments[1]));
+      if (arguments[0].equals("--format")) {
+        format(config);
+      } else {
+        run(config);
+      }
     } catch (ConfigException | DataDirectoryException | IOException | UncheckedIOException e) {
       halt(e.getMessage(), 1);
     }
+  }
+
+  private static void format(BrokerConfig config) throws IOException {
+    int id = config.get(BrokerConfig.BROKER_ID);
+    List<Integer> voters = List.copyOf(config.get(BrokerConfig.CLUSTER_BROKERS).keySet());
+    Path secret = config.get(BrokerConfig.CLUSTER_SECRET_FILE);
+    if (!config.isSet(BrokerConfig.CLUSTER_ID) || secret == null || !voters.contains(id)) {
+      throw new ConfigException(
+          "--format needs cluster.id, cluster.secret.file and this broker in cluster.brokers");
+    }
+    if (config.get(BrokerConfig.AUTH_ENABLED)) {
+      throw new ConfigException("auth.enabled needs an administrator; use broker format --admin");
+    }
+    ClusterSecretFile.createIfMissing(secret);
+    Path data = config.get(BrokerConfig.DATA_DIR);
+    BrokerStorage.format(new LocalDisk(), data, config.get(BrokerConfig.CLUSTER_ID), id, voters);
   }
 
   private static void run(BrokerConfig config) throws IOException {

@@ -4,53 +4,96 @@ import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.api.DecompressionQueue;
 import io.millrace.broker.api.GroupApis;
 import io.millrace.broker.api.MetadataApis;
-import io.millrace.broker.auth.Authenticator;
-import io.millrace.broker.auth.Authorizer;
+import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.BrokerLiveness;
+import io.millrace.broker.cluster.ClusterMetadata;
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.EventLog;
+import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.ConfigKey;
+import io.millrace.broker.config.HostPort;
+import io.millrace.broker.credentials.ServerTls;
 import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.io.Disk;
 import io.millrace.broker.monitor.Readiness;
 import io.millrace.broker.monitor.Sampler;
 import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.partition.FetchCoordinator;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionExtension;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.peer.PeerClient;
-import io.millrace.broker.credentials.ServerTls;
+import io.millrace.broker.peer.PeerNetwork;
 import io.netty.util.Timer;
 import java.net.InetSocketAddress;
+import java.nio.file.Path;
 import java.util.concurrent.Executor;
+import java.util.function.Function;
 
-/** The parts of a running broker that a {@link Listener} may use. Thread-safe. */
+/** The parts of a broker that an {@link Extension} may use. Thread-safe. */
 public final class BrokerServices {
 
+  private final Broker broker;
   private final BrokerContext context;
   private final RaftLayer raft;
   private final ClusterLayer cluster;
   private final PartitionLayer partitions;
   private final ApiLayer api;
   private final MonitorLayer monitor;
-  private final InetSocketAddress address;
 
   BrokerServices(
+      Broker broker,
       BrokerContext context,
       RaftLayer raft,
       ClusterLayer cluster,
       PartitionLayer partitions,
       ApiLayer api,
-      MonitorLayer monitor,
-      InetSocketAddress address) {
+      MonitorLayer monitor) {
+    this.broker = broker;
     this.context = context;
     this.raft = raft;
     this.cluster = cluster;
     this.partitions = partitions;
     this.api = api;
     this.monitor = monitor;
-    this.address = address;
+  }
+
+  /**
+   * Returns another module, which the caller's module must have as a Maven dependency.
+   *
+   * @throws java.util.NoSuchElementException if it is not enabled
+   */
+  public <E extends Extension> E extension(Class<E> type) {
+    return broker.extensions.all().stream()
+        .filter(type::isInstance)
+        .map(type::cast)
+        .findFirst()
+        .orElseThrow();
+  }
+
+  /** Returns the table of request handlers. Change it only in {@link Extension#install}. */
+  public Routes routes() {
+    return api.routes;
+  }
+
+  /**
+   * Gives every replica more state. Call it in {@link Extension#install}.
+   *
+   * @throws IllegalStateException if another module has done so, because a partition has one slot
+   */
+  public void extendPartitions(Function<Partition, PartitionExtension> factory) {
+    if (partitions.extension != null) {
+      throw new IllegalStateException("only one module can keep state in the partitions");
+    }
+    partitions.extension = factory;
+  }
+
+  /** Publishes the address that a module has bound for a setting, whose port may be 0. */
+  public void listening(ConfigKey<HostPort> setting, InetSocketAddress bound) {
+    broker.listenerAddresses.put(setting, bound);
   }
 
   public BrokerConfig config() {
@@ -62,9 +105,9 @@ public final class BrokerServices {
     return context.meters;
   }
 
-  /** Returns the advertised address of the native listener. */
+  /** Returns the advertised address of the native listener, or null during installation. */
   public InetSocketAddress address() {
-    return address;
+    return broker.address();
   }
 
   /** Returns the TLS that clients must use, or null for plaintext. */
@@ -92,16 +135,8 @@ public final class BrokerServices {
     return context.executors;
   }
 
-  public MetadataService metadata() {
+  public ClusterMetadata metadata() {
     return cluster.metadata;
-  }
-
-  public Authenticator authenticator() {
-    return api.auth.authenticator;
-  }
-
-  public Authorizer authorizer() {
-    return api.auth.authorizer;
   }
 
   public NettyServer server() {
@@ -122,6 +157,10 @@ public final class BrokerServices {
 
   public MetadataGroup metadataGroup() {
     return raft.metadataGroup;
+  }
+
+  public PeerNetwork network() {
+    return raft.network;
   }
 
   public PeerClient peerClient() {
@@ -157,5 +196,23 @@ public final class BrokerServices {
   /** Returns the threads that read logs for clients. */
   public Executor readPool() {
     return context.readPool;
+  }
+
+  public Path dataDirectory() {
+    return context.directory.path();
+  }
+
+  public Disk disk() {
+    return context.disk;
+  }
+
+  /** Returns the threads for background disk work. */
+  public Executor diskPool() {
+    return context.diskPool;
+  }
+
+  /** Returns a precise timer for short, non-blocking tasks. */
+  public Scheduler scheduler() {
+    return context.scheduler;
   }
 }

@@ -10,7 +10,6 @@ import io.millrace.broker.monitor.Readiness;
 import io.millrace.broker.monitor.ReplicationMetrics;
 import io.millrace.broker.monitor.Sampler;
 import io.millrace.broker.partition.PartitionMetrics;
-import io.millrace.broker.queue.QueueMetrics;
 import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.broker.replica.repair.Scrubber;
 import java.util.function.BooleanSupplier;
@@ -53,7 +52,6 @@ final class MonitorLayer {
         new ReplicationMetrics(
                 sampler, raft.metadataGroup, raft.replicas, cluster.leaders, raft.peers)
             ::sample);
-    sampler.addSource(new QueueMetrics(sampler, meters, partitions.queues)::sample);
     trackTopics(raft.metadataGroup, partitions.environment.metrics());
     registerHealth(raft, context.diskSpace);
     registerMemory(cluster, partitions);

@@ -10,19 +10,18 @@ import io.millrace.broker.common.ControlLoop;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.config.BrokerConfig;
-import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.growth.BarrierProgress;
 import io.millrace.broker.growth.GrowthDriver;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.FetchCoordinator;
+import io.millrace.broker.partition.NoExtension;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionEnvironment;
 import io.millrace.broker.partition.PartitionExtension;
 import io.millrace.broker.partition.PartitionMetrics;
 import io.millrace.broker.peer.PeerClient;
-import io.millrace.broker.queue.QueueService;
 import io.millrace.broker.replica.LeaderTransfers;
 import io.millrace.broker.replica.LocalPartitions;
 import io.millrace.broker.replica.LocalRaftGroups;
@@ -30,6 +29,7 @@ import io.millrace.broker.replica.ReplicaDirectories;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.RetentionManager;
 import io.millrace.broker.replica.compaction.CompactionManager;
+import java.util.function.Function;
 
 /** Wires the local partitions and the background tasks that keep them in line with the metadata. */
 final class PartitionLayer {
@@ -40,8 +40,10 @@ final class PartitionLayer {
   final LeaderTransfers transfers;
   final LocalRaftGroups raftGroups;
   final Reconciler reconciler;
-  final QueueService queues;
   final BarrierProgress barriers;
+
+  /** Null unless a module sets it, which happens before the first replica opens. */
+  volatile Function<Partition, PartitionExtension> extension;
 
   private final ControlLoop reconcilerLoop;
   private final ControlLoop growthLoop;
@@ -82,16 +84,6 @@ final class PartitionLayer {
             cluster.leaders,
             metadata,
             cluster.registrar::isCaughtUp);
-    queues =
-        new QueueService(
-            executors,
-            DataLayout.queueIndex(context.directory.path()),
-            config,
-            metadata,
-            cluster.leaders,
-            local,
-            raft.network);
-    raft.metadataGroup.addListener(queues::metadataChanged);
 
     fetches =
         new FetchCoordinator(
@@ -150,7 +142,12 @@ final class PartitionLayer {
   }
 
   private PartitionExtension extend(Partition partition) {
-    return queues.extend(partition);
+    if (extension != null) {
+      return extension.apply(partition);
+    }
+    String reason =
+        Extensions.describeMissing(partition.id() + " has queue state", Extensions.QUEUE);
+    return new NoExtension(() -> environment.fatalErrorHandler().fatal(reason));
   }
 
   void start() {

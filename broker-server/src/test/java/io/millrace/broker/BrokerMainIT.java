@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
 
 import io.millrace.broker.config.HostPort;
+import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.net.RawClient;
 import io.millrace.broker.replica.BrokerStorage;
-import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frames;
 import io.millrace.protocol.message.ProduceRequest;

@@ -1,16 +1,16 @@
 package io.millrace.embedded;
 
 import com.alipay.sofa.jraft.Node;
+import io.millrace.auth.AdminFile;
 import io.millrace.broker.Broker;
-import io.millrace.broker.auth.AdminFile;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.broker.replica.BrokerStorage;
-import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
 import java.io.IOException;

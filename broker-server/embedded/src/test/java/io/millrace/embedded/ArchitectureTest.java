@@ -24,8 +24,8 @@ class ArchitectureTest {
   /** The broker's layers, from top to bottom. */
   private static final List<String> LAYERS =
       Stream.of(
-              ("auth queue net api monitor admin growth replica.. cluster.controller group cluster cluster.metadata"
-                      + " partition state raft.. peer security datadir log.. io limit config common")
+              ("net api monitor admin growth replica.. cluster.controller group cluster cluster.metadata"
+                      + " partition state raft.. peer credentials datadir log.. io limit config common")
                   .split(" "))
           .map(name -> "io.millrace.broker." + name)
           .toList();
@@ -93,7 +93,7 @@ class ArchitectureTest {
   void onlyReplicationUsesJRaft() {
     noClasses()
         .that()
-        .resideInAPackage("io.millrace.broker.*..")
+        .resideInAnyPackage("io.millrace.broker.*..", "io.millrace.auth", "io.millrace.queue")
         .and()
         .resideOutsideOfPackages("..broker.raft..", "..broker.replica..", "..broker.admin")
         .should()
@@ -107,7 +107,7 @@ class ArchitectureTest {
   void brokerAccessesDataThroughDisk() {
     noClasses()
         .that()
-        .resideInAPackage("io.millrace.broker..")
+        .resideInAnyPackage("io.millrace.broker..", "io.millrace.auth", "io.millrace.queue")
         .and()
         .resideOutsideOfPackages("..broker.config", "..broker.credentials")
         .and()

@@ -50,7 +50,7 @@ class AuthorizationIT {
       LIST_OFFSETS | READ TOPIC t | partitions { ID }
       DELETE_RECORDS | ADMIN TOPIC t | partitions { ID }
       CREATE_TOPIC | ADMIN TOPIC new* | name: 'newer' settings { partitions: 1 }
-      ALTER_TOPIC | ADMIN TOPIC t | name: 't' changes { retention_millis: 86400000 }
+      ALTER_TOPIC | ADMIN TOPIC t | name: 't' changes { set { retention_millis: 86400000 } }
       DELETE_TOPIC | ADMIN TOPIC old | name: 'old'
       GROUP_HEARTBEAT | READ GROUP g, READ TOPIC t | group: 'g' member: 'm' topics: 't'
       GROUP_HEARTBEAT | READ GROUP g, READ TOPIC t* | group: 'g' member: 'm' patterns: 't?*'

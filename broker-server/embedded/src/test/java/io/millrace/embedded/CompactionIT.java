@@ -204,22 +204,12 @@ class CompactionIT {
     client.admin().deleteRecords(topic.partition, 3000).join();
     assertThat(topic.read()).hasSize(100);
 
-    assertThatThrownBy(
-            () ->
-                client
-                    .admin()
-                    .alterTopic(
-                        "expiring", TopicChange.builder().retention(Duration.ofSeconds(1)).build())
-                    .join())
-        .hasMessageContaining("use compact,delete");
-    run(
-        "topic",
-        "alter",
-        "expiring",
-        "--cleanup-policy",
-        "compact,delete",
-        "--retention-time",
-        "1s");
+    // As in Kafka, the retention time is stored, but applies only once the policy includes delete.
+    TopicChange change = TopicChange.builder().retention(Duration.ofSeconds(1)).build();
+    assertThat(client.admin().alterTopic("expiring", change).join().settings())
+        .doesNotContainKey("retention-time");
+    assertThat(topic.read()).hasSize(100);
+    run("topic", "alter", "expiring", "--cleanup-policy", "compact,delete");
     topic.awaitAll(
         "expiry",
         r -> r.getLogStartOffset() == topic.endOffset && r.getCompacted().getBytes() == 0);

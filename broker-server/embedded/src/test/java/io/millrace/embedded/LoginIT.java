@@ -8,7 +8,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.broker.auth.AdminFile;
+import io.millrace.auth.AdminFile;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.datadir.DataLayout;

@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.broker.config.TlsFiles;
-import io.millrace.broker.net.RawClient;
 import io.millrace.broker.credentials.CertificateAuthority;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.ClusterSecretFile;
+import io.millrace.broker.net.RawClient;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;

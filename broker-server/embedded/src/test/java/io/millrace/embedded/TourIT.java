@@ -143,17 +143,17 @@ class TourIT {
     for (String value : List.of("bread", "salt", "milk", "eggs", "rice")) {
       produce(NO_PRODUCER, -1, value);
     }
-    trace.heading("Anna owns the partition:");
-    trace.step("anna claims, epoch 1", "%s", claim("anna", 1));
-    trace.step("anna commits offset 2, epoch 1", "%s", commit("anna", 1, 2));
+    trace.heading("Carl owns the partition:");
+    trace.step("carl claims, epoch 1", "%s", claim("carl", 1));
+    trace.step("carl commits offset 2, epoch 1", "%s", commit("carl", 1, 2));
 
-    trace.heading("Anna freezes, and the coordinator gives the partition to Bert:");
-    trace.step("bert claims, epoch 2", "%s", claim("bert", 2));
+    trace.heading("Carl freezes, and the coordinator gives the partition to Dora:");
+    trace.step("dora claims, epoch 2", "%s", claim("dora", 2));
 
-    trace.heading("Anna wakes up, and knows nothing of that:");
-    trace.step("anna commits offset 4, epoch 1", "%s", commit("anna", 1, 4));
-    trace.step("anna claims again, epoch 1", "%s", claim("anna", 1));
-    trace.step("bert commits offset 3, epoch 2", "%s", commit("bert", 2, 3));
+    trace.heading("Carl wakes up, and knows nothing of that:");
+    trace.step("carl commits offset 4, epoch 1", "%s", commit("carl", 1, 4));
+    trace.step("carl claims again, epoch 1", "%s", claim("carl", 1));
+    trace.step("dora commits offset 3, epoch 2", "%s", commit("dora", 2, 3));
     trace.check();
   }
 
@@ -176,7 +176,8 @@ class TourIT {
 
     trace.heading("The old leader returns as a follower:");
     cluster.start(brokers.get(0));
-    showLogs(trace, 3, 3, 3);
+    long records = replica(leader).getLogEndOffset();
+    showLogs(trace, records, records, records);
     trace.step("read from offset 0", "%s", fetch(0, 100, 0, 0));
     trace.check();
   }

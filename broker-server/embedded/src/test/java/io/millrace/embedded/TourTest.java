@@ -1,7 +1,6 @@
 package io.millrace.embedded;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
-import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
@@ -146,13 +145,13 @@ class TourTest {
     byte[] content = Files.readAllBytes(file);
     content[content.length - 2] ^= 1;
     Files.write(file, content);
-    var corrupt =
-        assertThrows(
-            CorruptLogException.class, () -> open(new LocalDisk(), FsyncPolicy.ALWAYS, fsynced));
-    trace.step(
-        "flip a bit in the second, restart",
-        "the log does not open: entry %d is corrupt",
-        corrupt.firstIndex());
+    String outcome;
+    try (PartitionLog log = open(new LocalDisk(), FsyncPolicy.ALWAYS, fsynced)) {
+      outcome = "the log opens with " + log.logEndOffset() + " records";
+    } catch (CorruptLogException e) {
+      outcome = "the log does not open: entry " + e.firstIndex() + " is corrupt";
+    }
+    trace.step("flip a bit in the second, restart", "%s", outcome);
     trace.check();
   }
 

@@ -3,11 +3,10 @@ package io.millrace.http;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
+import io.millrace.auth.AuthExtension;
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.Listener;
+import io.millrace.broker.Extension;
 import io.millrace.broker.config.BrokerConfig;
-import io.millrace.broker.config.ConfigKey;
-import io.millrace.broker.config.HostPort;
 import io.millrace.http.console.WebConsole;
 import io.millrace.http.server.AllowedHosts;
 import io.millrace.http.server.HttpLogin;
@@ -15,14 +14,13 @@ import io.millrace.http.server.HttpServer;
 import io.millrace.http.server.Response;
 import io.millrace.http.server.Route;
 import java.io.IOException;
-import java.net.InetSocketAddress;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
 /** Connects the HTTP routes to a broker. */
-public final class HttpListener implements Listener {
+public final class HttpListener implements Extension {
 
   private PrometheusMeterRegistry registry;
   private PrometheusRoute metrics;
@@ -30,8 +28,13 @@ public final class HttpListener implements Listener {
   private HttpServer server;
 
   @Override
-  public ConfigKey<HostPort> setting() {
-    return BrokerConfig.HTTP_LISTEN;
+  public String name() {
+    return "millrace-http";
+  }
+
+  @Override
+  public boolean isEnabled(BrokerConfig config) {
+    return config.isSet(BrokerConfig.HTTP_LISTEN);
   }
 
   @Override
@@ -41,9 +44,10 @@ public final class HttpListener implements Listener {
   }
 
   @Override
-  public InetSocketAddress start(BrokerServices broker) throws IOException {
+  public void start(BrokerServices broker) throws IOException {
+    AuthExtension auth = broker.extension(AuthExtension.class);
     metrics = new PrometheusRoute(registry, broker.sampler());
-    var login = new HttpLogin(broker.authorizer(), broker.authenticator());
+    var login = new HttpLogin(auth.authorizer(), auth.authenticator());
     Route securedMetrics =
         request -> {
           login.requireClusterRead(login.identify(request), request);
@@ -57,7 +61,8 @@ public final class HttpListener implements Listener {
     console = new WebConsole(broker, login);
     server = new HttpServer(broker.executors(), monitoring, console, allowedHosts(broker.config()));
     server.requireTls(broker.tls());
-    return server.start(broker.config().get(setting()));
+    broker.listening(
+        BrokerConfig.HTTP_LISTEN, server.start(broker.config().get(BrokerConfig.HTTP_LISTEN)));
   }
 
   private static Response readiness(List<String> problems) {
@@ -74,7 +79,7 @@ public final class HttpListener implements Listener {
   }
 
   @Override
-  public void close() {
+  public void stop() {
     if (server != null) {
       server.close();
     }

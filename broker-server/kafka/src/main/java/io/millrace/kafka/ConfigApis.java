@@ -1,7 +1,7 @@
 package io.millrace.kafka;
 
+import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.auth.Permission;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.kafka.protocol.ApiTable;

@@ -1,8 +1,8 @@
 package io.millrace.kafka;
 
+import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.FetchHandler;
-import io.millrace.broker.auth.Permission;
 import io.millrace.broker.partition.FetchParams;
 import io.millrace.broker.partition.FetchedData;
 import io.millrace.common.ErrorCode;

@@ -2,9 +2,9 @@ package io.millrace.kafka;
 
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
+import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionWrites;
-import io.millrace.broker.auth.Permission;
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.partition.Partition;
 import io.millrace.common.ErrorCode;

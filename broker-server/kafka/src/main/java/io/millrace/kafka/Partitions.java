@@ -1,9 +1,9 @@
 package io.millrace.kafka;
 
 import com.google.protobuf.ByteString;
+import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionWrites;
-import io.millrace.broker.auth.Permission;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionId;

@@ -1,10 +1,10 @@
 package io.millrace.kafka;
 
 import com.google.protobuf.ByteString;
+import io.millrace.auth.Authorizer;
+import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionWrites;
-import io.millrace.broker.auth.Authorizer;
-import io.millrace.broker.auth.Permission;
 import io.millrace.broker.partition.AppendOptions;
 import io.millrace.broker.partition.AppendResult;
 import io.millrace.broker.partition.Partition;

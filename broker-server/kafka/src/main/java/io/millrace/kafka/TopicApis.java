@@ -2,9 +2,9 @@ package io.millrace.kafka;
 
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
+import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.RequestRejectedException;
-import io.millrace.broker.auth.Permission;
 import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;

@@ -3,8 +3,8 @@ package io.millrace.fuzz;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import io.millrace.auth.Authorizer;
 import io.millrace.broker.api.Connection;
-import io.millrace.broker.auth.Authorizer;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.kafka.protocol.ApiTable;

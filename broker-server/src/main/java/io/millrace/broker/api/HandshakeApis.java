@@ -1,11 +1,11 @@
 package io.millrace.broker.api;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.PeerCredentials;
 import io.millrace.broker.credentials.PeerTls;
 import io.millrace.broker.credentials.PeerTranscript;
+import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameFormat;

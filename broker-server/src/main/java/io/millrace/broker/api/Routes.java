@@ -10,21 +10,33 @@ public final class Routes {
 
   private final Map<ApiKind, RequestHandler> handlers = new EnumMap<>(ApiKind.class);
 
+  /** Null until a module sets it. */
+  private BiFunction<ApiKind, RequestHandler, RequestHandler> guard;
+
   /**
    * Adds a route and returns this table.
    *
    * @throws IllegalArgumentException if the kind already has a handler
    */
   public Routes add(ApiKind kind, RequestHandler handler) {
-    if (handlers.putIfAbsent(kind, handler) != null) {
+    if (handlers.putIfAbsent(kind, guard == null ? handler : guard.apply(kind, handler)) != null) {
       throw new IllegalArgumentException(kind + " already has a handler");
     }
     return this;
   }
 
-  /** Replaces every handler with a wrapper around it. */
-  public void wrapAll(BiFunction<ApiKind, RequestHandler, RequestHandler> wrapper) {
-    handlers.replaceAll(wrapper);
+  /**
+   * Wraps every handler, including those that are added later. So a request is guarded even if its
+   * module is installed after the guard.
+   *
+   * @throws IllegalStateException if there is a guard already, because it must stay the outermost
+   */
+  public void guardAll(BiFunction<ApiKind, RequestHandler, RequestHandler> guard) {
+    if (this.guard != null) {
+      throw new IllegalStateException("only one module can guard the requests");
+    }
+    this.guard = guard;
+    handlers.replaceAll(guard);
   }
 
   /** Returns the handler for a request kind, or null. */

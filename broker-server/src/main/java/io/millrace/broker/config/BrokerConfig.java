@@ -531,6 +531,11 @@ public final class BrokerConfig {
     return (T) values.get(key.name());
   }
 
+  /** Returns whether the value comes from the file, and is not the default. */
+  public boolean isSet(ConfigKey<?> key) {
+    return configured.containsKey(key.name());
+  }
+
   /**
    * Returns the frame size limit between brokers. It does not fall with {@code max.frame.bytes}: a
    * follower that rejected an entry which its leader has appended would block the Raft group.

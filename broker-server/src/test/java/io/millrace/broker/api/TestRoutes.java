@@ -1,7 +1,7 @@
 package io.millrace.broker.api;
 
-import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.credentials.PeerCredentials;
+import io.millrace.broker.datadir.LocalBroker;
 import org.slf4j.LoggerFactory;
 
 /** Route tables for tests that run a server without a broker. */

@@ -60,6 +60,6 @@ public final class TestEnvironments {
         metrics,
         new EventLog(),
         new FatalErrorHandler(onFatal),
-        partition -> new NoExtension());
+        partition -> new NoExtension(() -> {}));
   }
 }

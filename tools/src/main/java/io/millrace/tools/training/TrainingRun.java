@@ -2,9 +2,9 @@ package io.millrace.tools.training;
 
 import io.millrace.broker.Broker;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.replica.BrokerStorage;
-import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.tools.MillraceCommand;
 import io.millrace.tools.cli.Terminal;
 import java.io.ByteArrayInputStream;

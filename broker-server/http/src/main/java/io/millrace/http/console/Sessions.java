@@ -1,7 +1,8 @@
 package io.millrace.http.console;
 
+import io.millrace.auth.Authorizer;
+import io.millrace.auth.Principal;
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.auth.Principal;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
@@ -24,6 +25,7 @@ final class Sessions implements AutoCloseable {
       MillraceClient client, ClusterApi cluster, ConsumerApi consumers, RecordApi records) {}
 
   private final BrokerServices broker;
+  private final Authorizer authorizer;
   private final Semaphore reading = new Semaphore(1, true);
 
   /** Least recently used first. A new password results in a new principal. */
@@ -31,8 +33,9 @@ final class Sessions implements AutoCloseable {
 
   private boolean closed;
 
-  Sessions(BrokerServices broker) {
+  Sessions(BrokerServices broker, Authorizer authorizer) {
     this.broker = broker;
+    this.authorizer = authorizer;
   }
 
   /** Returns the session of an authenticated user, who is null if authentication is disabled. */
@@ -42,7 +45,7 @@ final class Sessions implements AutoCloseable {
     }
     Session session = sessions.computeIfAbsent(user, absent -> connect(credentials));
     for (Principal other : new ArrayList<>(sessions.keySet())) {
-      if (sessions.size() > MAX_SESSIONS || !broker.authorizer().isValid(other)) {
+      if (sessions.size() > MAX_SESSIONS || !authorizer.isValid(other)) {
         sessions.remove(other).client.close(Duration.ZERO);
       }
     }
@@ -54,7 +57,7 @@ final class Sessions implements AutoCloseable {
         ClientConfig.builder(broker.address().getHostString() + ":" + broker.address().getPort())
             .clientId("millrace-console")
             .requestTimeout(Calls.TIMEOUT);
-    if (broker.authorizer().enabled()) {
+    if (authorizer.enabled()) {
       config.credentials(credentials.user(), credentials.password());
     }
     if (broker.tls() != null) {

@@ -1,7 +1,9 @@
 package io.millrace.http.console;
 
+import io.millrace.auth.AuthExtension;
+import io.millrace.auth.Authorizer;
+import io.millrace.auth.Principal;
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.auth.Principal;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
@@ -20,17 +22,19 @@ public final class WebConsole implements Route, AutoCloseable {
 
   private final BrokerServices broker;
   private final HttpLogin login;
+  private final Authorizer authorizer;
   private final Sessions sessions;
 
   public WebConsole(BrokerServices broker, HttpLogin login) {
     this.broker = broker;
     this.login = login;
-    sessions = new Sessions(broker);
+    authorizer = broker.extension(AuthExtension.class).authorizer();
+    sessions = new Sessions(broker, authorizer);
   }
 
   @Override
   public Response handle(Request request) throws IOException, InterruptedException {
-    if (broker.authorizer().enabled() && request.credentials().user() == null) {
+    if (authorizer.enabled() && request.credentials().user() == null) {
       // A certificate is not enough, because the console cannot present it to the other brokers.
       throw new HttpException(401, "The console requires a user name and password");
     }

@@ -1,10 +1,10 @@
 package io.millrace.http.server;
 
+import io.millrace.auth.Authenticator;
+import io.millrace.auth.Authorizer;
+import io.millrace.auth.Permission;
+import io.millrace.auth.Principal;
 import io.millrace.broker.api.RequestRejectedException;
-import io.millrace.broker.auth.Authenticator;
-import io.millrace.broker.auth.Authorizer;
-import io.millrace.broker.auth.Permission;
-import io.millrace.broker.auth.Principal;
 import io.millrace.common.ErrorCode;
 
 /**

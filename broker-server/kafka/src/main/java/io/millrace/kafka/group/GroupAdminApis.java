@@ -2,7 +2,7 @@ package io.millrace.kafka.group;
 
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
-import io.millrace.broker.auth.Permission;
+import io.millrace.auth.Permission;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.KafkaRequest;

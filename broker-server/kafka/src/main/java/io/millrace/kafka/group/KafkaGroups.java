@@ -1,13 +1,13 @@
 package io.millrace.kafka.group;
 
-import static io.millrace.broker.auth.Permission.GROUP_ADMIN;
-import static io.millrace.broker.auth.Permission.GROUP_DESCRIBE;
-import static io.millrace.broker.auth.Permission.GROUP_READ;
+import static io.millrace.auth.Permission.GROUP_ADMIN;
+import static io.millrace.auth.Permission.GROUP_DESCRIBE;
+import static io.millrace.auth.Permission.GROUP_READ;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import com.google.protobuf.ByteString;
+import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.auth.Permission;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
 import io.millrace.broker.config.HostPort;

@@ -1,6 +1,6 @@
 package io.millrace.kafka.group;
 
-import io.millrace.broker.auth.Permission;
+import io.millrace.auth.Permission;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.Account;

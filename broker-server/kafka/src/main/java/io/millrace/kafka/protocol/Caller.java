@@ -1,8 +1,8 @@
 package io.millrace.kafka.protocol;
 
-import io.millrace.broker.auth.Authorizer;
-import io.millrace.broker.auth.Permission;
-import io.millrace.broker.auth.Principal;
+import io.millrace.auth.Authorizer;
+import io.millrace.auth.Permission;
+import io.millrace.auth.Principal;
 import io.millrace.broker.limit.Quota;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;

@@ -3,11 +3,11 @@ package io.millrace.kafka.protocol;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
+import io.millrace.auth.Authenticator;
+import io.millrace.auth.Authorizer;
+import io.millrace.auth.Session;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.RequestRejectedException;
-import io.millrace.broker.auth.Authenticator;
-import io.millrace.broker.auth.Authorizer;
-import io.millrace.broker.auth.Session;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.auth.Scram;
 import java.nio.ByteBuffer;

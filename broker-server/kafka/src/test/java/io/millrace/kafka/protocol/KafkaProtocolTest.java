@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.sun.management.ThreadMXBean;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import io.millrace.auth.Authorizer;
 import io.millrace.broker.api.Connection;
-import io.millrace.broker.auth.Authorizer;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.net.OrderedProtocol.Exchange;

@@ -1,13 +1,13 @@
 package io.millrace.tools.local;
 
+import io.millrace.auth.AdminFile;
 import io.millrace.broker.BrokerMain;
-import io.millrace.broker.auth.AdminFile;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.replica.BrokerStorage;
-import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.tools.cli.BaseCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Subcommand;

@@ -1,6 +1,7 @@
 package io.millrace.tools.local;
 
-import io.millrace.broker.auth.AdminFile;
+import io.millrace.auth.AdminFile;
+import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.datadir.DirectoryLock;
@@ -9,7 +10,6 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.io.PrivateFiles;
 import io.millrace.broker.replica.BrokerStorage;
-import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.inspect.ClusterHealth;

@@ -1,6 +1,6 @@
 package io.millrace.tools.local;
 
-import io.millrace.broker.auth.AdminFile;
+import io.millrace.auth.AdminFile;
 import io.millrace.broker.config.TlsFiles;
 import io.millrace.broker.credentials.CertificateAuthority;
 import io.millrace.tools.cli.ClusterFile;

@@ -1,0 +1,170 @@
+package io.millrace.auth;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.Message;
+import com.google.protobuf.TextFormat;
+import io.millrace.broker.api.RequestContext;
+import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.api.Scope;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.QueueRules;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.QueueInfo;
+import java.util.Objects;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.UUID;
+
+/**
+ * The sender of one native request. It resolves the ids in the request to names for the {@link
+ * Authorizer}. The {@code require} methods throw {@link RequestRejectedException}.
+ */
+final class Caller implements Scope {
+
+  private static final int MAX_AUDITED_HEADER_BYTES = 4096;
+
+  /** The metadata when the request arrived. */
+  final MetadataState state;
+
+  private final Authorizer authorizer;
+  private final Principal principal;
+  private final ApiKind kind;
+  private final Set<String> administered = new TreeSet<>();
+  private QueueInfo queue;
+
+  Caller(Authorizer authorizer, Principal principal, ApiKind kind, MetadataState state) {
+    this.authorizer = authorizer;
+    this.principal = principal;
+    this.kind = kind;
+    this.state = state;
+  }
+
+  boolean can(Permission permission, String name) {
+    return authorizer.allows(principal, permission, name);
+  }
+
+  /** Returns whether the caller may read the records of the queue that the request names. */
+  boolean canReadQueue() {
+    return can(Permission.TOPIC_READ, queue.getTopic());
+  }
+
+  @Override
+  public String user() {
+    return principal.name();
+  }
+
+  @Override
+  public boolean canSeeGroup(String group) {
+    return can(Permission.GROUP_DESCRIBE, group);
+  }
+
+  void require(Permission permission, String name) {
+    authorizer.require(principal, permission, name, kind.name());
+    if (permission.isAdministrative()) {
+      administered.add(name.isEmpty() ? "the cluster" : name);
+    }
+  }
+
+  void requireIfNamed(Permission permission, String name) {
+    if (!name.isEmpty()) {
+      require(permission, name);
+    }
+  }
+
+  /** Leaves an unknown id to the handler, which reports UNKNOWN_TOPIC. */
+  void requireTopic(Permission permission, ByteString topicId) {
+    requireIfNamed(permission, topicName(topicId));
+  }
+
+  /** Includes deleted topics, whose replicas stay open for a moment. Empty for an unknown id. */
+  String topicName(ByteString topicId) {
+    UUID id = PartitionId.fromBytes(topicId);
+    return id == null ? "" : Objects.requireNonNullElse(state.topicName(id), "");
+  }
+
+  void requireWritableTopic() {
+    if (!authorizer.canWriteAnyTopic(principal)) {
+      authorizer.logDenial(principal, kind + " needs write access to a topic");
+      throw new RequestRejectedException(
+          ErrorCode.NOT_AUTHORIZED,
+          "User %s has no write access to any topic. See `acl grant`",
+          principal.name());
+    }
+  }
+
+  @Override
+  public long assignProducerId(long allocated) {
+    return authorizer.assignProducerId(principal, allocated);
+  }
+
+  @Override
+  public void requireProducerId(long producerId) {
+    if (!authorizer.authorizeProducerId(principal, producerId)) {
+      throw new RequestRejectedException(
+          ErrorCode.NOT_AUTHORIZED, Authorizer.explainProducerId(producerId));
+    }
+  }
+
+  /** Also returns the queue. Its id, if known, is the metadata index of its creation. */
+  QueueInfo requireQueue(
+      Permission permission,
+      String name,
+      io.millrace.protocol.message.RequestContext context,
+      long id) {
+    require(permission, name);
+    if (state.index() < Math.max(context.getMetadataIndex(), id)) {
+      throw new RequestRejectedException(ErrorCode.NOT_READY, "The broker is loading metadata");
+    }
+    queue = QueueRules.require(state, name);
+    return queue;
+  }
+
+  /** Returns the error for one item of a request and logs it, or returns null if it is allowed. */
+  ErrorInfo denial(Permission permission, String name) {
+    return authorizer.authorize(principal, permission, name, kind.name())
+        ? null
+        : Errors.info(ErrorCode.NOT_AUTHORIZED, Authorizer.explain(principal, permission, name));
+  }
+
+  @Override
+  public PartitionLookup writable(PartitionLookup partitions) {
+    return new PartitionLookup() {
+      @Override
+      public Partition find(UUID topicId, int number) {
+        Partition partition = partitions.find(topicId, number);
+        return partition != null && can(Permission.TOPIC_WRITE, partition.id().topicName())
+            ? partition
+            : null;
+      }
+
+      @Override
+      public ErrorInfo explainMissing(UUID topicId, int number) {
+        String topic = state.topicName(topicId);
+        ErrorInfo denial = topic == null ? null : denial(Permission.TOPIC_WRITE, topic);
+        return denial != null ? denial : partitions.explainMissing(topicId, number);
+      }
+    };
+  }
+
+  /** Logs the request if it needed an admin permission. */
+  void audit(RequestContext request) {
+    // USER_ALTER contains credentials, so its handler logs it. Digests change nothing.
+    if (administered.isEmpty() || kind == ApiKind.USER_ALTER || kind == ApiKind.PARTITION_DIGESTS) {
+      return;
+    }
+    String details = "...";
+    if (request.frame().headerBytes() <= MAX_AUDITED_HEADER_BYTES) {
+      Message.Builder header = request.header(kind.request()).toBuilder();
+      header.clearField(header.getDescriptorForType().findFieldByName("context"));
+      details = TextFormat.printer().emittingSingleLine(true).printToString(header).strip();
+    }
+    authorizer.audit(
+        principal, "%s on %s (%s)".formatted(kind, String.join(", ", administered), details));
+  }
+}

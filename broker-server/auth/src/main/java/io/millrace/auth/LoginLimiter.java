@@ -1,0 +1,64 @@
+package io.millrace.auth;
+
+import java.net.InetAddress;
+import java.util.Iterator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.LongSupplier;
+
+/**
+ * Limits password guessing. Failures are counted per address and user, so that neither an attacker
+ * elsewhere nor a misconfigured neighbor locks a user out. A higher limit per address stops
+ * guessing across users. Each count expires a minute after its first failure. Thread-safe.
+ */
+final class LoginLimiter {
+
+  static final long WINDOW_MILLIS = 60_000;
+  static final int USERS_PER_ADDRESS = 10;
+
+  private static final int MAX_COUNTS = 10_000;
+
+  /** A null user stands for all users. */
+  private record Key(InetAddress address, String user) {}
+
+  private record Count(long sinceMillis, int failures) {}
+
+  private final int maxFailures;
+  private final LongSupplier clockMillis;
+
+  /** Oldest first. */
+  private final Map<Key, Count> counts = new LinkedHashMap<>();
+
+  LoginLimiter(int maxFailures, LongSupplier clockMillis) {
+    this.maxFailures = maxFailures;
+    this.clockMillis = clockMillis;
+  }
+
+  synchronized boolean isBlocked(InetAddress address, String user) {
+    expire();
+    return count(new Key(address, user)).failures >= maxFailures
+        || count(new Key(address, null)).failures >= maxFailures * USERS_PER_ADDRESS;
+  }
+
+  synchronized void recordFailure(InetAddress address, String user) {
+    expire();
+    for (Key key : List.of(new Key(address, user), new Key(address, null))) {
+      Count count = count(key);
+      counts.put(key, new Count(count.sinceMillis, count.failures + 1));
+    }
+  }
+
+  private Count count(Key key) {
+    return counts.getOrDefault(key, new Count(clockMillis.getAsLong(), 0));
+  }
+
+  private void expire() {
+    long cutoff = clockMillis.getAsLong() - WINDOW_MILLIS;
+    Iterator<Count> oldest = counts.values().iterator();
+    while (oldest.hasNext()
+        && (oldest.next().sinceMillis <= cutoff || counts.size() > MAX_COUNTS)) {
+      oldest.remove();
+    }
+  }
+}

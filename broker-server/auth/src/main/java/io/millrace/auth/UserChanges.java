@@ -1,0 +1,102 @@
+package io.millrace.auth;
+
+import com.google.protobuf.ByteString;
+import io.millrace.broker.cluster.message.AlterUser;
+import io.millrace.broker.credentials.ClusterSecret;
+import io.millrace.protocol.auth.Scram;
+import io.millrace.protocol.message.AclEntries;
+import io.millrace.protocol.message.AclEntry;
+import io.millrace.protocol.message.AclResource;
+import io.millrace.protocol.message.ScramCredential;
+import io.millrace.protocol.message.UserChange;
+import io.millrace.protocol.message.UserCredentials;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+
+/** Validates and describes changes to users. */
+final class UserChanges {
+
+  static final int MAX_NAME_CHARS = 128;
+
+  /** Excludes the separators of SCRAM messages and of HTTP Basic credentials. */
+  private static final Pattern USER_NAME = Pattern.compile("\\w[\\w.@-]*");
+
+  private static final Pattern RESOURCE_NAME = Pattern.compile("[\\w.-]{0,249}");
+  private static final int MAX_CHANGE_BYTES = 64 << 10;
+
+  private UserChanges() {}
+
+  /** Returns the metadata command, or throws {@link IllegalArgumentException}. */
+  static AlterUser toCommand(UserChange change, AlterUser.Origin origin) {
+    check(change.getSerializedSize() <= MAX_CHANGE_BYTES, "The change exceeds 64 KiB. Split it");
+    check(
+        USER_NAME.matcher(change.getUser()).matches()
+            && change.getUser().length() <= MAX_NAME_CHARS,
+        "Invalid user name '"
+            + change.getUser()
+            + "'. Use 1 to 128 ASCII letters, digits or '_'."
+            + " After the first, '.', '@' and '-' are allowed too");
+    switch (change.getChangeCase()) {
+      case CREATE -> checkCredentials(change.getCreate());
+      case SET_PASSWORD -> checkCredentials(change.getSetPassword());
+      case GRANT -> change.getGrant().getEntriesList().forEach(UserChanges::checkAcl);
+      case REVOKE -> change.getRevoke().getEntriesList().forEach(UserChanges::checkAcl);
+      case DELETE, CHANGE_NOT_SET -> check(change.getDelete(), "The change is empty");
+    }
+    ByteString nonce = ByteString.copyFrom(ClusterSecret.nonce());
+    return AlterUser.newBuilder().setChange(change).setOrigin(origin).setNonce(nonce).build();
+  }
+
+  private static void checkCredentials(UserCredentials credentials) {
+    for (ScramCredential scram : credentials.getScramList()) {
+      check(
+          Scram.MECHANISMS.contains(scram.getMechanism())
+              && scram.getIterations() == Scram.ITERATIONS
+              && scram.getSalt().size() == Scram.SALT_BYTES
+              && !scram.getStoredKey().isEmpty()
+              && !scram.getServerKey().isEmpty(),
+          "A credential needs one of %s, %s iterations, a salt of %s bytes and both keys"
+              .formatted(Scram.MECHANISMS, Scram.ITERATIONS, Scram.SALT_BYTES));
+    }
+  }
+
+  private static void checkAcl(AclEntry acl) {
+    check(
+        Permission.of(acl) != null,
+        "Use read, write or admin on a topic, and read or admin on a group or the cluster");
+    boolean named = acl.getPrefix() || !acl.getName().isEmpty();
+    check(
+        named != (acl.getResource() == AclResource.RESOURCE_CLUSTER),
+        "An ACL needs a name or prefix for a topic or group, and none for the cluster");
+    check(
+        RESOURCE_NAME.matcher(acl.getName()).matches(),
+        "Invalid name or prefix '"
+            + acl.getName()
+            + "'. Use up to 249 ASCII letters, digits, '.', '_' or '-'");
+  }
+
+  private static void check(boolean valid, String message) {
+    if (!valid) {
+      throw new IllegalArgumentException(message);
+    }
+  }
+
+  /** Describes a valid change without its credentials. */
+  static String describe(UserChange change) {
+    String action =
+        switch (change.getChangeCase()) {
+          case CREATE -> "create";
+          case SET_PASSWORD -> "set the password of";
+          case GRANT -> "grant " + describe(change.getGrant()) + " to";
+          case REVOKE -> "revoke " + describe(change.getRevoke()) + " from";
+          case DELETE, CHANGE_NOT_SET -> "delete";
+        };
+    return action + " user " + change.getUser();
+  }
+
+  private static String describe(AclEntries acls) {
+    return acls.getEntriesList().stream()
+        .map(acl -> Permission.of(acl).describe(acl.getName() + (acl.getPrefix() ? "*" : "")))
+        .collect(Collectors.joining(", "));
+  }
+}

@@ -1,0 +1,132 @@
+package io.millrace.queue;
+
+import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionError;
+import io.millrace.common.ErrorCode;
+import io.millrace.queue.message.Change;
+import io.millrace.queue.message.QueueEntry;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+
+/**
+ * Replicates a dispatcher's changes in order. One log entry is in flight at a time, and the changes
+ * of all consumers share the next one. Confined to the dispatcher's thread.
+ */
+final class ChangeBatcher {
+
+  private static final int MAX_ENTRY_BYTES = 256 << 10;
+  private static final int MAX_PENDING_BYTES = 8 << 20;
+  private static final int MAX_WAITERS = 10_000;
+  private static final long THROTTLED_RETRY_MILLIS = 5;
+
+  private record Waiter(long changeCount, CompletableFuture<Void> committed) {}
+
+  private final Partition partition;
+  private final long term;
+  private final long queueId;
+  private final QueueThread thread;
+  private final Consumer<PartitionError> onResult;
+  private final Deque<Change> pending = new ArrayDeque<>();
+  private final Deque<Waiter> waiters = new ArrayDeque<>();
+  private long added;
+  private long committed;
+  private long pendingBytes;
+  private boolean inFlight;
+  private boolean closed;
+
+  /**
+   * Creates a batcher whose entries can be appended only in the given term.
+   *
+   * @param onResult receives null after each commit, or the error that ends replication
+   */
+  ChangeBatcher(
+      Partition partition,
+      long term,
+      long queueId,
+      QueueThread thread,
+      Consumer<PartitionError> onResult) {
+    this.partition = partition;
+    this.term = term;
+    this.queueId = queueId;
+    this.thread = thread;
+    this.onResult = onResult;
+  }
+
+  /** Creates the queue's state if needed. Once this commits, no earlier change is in doubt. */
+  void open(long startOffset) {
+    append(QueueEntry.newBuilder().setOpenAt(startOffset));
+  }
+
+  void add(Change change) {
+    pending.add(change);
+    pendingBytes += change.getSerializedSize();
+    added++;
+  }
+
+  /** Returns whether replication is so far behind that no more changes should be made. */
+  boolean isCongested() {
+    return pendingBytes >= MAX_PENDING_BYTES || waiters.size() >= MAX_WAITERS;
+  }
+
+  /** Returns a future that completes when all changes so far are committed. */
+  CompletableFuture<Void> whenCommitted() {
+    if (committed == added) {
+      return CompletableFuture.completedFuture(null);
+    }
+    waiters.add(new Waiter(added, new CompletableFuture<>()));
+    return waiters.getLast().committed();
+  }
+
+  /** Proposes the pending changes, unless an entry is in flight. */
+  void flush() {
+    if (inFlight || pending.isEmpty()) {
+      return;
+    }
+    QueueEntry.Builder entry = QueueEntry.newBuilder();
+    long before = pendingBytes;
+    while (!pending.isEmpty() && before - pendingBytes < MAX_ENTRY_BYTES) {
+      pendingBytes -= pending.peek().getSerializedSize();
+      entry.addChanges(pending.remove());
+    }
+    append(entry);
+  }
+
+  private void append(QueueEntry.Builder entry) {
+    if (!closed) {
+      inFlight = true;
+      partition.appendExtensionEntry(
+          entry.setQueueId(queueId).build(),
+          term,
+          error -> thread.execute(() -> complete(entry, error)));
+    }
+  }
+
+  private void complete(QueueEntry.Builder entry, PartitionError error) {
+    if (error != null && error.code() == ErrorCode.THROTTLED) {
+      thread.schedule(THROTTLED_RETRY_MILLIS, () -> append(entry));
+      return;
+    }
+    if (error == null) {
+      inFlight = false;
+      committed += entry.getChangesCount();
+      while (!waiters.isEmpty() && waiters.peek().changeCount() <= committed) {
+        waiters.remove().committed().complete(null);
+      }
+    }
+    onResult.accept(error);
+  }
+
+  /** Stops proposing, and fails the waiting requests with an unknown outcome. */
+  void close(String reason) {
+    closed = true;
+    while (!waiters.isEmpty()) {
+      waiters
+          .remove()
+          .committed()
+          .completeExceptionally(new RequestRejectedException(ErrorCode.OUTCOME_UNKNOWN, reason));
+    }
+  }
+}

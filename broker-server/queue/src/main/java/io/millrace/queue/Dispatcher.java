@@ -1,0 +1,527 @@
+package io.millrace.queue;
+
+import com.google.protobuf.ByteString;
+import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.cluster.metadata.QueueRules;
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.partition.BarrierHold;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionError;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.frame.Errors;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.QueueDescribeResponse;
+import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.QueuePartitionStats;
+import io.millrace.protocol.message.QueuePriority;
+import io.millrace.protocol.message.QueuePurgeResponse;
+import io.millrace.protocol.message.QueueReceiveRequest;
+import io.millrace.protocol.message.QueueRecordInfo;
+import io.millrace.protocol.message.QueueRecordState;
+import io.millrace.protocol.message.QueueResolveResponse;
+import io.millrace.protocol.message.SettleAction;
+import io.millrace.protocol.message.Settlement;
+import io.millrace.protocol.queue.PriorityTurns.Turn;
+import io.millrace.queue.message.Disposition;
+import io.netty.buffer.ByteBuf;
+import io.netty.buffer.Unpooled;
+import java.io.UncheckedIOException;
+import java.nio.ByteBuffer;
+import java.util.EnumMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.SplittableRandom;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.function.Function;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Runs a {@link QueueEngine} on a partition's leader. Every event causes a {@link #step}, which
+ * does a bounded amount of work, so a long scan does not hold up deliveries or other queues.
+ *
+ * <p>A dispatcher closes when leadership ends, or when a proposal, the log or the index fails.
+ * Confined to its {@link QueueThread}, except for {@link #wake} and {@link #lastStats}.
+ */
+final class Dispatcher implements PartitionChooser.Candidate {
+
+  private static final Logger LOG = LoggerFactory.getLogger(Dispatcher.class);
+
+  private static final int MAX_POLLS = 10_000;
+
+  private static final int MAX_RESPONSE_BYTES = 4 << 20;
+  private static final int SCAN_BYTES = 512 << 10;
+  private static final int MAX_KEY_BYTES = 256;
+  private static final int MAX_DESCRIBED_RECORDS = 100;
+  private static final long TICK_MILLIS = 1000;
+
+  /** The heap for deliveries, which fits about 100,000, and again for the index. */
+  private static final long MEMORY_BYTES = 18 << 20;
+
+  /**
+   * The allowance while the broker's budget is exhausted, for about 50 deliveries. It keeps healthy
+   * queues running, and must be small because every queue has it in every partition.
+   */
+  private static final long SCARCE_MEMORY_BYTES = 8 << 10;
+
+  /** The same for the index, whose bitmaps grow in steps of 8 KiB. */
+  private static final long SCARCE_INDEX_BYTES = 32 << 10;
+
+  /** Schedules a step. */
+  final Runnable wake;
+
+  final long term;
+
+  /** Orders the deliveries of all polls that list this partition first. */
+  final PartitionChooser chooser = new PartitionChooser();
+
+  private final QueueInfo queue;
+  private final QueueService service;
+  private final PartitionQueues owner;
+  private final Partition partition;
+  private final int replicas;
+  private final QueueThread thread;
+  private final QueueLog log;
+  private final ChangeBatcher batcher;
+  private final BarrierHold barrier;
+
+  /** The waiting polls, by the lowest priority that ends their wait. */
+  private final Map<QueuePriority, Set<Poll>> polls = new EnumMap<>(QueuePriority.class);
+
+  /** Null until the opening entry is committed. */
+  private QueueEngine engine;
+
+  private QueueState state;
+  private Future<?> timer = CompletableFuture.completedFuture(null);
+  private PartitionError closeReason;
+  private long openHighWatermark;
+  private long chargedBytes;
+  private long chargedOnAllReplicas;
+  private long bitmapBytes;
+  private boolean indexFull;
+  private boolean copying;
+  private String deadLetterProblem = "";
+  private volatile QueueService.Stats lastStats;
+
+  Dispatcher(
+      QueueInfo queue, int replicas, QueueService service, PartitionQueues owner, long term) {
+    this.replicas = replicas;
+    this.queue = queue;
+    this.service = service;
+    this.owner = owner;
+    this.term = term;
+    partition = owner.partition;
+    thread = owner.thread;
+    log = owner.log;
+    wake = thread.coalesce(() -> guarded(this::step));
+    batcher = new ChangeBatcher(partition, term, queue.getId(), thread, this::replicated);
+    barrier = new BarrierHold(partition, queue.getName(), queue.getId(), wake);
+  }
+
+  void start() {
+    openHighWatermark = partition.highWatermark();
+    boolean latest =
+        queue.getSettings().getStartAtLatest()
+            && partition.id().partition() < queue.getInitialPartitions();
+    batcher.open(latest ? openHighWatermark : partition.logStartOffset());
+  }
+
+  private void replicated(PartitionError error) {
+    if (error != null) {
+      close(error);
+    } else if (engine == null) {
+      guarded(this::load);
+    } else {
+      wake.run();
+    }
+  }
+
+  private void load() {
+    if (partition.readableEnd() < openHighWatermark) {
+      // Inherited deliveries may refer to records that the local disk has yet to write.
+      thread.schedule(1, () -> guarded(this::load));
+      return;
+    }
+    state = owner.copyOfState(queue.getId());
+    long now = service.clock.millis();
+    long start =
+        log.indexStart(queue.getSettings(), state.startOffset(), state.firstUnfinished(), now);
+    engine =
+        new QueueEngine(queue, state, service.store, start, new SplittableRandom(), batcher::add);
+    engine.renewLeases(now);
+    tick();
+  }
+
+  /** Accounts for memory and publishes the statistics. */
+  private void tick() {
+    long indexBytes = engine.compressIndex();
+    bitmapBytes = indexBytes + state.compressFinished();
+    indexFull = indexBytes >= (service.memory.available() > 0 ? MEMORY_BYTES : SCARCE_INDEX_BYTES);
+    step();
+    lastStats = new QueueService.Stats(queue.getName(), queue.getTopic(), stats());
+    thread.schedule(TICK_MILLIS, () -> guarded(this::tick));
+  }
+
+  /**
+   * Charges what the replicated state does not count yet, and lets the deliveries grow by an eighth
+   * of the broker's free memory. The rest is left for their copies and for the other queues.
+   */
+  private void limitDeliveries() {
+    long uncommitted = Math.max(0, state.deliveryBytes() - owner.deliveryBytes(queue.getId()));
+    charge(
+        bitmapBytes + engine.leaseBytes() + PartitionQueues.COPIES * uncommitted,
+        replicas * PartitionQueues.COPIES * state.deliveryBytes());
+    long free = Math.min(service.memory.available(), service.ledDeliveries.available() / replicas);
+    long allowance = state.deliveryBytes() + free / 8;
+    engine.setMaxDeliveryBytes(Math.max(SCARCE_MEMORY_BYTES, Math.min(MEMORY_BYTES, allowance)));
+  }
+
+  private void charge(long localBytes, long bytesOnAllReplicas) {
+    service.memory.charge(localBytes - chargedBytes);
+    chargedBytes = localBytes;
+    service.ledDeliveries.charge(bytesOnAllReplicas - chargedOnAllReplicas);
+    chargedOnAllReplicas = bytesOnAllReplicas;
+  }
+
+  private void step() {
+    if (engine != null && !batcher.isCongested()) {
+      advance();
+      servePolls();
+      batcher.flush(); // Replicate while scanning.
+      scan();
+      copyDeadLetters();
+      timer.cancel(false);
+      long delay = engine.nextTimer() - service.clock.millis();
+      if (delay < TICK_MILLIS) {
+        timer = thread.schedule(delay, wake);
+      }
+    }
+    batcher.flush();
+  }
+
+  private void advance() {
+    limitDeliveries();
+    engine.truncate(partition.logStartOffset(), Disposition.LOST);
+    engine.advance(service.clock.millis());
+  }
+
+  /**
+   * Indexes the next records. Every filter pattern reads each record again, so a queue with many
+   * patterns takes smaller steps. Otherwise, a request would wait behind one long step of each such
+   * queue on this thread.
+   */
+  private void scan() {
+    int passes = Math.max(1, QueueDefinitions.patternCount(queue.getSettings()));
+    long from = Math.max(engine.nextOffsetToIndex(), partition.logStartOffset());
+    long end = Math.min(partition.readableEnd(), from + QueueEngine.STEP_RECORDS / passes);
+    if (from < end && !indexFull) {
+      engine.index(log.scan(from, end, SCAN_BYTES / passes));
+      wake.run();
+    }
+  }
+
+  // Delivery
+
+  /** Applies the timers that are due, before a poll looks for records. */
+  void refresh() {
+    guarded(this::advance);
+  }
+
+  /** Keeps a poll waiting, or fails it if that is impossible. */
+  void addPoll(Poll poll) {
+    if (closeReason != null) {
+      poll.fail(closeReason.code(), closeReason.message());
+    } else if (polls.values().stream().mapToInt(Set::size).sum() >= MAX_POLLS) {
+      poll.fail(ErrorCode.THROTTLED, MAX_POLLS + " polls are waiting for " + this);
+    } else {
+      polls.computeIfAbsent(poll.minPriority(), priority -> new LinkedHashSet<>()).add(poll);
+    }
+  }
+
+  void removePoll(Poll poll) {
+    polls.values().forEach(waiting -> waiting.remove(poll));
+  }
+
+  private List<Poll> allPolls() {
+    return polls.values().stream().flatMap(Set::stream).toList();
+  }
+
+  @Override
+  public boolean hasReady(QueuePriority priority) {
+    return closeReason == null && !batcher.isCongested() && !peek(priority, 1).isEmpty();
+  }
+
+  private List<Long> peek(QueuePriority priority, int maxCount) {
+    long end = partition.highWatermark();
+    return engine.peek(
+        priority, maxCount, queue.getSettings().getOrdered() ? barrier.limit(end) : end);
+  }
+
+  private void servePolls() {
+    polls.forEach(
+        (minPriority, waiting) -> {
+          while (!waiting.isEmpty() && PartitionChooser.hasReadyFrom(minPriority, List.of(this))) {
+            waiting.iterator().next().serveIfReady();
+          }
+        });
+  }
+
+  /** Responds to a poll with the records of a turn, and returns how many it has leased. */
+  int serve(Poll poll, Turn turn) {
+    wake.run();
+    try {
+      return lease(poll, turn);
+    } catch (RuntimeException e) {
+      failed(e);
+      poll.fail(closeReason.code(), closeReason.message());
+      return 0;
+    }
+  }
+
+  private int lease(Poll poll, Turn turn) {
+    QueueReceiveRequest request = poll.request;
+    ByteBudget budget = service.responses;
+    long wanted = request.getMaxBytes() == 0 ? MAX_RESPONSE_BYTES : request.getMaxBytes();
+    long maxBytes = Math.min(wanted, Math.min(MAX_RESPONSE_BYTES, budget.available() / 4));
+    var selection = log.select(peek(turn.priority(), turn.maxRecords()), maxBytes);
+    int bytes = selection.bytes();
+    if (!budget.tryAcquire(bytes)) {
+      poll.fail(
+          ErrorCode.THROTTLED,
+          "the broker holds %s of %s response bytes; retry later"
+              .formatted(budget.used(), budget.limit()));
+      return 0;
+    }
+    long millis =
+        request.getLeaseMillis() == 0
+            ? queue.getSettings().getLeaseMillis()
+            : request.getLeaseMillis();
+    var acquired =
+        engine.lease(selection.offsets(), request.getLease(), request.getConsumer(), millis);
+    boolean suspect = engine.isSuspect(selection.offsets().get(0));
+    limitDeliveries();
+    poll.take();
+    FatalErrorHandler.watch(
+        batcher
+            .whenCommitted()
+            .handle(
+                (done, failure) -> {
+                  if (failure == null) {
+                    var response =
+                        poll.newResponse()
+                            .setPartition(partition.id().partition())
+                            .addAllAcquired(acquired)
+                            .setPriority(turn.priority())
+                            .setSuspect(suspect)
+                            .setLeaseMillis(millis);
+                    ByteBuf payload =
+                        Unpooled.wrappedBuffer(selection.batches().toArray(ByteBuffer[]::new));
+                    poll.responder.respond(response.build(), payload, () -> budget.release(bytes));
+                  } else {
+                    budget.release(bytes);
+                    poll.responder.fail(failure);
+                  }
+                  return null;
+                }));
+    return selection.offsets().size();
+  }
+
+  /** No write spans two Raft groups, so: commit DEAD, copy the records, and then finish them. */
+  private void copyDeadLetters() {
+    List<Long> offsets = copying ? List.of() : engine.pendingDeadLetters();
+    if (offsets.isEmpty()) {
+      return;
+    }
+    int source = partition.id().partition();
+    ByteBuffer batch = DeadLetterWriter.encode(queue, source, offsets, log, state);
+    List<Long> copied = offsets.subList(0, BatchHeader.recordCount(batch, 0));
+    copying = true;
+    batcher
+        .whenCommitted()
+        .thenCompose(
+            done -> service.deadLetters.write(QueueRules.deadLetterTopic(queue), source, batch))
+        .whenComplete(
+            (done, failure) -> thread.execute(() -> guarded(() -> copyEnded(copied, failure))));
+  }
+
+  private void copyEnded(List<Long> offsets, Throwable failure) {
+    FatalErrorHandler.reportIfError(failure);
+    if (failure == null) {
+      deadLetterProblem = "";
+      copying = false;
+      engine.deadLettered(offsets);
+      wake.run();
+      return;
+    }
+    String problem =
+        "cannot write to the dead-letter topic %s: %s"
+            .formatted(QueueRules.deadLetterTopic(queue), failure.getCause().getMessage());
+    if (deadLetterProblem.isEmpty()) {
+      LOG.warn("Keeping dead records in {}: {}", this, problem);
+    }
+    deadLetterProblem = problem;
+    thread.schedule(TICK_MILLIS, () -> copying = false);
+  }
+
+  // Requests
+
+  /** Throws {@link RequestRejectedException} unless requests can be served. */
+  void checkOpen() {
+    if (closeReason != null || engine == null) {
+      String reason =
+          closeReason == null ? "starting" : "restarting after: " + closeReason.message();
+      throw new RequestRejectedException(ErrorCode.NOT_READY, "%s is %s", this, reason);
+    }
+    if (batcher.isCongested()) {
+      throw new RequestRejectedException(
+          ErrorCode.THROTTLED, "%s is waiting for replication; retry later", this);
+    }
+  }
+
+  /** Runs one of the operations below, and returns its result once that is committed. */
+  <T> CompletableFuture<T> call(Function<Dispatcher, T> operation) {
+    wake.run();
+    try {
+      advance();
+      T result = operation.apply(this);
+      return batcher.whenCommitted().thenApply(done -> result);
+    } catch (RequestRejectedException e) {
+      return CompletableFuture.failedFuture(e);
+    } catch (RuntimeException e) {
+      failed(e);
+      return CompletableFuture.failedFuture(
+          new RequestRejectedException(ErrorCode.NOT_READY, closeReason.message()));
+    }
+  }
+
+  ErrorInfo settle(Settlement settlement) {
+    if (settlement.getAction() == SettleAction.SETTLE_RELEASE
+        && settlement.getOffsetsCount() == 0) {
+      allPolls().stream()
+          .filter(poll -> poll.request.getLease() == settlement.getLease())
+          .findAny()
+          .ifPresent(Poll::respondEmpty);
+    }
+    try {
+      engine.settle(settlement);
+      return ErrorInfo.getDefaultInstance();
+    } catch (RequestRejectedException e) {
+      return Errors.info(e.code(), e.getMessage());
+    }
+  }
+
+  QueuePurgeResponse purge() {
+    long before = state.totals().getPurged();
+    engine.truncate(partition.highWatermark(), Disposition.PURGED);
+    return QueuePurgeResponse.newBuilder().setPurged(state.totals().getPurged() - before).build();
+  }
+
+  QueueResolveResponse resolve(long offset, boolean skip) {
+    engine.resolve(offset, skip);
+    return QueueResolveResponse.getDefaultInstance();
+  }
+
+  QueueDescribeResponse describe() {
+    var response = QueueDescribeResponse.newBuilder().setStats(stats());
+    engine.failed(MAX_DESCRIBED_RECORDS).forEach(offset -> response.addDead(where(offset)));
+    return response.build();
+  }
+
+  QueueRecordInfo where(long offset) {
+    if (offset >= partition.highWatermark()) {
+      return QueueRecordInfo.newBuilder().setOffset(offset).build();
+    }
+    QueueRecordInfo.Builder info = engine.describe(offset);
+    if (!state.isFinished(offset) && offset < partition.readableEnd()) {
+      QueueRecord record = log.scan(offset, offset + 1, 1).get(0);
+      byte[] key = record.view().key();
+      if (key != null) {
+        info.setKey(ByteString.copyFrom(key, 0, Math.min(key.length, MAX_KEY_BYTES)));
+      }
+      if (info.getState() == QueueRecordState.RECORD_DELAYED && info.getUntilMillis() == 0) {
+        info.setUntilMillis(record.deliverAt());
+      }
+    }
+    return info.build();
+  }
+
+  private QueuePartitionStats stats() {
+    var stats = engine.stats(partition.highWatermark()).setPartition(partition.id().partition());
+    if (state.firstUnfinished() < stats.getHighWatermark()) {
+      stats.setOldestAgeMillis(
+          Math.max(1, service.clock.millis() - log.timeOf(state.firstUnfinished())));
+    }
+    if (stats.getDead() > 0 && !deadLetterProblem.isEmpty()) {
+      stats.setProblem(deadLetterProblem);
+    } else if (engine.isFull()) {
+      stats.setProblem(
+          "first deliveries are paused until some of the %s leased, retrying or dead records finish"
+              .formatted(state.deliveries().size()));
+    } else if (indexFull) {
+      stats.setProblem(
+          "the index is at its memory limit; new records wait until older ones finish");
+    } else if (queue.getSettings().getOrdered()) {
+      stats.setProblem(barrier.describe());
+    }
+    return stats.build();
+  }
+
+  /** Returns the statistics of the last tick, or null. */
+  QueueService.Stats lastStats() {
+    return lastStats;
+  }
+
+  // Failures
+
+  private void guarded(Runnable action) {
+    try {
+      if (closeReason == null) {
+        action.run();
+      }
+    } catch (RuntimeException e) {
+      failed(e);
+    }
+  }
+
+  /**
+   * Restarts the dispatcher, even after a bug. It works on a private copy of the state, which the
+   * restart discards. Halting would let one record stop each broker that becomes the leader.
+   */
+  private void failed(RuntimeException e) {
+    if (e instanceof UncheckedIOException) {
+      LOG.warn("Restarting {}: {}", this, e.getCause().getMessage());
+    } else {
+      LOG.error("Restarting {}", this, e);
+    }
+    close(new PartitionError(ErrorCode.NOT_READY, e.toString()));
+  }
+
+  boolean isRunningIn(long leaderTerm) {
+    return closeReason == null && term == leaderTerm;
+  }
+
+  void close(PartitionError reason) {
+    if (closeReason != null) {
+      return;
+    }
+    closeReason = reason;
+    lastStats = null;
+    batcher.close(reason.message());
+    allPolls().forEach(poll -> poll.fail(reason.code(), reason.message()));
+    if (engine != null) {
+      engine.close();
+    }
+    charge(0, 0);
+    owner.reconcileLater();
+  }
+
+  @Override
+  public String toString() {
+    return "queue " + queue.getName() + " on " + partition.id();
+  }
+}

@@ -1,0 +1,254 @@
+package io.millrace.queue;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.InvalidProtocolBufferException;
+import com.google.protobuf.Parser;
+import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionError;
+import io.millrace.broker.partition.PartitionExtension;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.QueueInfo;
+import io.millrace.queue.message.QueueEntry;
+import io.millrace.queue.message.QueuesImage;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/**
+ * The queues of one replica. It applies their committed changes and, on the leader, keeps a {@link
+ * Dispatcher} running for each queue that the metadata defines.
+ *
+ * <p>Thread-safe. The lock guards the replicated state. Dispatchers are managed on their own
+ * thread.
+ */
+final class PartitionQueues implements PartitionExtension {
+
+  private static final long RETRY_MILLIS = 500;
+
+  /** Measuring a bitmap compresses it, which is too slow to do for every entry. */
+  private static final int ENTRIES_PER_MEASUREMENT = 16;
+
+  /**
+   * A leader has each delivery twice, in the replicated state and in its dispatcher. A follower is
+   * charged the same, because it can become the leader at any time.
+   */
+  static final int COPIES = 2;
+
+  final Partition partition;
+  final QueueThread thread;
+  final QueueLog log;
+
+  private final QueueService service;
+  private final Runnable reconcile;
+  private final Map<Long, Dispatcher> dispatchers = new ConcurrentHashMap<>();
+  private final Map<Long, QueueState> states = new TreeMap<>();
+
+  /** A leader with older metadata must wait, or it could restart a deleted queue. */
+  private volatile long minMetadataIndex;
+
+  private long appliedEntries;
+  private long bitmapBytes;
+  private long chargedBytes;
+  private boolean stopped;
+
+  PartitionQueues(QueueService service, Partition partition) {
+    this.service = service;
+    this.partition = partition;
+    thread = service.threadOf(partition.id().topicId());
+    log = new QueueLog(partition, thread.cache);
+    reconcile = thread.coalesce(this::reconcile);
+  }
+
+  @Override
+  public synchronized void apply(ByteString bytes) {
+    QueueEntry entry = parse(QueueEntry.parser(), bytes);
+    long id = entry.getQueueId();
+    if (entry.hasOpenAt()) {
+      states.putIfAbsent(id, new QueueState(id, entry.getOpenAt()));
+    }
+    QueueState state = states.get(id);
+    if (state != null) { // A salvaged log can lack the entry that opened the queue.
+      entry.getChangesList().forEach(state::apply);
+    }
+    if (entry.getDeletedAsOf() != 0) {
+      states.remove(id);
+      minMetadataIndex = Math.max(minMetadataIndex, entry.getDeletedAsOf());
+    }
+    boolean drained =
+        !states.containsKey(id) || state.firstUnfinished() == partition.highWatermark();
+    measure(drained || ++appliedEntries % ENTRIES_PER_MEASUREMENT == 0);
+  }
+
+  /** Charges the states to the broker's budget. The bitmaps are measured only on request. */
+  private void measure(boolean withBitmaps) {
+    if (withBitmaps) {
+      bitmapBytes = states.values().stream().mapToLong(QueueState::compressFinished).sum();
+    }
+    long deliveryBytes = states.values().stream().mapToLong(QueueState::deliveryBytes).sum();
+    long bytes = stopped ? 0 : bitmapBytes + COPIES * deliveryBytes;
+    service.memory.charge(bytes - chargedBytes);
+    chargedBytes = bytes;
+  }
+
+  @Override
+  public synchronized ByteString checkpoint() {
+    QueuesImage.Builder image = QueuesImage.newBuilder().setMetadataIndex(minMetadataIndex);
+    states.values().forEach(state -> image.addQueues(state.toImage()));
+    return image.build().toByteString();
+  }
+
+  @Override
+  public synchronized void restore(ByteString bytes) {
+    QueuesImage image = parse(QueuesImage.parser(), bytes);
+    minMetadataIndex = image.getMetadataIndex();
+    image.getQueuesList().forEach(queue -> states.put(queue.getId(), new QueueState(queue)));
+    measure(true);
+  }
+
+  private <M> M parse(Parser<M> parser, ByteString bytes) {
+    try {
+      return parser.parseFrom(bytes);
+    } catch (InvalidProtocolBufferException e) {
+      throw new IllegalStateException(partition.id() + ": unreadable queue state", e);
+    }
+  }
+
+  synchronized QueueState copyOfState(long queueId) {
+    return new QueueState(states.get(queueId).toImage());
+  }
+
+  /** Returns the heap usage of one copy of a queue's committed deliveries. */
+  synchronized long deliveryBytes(long queueId) {
+    return states.containsKey(queueId) ? states.get(queueId).deliveryBytes() : 0;
+  }
+
+  private synchronized Set<Long> queueIds() {
+    return Set.copyOf(states.keySet());
+  }
+
+  @Override
+  public synchronized long firstUnfinishedOffset(long queueId) {
+    QueueState state = states.get(queueId);
+    return state == null ? 0 : state.firstUnfinished();
+  }
+
+  @Override
+  public long retainFrom() {
+    Map<Long, QueueInfo> defined = definitions(service.metadata.state());
+    if (!defined.keySet().equals(queueIds())) {
+      return 0; // A queue is being created or deleted.
+    }
+    long offset = Long.MAX_VALUE;
+    for (QueueInfo queue : defined.values()) {
+      long now = service.clock.millisForAge(queue.getSettings().getDedupWindowMillis());
+      offset =
+          Math.min(
+              offset,
+              log.indexStart(queue.getSettings(), 0, firstUnfinishedOffset(queue.getId()), now));
+    }
+    return offset;
+  }
+
+  private Map<Long, QueueInfo> definitions(MetadataState metadata) {
+    return metadata.queuesOf(partition.id().topicId()).stream()
+        .collect(Collectors.toMap(QueueInfo::getId, queue -> queue));
+  }
+
+  @Override
+  public void recordsArrived() {
+    dispatchers.values().forEach(dispatcher -> dispatcher.wake.run());
+  }
+
+  @Override
+  public void leadershipChanged() {
+    reconcileIfUsed();
+  }
+
+  /** Schedules a reconciliation, but starts no thread on a broker without queues. */
+  void reconcileIfUsed() {
+    if (!service.metadata.state().queues().isEmpty()
+        || !dispatchers.isEmpty()
+        || !queueIds().isEmpty()) {
+      reconcile.run();
+    }
+  }
+
+  void reconcileLater() {
+    thread.schedule(RETRY_MILLIS, reconcile);
+  }
+
+  private void reconcile() {
+    long term = partition.leaderTerm();
+    PartitionError notLeader = partition.checkLeader();
+    MetadataState metadata = service.metadata.state();
+    if (notLeader != null) {
+      dispatchers.keySet().forEach(id -> stopDispatcher(id, notLeader));
+    } else if (term != 0 && metadata.index() >= minMetadataIndex) {
+      Map<Long, QueueInfo> defined = definitions(metadata);
+      defined.values().forEach(queue -> ensureRunning(queue, term, metadata));
+      // A queue's id is the metadata index of its creation, so a higher id is merely not known yet.
+      Stream.concat(queueIds().stream(), dispatchers.keySet().stream())
+          .distinct()
+          .filter(id -> id <= metadata.index() && !defined.containsKey(id))
+          .forEach(id -> delete(id, metadata.index(), term));
+    }
+  }
+
+  private void ensureRunning(QueueInfo queue, long term, MetadataState metadata) {
+    Dispatcher current = dispatchers.get(queue.getId());
+    if (current == null || !current.isRunningIn(term)) {
+      stopDispatcher(
+          queue.getId(), new PartitionError(ErrorCode.NOT_READY, "a new term has begun"));
+      int replicas = metadata.topic(queue.getTopic()).partition(0).replicas().size();
+      Dispatcher dispatcher = new Dispatcher(queue, replicas, service, this, term);
+      dispatchers.put(queue.getId(), dispatcher);
+      dispatcher.start();
+    }
+  }
+
+  private void delete(long id, long metadataIndex, long term) {
+    stopDispatcher(id, new PartitionError(ErrorCode.UNKNOWN_QUEUE, "the queue was deleted"));
+    var entry = QueueEntry.newBuilder().setQueueId(id).setDeletedAsOf(metadataIndex).build();
+    partition.appendExtensionEntry(entry, term, result -> reconcileLater());
+  }
+
+  private void stopDispatcher(long id, PartitionError reason) {
+    Dispatcher dispatcher = dispatchers.remove(id);
+    if (dispatcher != null) {
+      dispatcher.close(reason);
+    }
+  }
+
+  /** Returns a dispatcher that can serve requests, or throws {@link RequestRejectedException}. */
+  Dispatcher dispatcher(QueueInfo queue) {
+    PartitionError error = partition.checkQuorumContact();
+    if (error != null) {
+      throw new RequestRejectedException(error.code(), error.message());
+    }
+    Dispatcher dispatcher = dispatchers.get(queue.getId());
+    if (dispatcher == null || dispatcher.term != partition.leaderTerm()) {
+      reconcile.run();
+      throw new RequestRejectedException(
+          ErrorCode.NOT_READY, "queue %s on %s is starting", queue.getName(), partition.id());
+    }
+    dispatcher.checkOpen();
+    return dispatcher;
+  }
+
+  Stream<QueueService.Stats> stats() {
+    return dispatchers.values().stream().map(Dispatcher::lastStats).filter(Objects::nonNull);
+  }
+
+  @Override
+  public synchronized void stop() {
+    stopped = true;
+    measure(true);
+    reconcileIfUsed();
+  }
+}

@@ -1,0 +1,112 @@
+package io.millrace.queue;
+
+import io.millrace.broker.api.Connection;
+import io.millrace.broker.api.Responder;
+import io.millrace.broker.cluster.MetadataService;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.QueuePriority;
+import io.millrace.protocol.message.QueueReceiveRequest;
+import io.millrace.protocol.message.QueueReceiveResponse;
+import io.millrace.protocol.message.ResponseContext;
+import java.util.List;
+import java.util.concurrent.Future;
+
+/**
+ * A receive request that waits at several dispatchers until the first of them takes it. Confined to
+ * their thread.
+ */
+final class Poll {
+
+  private static final int MAX_WAIT_MILLIS = 60_000;
+  private static final int MAX_RESPONSE_RECORDS = 10_000;
+
+  final QueueReceiveRequest request;
+  final Responder responder;
+
+  private final MetadataService metadata;
+  private final List<Dispatcher> dispatchers;
+  private Runnable cancelTriggers = () -> {};
+  private boolean taken;
+
+  Poll(
+      QueueReceiveRequest request,
+      Responder responder,
+      MetadataService metadata,
+      List<Dispatcher> dispatchers) {
+    this.metadata = metadata;
+    this.request = request;
+    this.responder = responder;
+    this.dispatchers = dispatchers;
+  }
+
+  void start(QueueThread thread, Connection connection) {
+    serveIfReady();
+    if (taken) {
+      return;
+    }
+    for (Dispatcher dispatcher : dispatchers) {
+      dispatcher.addPoll(this);
+      if (taken) {
+        return;
+      }
+    }
+    Future<?> timeout =
+        thread.schedule(Math.min(request.getMaxWaitMillis(), MAX_WAIT_MILLIS), this::respondEmpty);
+    Runnable removeListener = connection.onClose(() -> thread.execute(this::respondEmpty));
+    cancelTriggers =
+        () -> {
+          timeout.cancel(false);
+          removeListener.run();
+        };
+  }
+
+  QueuePriority minPriority() {
+    return request.getMinPriority();
+  }
+
+  /** Ends the poll if one of its partitions has what it waits for. */
+  void serveIfReady() {
+    dispatchers.forEach(Dispatcher::refresh);
+    if (taken || !PartitionChooser.hasReadyFrom(minPriority(), dispatchers)) {
+      return;
+    }
+    int wanted = Math.min(request.getMaxRecords(), MAX_RESPONSE_RECORDS);
+    if (wanted == 0) {
+      respondEmpty();
+    } else {
+      // All consumers list a broker's partitions in the same order, so they share one chooser.
+      dispatchers
+          .get(0)
+          .chooser
+          .serve(dispatchers, wanted, (chosen, turn) -> chosen.serve(this, turn));
+    }
+  }
+
+  /** Withdraws the poll from all dispatchers. The caller must respond. */
+  void take() {
+    taken = true;
+    cancelTriggers.run();
+    dispatchers.forEach(dispatcher -> dispatcher.removePoll(this));
+  }
+
+  void fail(ErrorCode code, String message) {
+    if (!taken) {
+      take();
+      responder.fail(code, message);
+    }
+  }
+
+  void respondEmpty() {
+    if (!taken) {
+      take();
+      responder.respond(newResponse().build());
+    }
+  }
+
+  QueueReceiveResponse.Builder newResponse() {
+    // A new metadata index makes the client look for added partitions.
+    return QueueReceiveResponse.newBuilder()
+        .setContext(ResponseContext.newBuilder().setMetadataIndex(metadata.state().index()))
+        .setReadyPriority(PartitionChooser.highestReady(dispatchers));
+  }
+}

@@ -1,0 +1,373 @@
+package io.millrace.queue;
+
+import io.millrace.broker.api.MetadataApis;
+import io.millrace.broker.api.RequestContext;
+import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.api.Responder;
+import io.millrace.broker.api.Routes;
+import io.millrace.broker.cluster.Deadlines;
+import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataLimits;
+import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.QueueRules;
+import io.millrace.broker.cluster.metadata.TopicSettingsRules;
+import io.millrace.broker.cluster.metadata.Uuids;
+import io.millrace.broker.common.EventLog;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.QueueHeaders;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
+import io.millrace.protocol.message.DeadLetterRequest;
+import io.millrace.protocol.message.DeadLetterResponse;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.OffsetRange;
+import io.millrace.protocol.message.QueueCreateRequest;
+import io.millrace.protocol.message.QueueCreateResponse;
+import io.millrace.protocol.message.QueueDeleteRequest;
+import io.millrace.protocol.message.QueueDeleteResponse;
+import io.millrace.protocol.message.QueueDescribeRequest;
+import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.QueueListRequest;
+import io.millrace.protocol.message.QueueListResponse;
+import io.millrace.protocol.message.QueuePriority;
+import io.millrace.protocol.message.QueuePurgeRequest;
+import io.millrace.protocol.message.QueueReceiveRequest;
+import io.millrace.protocol.message.QueueResolveRequest;
+import io.millrace.protocol.message.QueueSettleRequest;
+import io.millrace.protocol.message.QueueSettleResponse;
+import io.millrace.protocol.message.QueueWhereRequest;
+import io.millrace.protocol.message.QueueWhereResponse;
+import io.millrace.protocol.message.ResponseContext;
+import io.millrace.protocol.message.SettleAction;
+import io.millrace.protocol.message.Settlement;
+import io.millrace.protocol.message.TopicSettings;
+import io.millrace.protocol.topic.TopicSetting;
+import io.netty.buffer.ByteBufUtil;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.BooleanSupplier;
+import java.util.function.Function;
+
+/**
+ * Validates the requests of {@code queue.proto}, and passes them to the metadata or to dispatchers.
+ *
+ * @param caughtUp whether the local metadata has caught up with the leader since startup
+ */
+public record QueueApis(
+    QueueService service, MetadataApis topics, BooleanSupplier caughtUp, EventLog events) {
+
+  private static final int MAX_CONSUMER_CHARS = 256;
+  private static final int MAX_SETTLEMENTS = 10_000;
+  private static final int MAX_SETTLED_RECORDS = 1_000_000;
+
+  public void register(Routes routes) {
+    routes.add(ApiKind.QUEUE_CREATE, this::create);
+    routes.add(ApiKind.QUEUE_DELETE, this::delete);
+    routes.add(ApiKind.QUEUE_LIST, this::list);
+    routes.add(ApiKind.QUEUE_RECEIVE, this::receive);
+    routes.add(ApiKind.QUEUE_SETTLE, this::settle);
+    routes.add(ApiKind.QUEUE_DESCRIBE, this::describe);
+    routes.add(ApiKind.QUEUE_WHERE, this::where);
+    routes.add(ApiKind.QUEUE_PURGE, this::purge);
+    routes.add(ApiKind.QUEUE_RESOLVE, this::resolve);
+    routes.add(ApiKind.DEAD_LETTER, this::deadLetter);
+  }
+
+  private void create(RequestContext request, Responder responder) {
+    var header = request.header(QueueCreateRequest.parser());
+    MetadataState state = metadata(header.getContext().getMetadataIndex());
+    QueueInfo queue =
+        QueueDefinitions.define(state, header.getQueue(), header.getTopic(), header.getSettings());
+    long timeout = Deadlines.millisFor(header.getContext());
+    var command = MetadataCommand.newBuilder().setCreateQueue(queue).build();
+    // The leader checks again, but by then a rejected queue would have left its dead-letter topic.
+    new MetadataLimits(() -> state).reserve(command);
+    responder.respondWhenDone(
+        ensureDeadLetterTopic(state, queue, timeout)
+            .thenCompose(done -> service.metadata.submit(command, timeout))
+            .thenApply(
+                result ->
+                    QueueCreateResponse.newBuilder()
+                        .setContext(MetadataResults.toContext(result))
+                        .setQueue(result.getQueue())
+                        .build()));
+  }
+
+  private CompletableFuture<Void> ensureDeadLetterTopic(
+      MetadataState state, QueueInfo queue, long timeout) {
+    String name = QueueRules.deadLetterTopic(queue);
+    if (state.topic(name) != null) {
+      return CompletableFuture.completedFuture(null);
+    }
+    topics.checkDiskSpace(name);
+    TopicSettings source = state.topic(queue.getTopic()).settings();
+    TopicSettings settings =
+        TopicSettings.newBuilder()
+            .setPartitions(1)
+            .setReplicas(source.getReplicas())
+            .setMaxRecordBytes((int) TopicSetting.MAX_RECORD_BYTES.range().max())
+            .build();
+    return service
+        .metadata
+        .submit(MetadataCommands.createTopic(name, UUID.randomUUID(), settings), timeout)
+        .thenAccept(
+            result -> {
+              ErrorCode code = MetadataResults.code(result);
+              if (code != ErrorCode.NONE && code != ErrorCode.TOPIC_EXISTS) {
+                throw new RequestRejectedException(
+                    code,
+                    "cannot create the dead-letter topic %s: %s",
+                    name,
+                    result.getErrorText());
+              }
+            });
+  }
+
+  private void delete(RequestContext request, Responder responder) {
+    var header = request.header(QueueDeleteRequest.parser());
+    QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
+    var command = MetadataCommand.newBuilder().setDeleteQueue(queue.getId()).build();
+    responder.respondWhenDone(
+        service
+            .metadata
+            .submit(command, Deadlines.millisFor(header.getContext()))
+            .thenApply(
+                result ->
+                    QueueDeleteResponse.newBuilder()
+                        .setContext(MetadataResults.toContext(result))
+                        .build()));
+  }
+
+  private void list(RequestContext request, Responder responder) {
+    var header = request.header(QueueListRequest.parser());
+    MetadataState state = metadata(header.getContext().getMetadataIndex());
+    String name = header.getQueue();
+    responder.respond(
+        QueueListResponse.newBuilder()
+            .setContext(ResponseContext.newBuilder().setMetadataIndex(state.index()))
+            .addAllQueues(
+                name.isEmpty() ? state.queues().values() : List.of(QueueRules.require(state, name)))
+            .build());
+  }
+
+  private void receive(RequestContext request, Responder responder) {
+    var header = request.header(QueueReceiveRequest.parser());
+    QueueInfo queue =
+        queue(header.getContext().getMetadataIndex(), header.getQueue(), header.getQueueId());
+    checkRange(
+        "the number of partitions",
+        header.getPartitionsCount(),
+        1,
+        TopicSettingsRules.MAX_PARTITIONS);
+    checkRange(
+        "the length of the consumer's name", header.getConsumer().length(), 0, MAX_CONSUMER_CHARS);
+    checkRange("max_records", header.getMaxRecords(), 0, Integer.MAX_VALUE);
+    checkRange("max_bytes", header.getMaxBytes(), 0, Integer.MAX_VALUE);
+    checkRange("min_priority", header.getMinPriorityValue(), 0, QueuePriority.PRIORITY_HIGH_VALUE);
+    if (header.getLease() == 0 && header.getMaxRecords() > 0) {
+      throw new RequestRejectedException(ErrorCode.MALFORMED_REQUEST, "the lease id must not be 0");
+    }
+    if (header.getLeaseMillis() != 0) {
+      checkLease(header.getLeaseMillis());
+    }
+    QueueThread thread = threadOf(queue);
+    responder.execute(
+        thread,
+        () -> {
+          var dispatchers =
+              header.getPartitionsList().stream()
+                  .distinct()
+                  .map(number -> service.dispatcher(queue, number))
+                  .toList();
+          new Poll(header, responder, service.metadata, dispatchers)
+              .start(thread, request.connection());
+        });
+  }
+
+  private void settle(RequestContext request, Responder responder) {
+    var header = request.header(QueueSettleRequest.parser());
+    QueueInfo queue =
+        queue(header.getContext().getMetadataIndex(), header.getQueue(), header.getQueueId());
+    checkRange("the number of settlements", header.getSettlementsCount(), 0, MAX_SETTLEMENTS);
+    long records = header.getSettlementsList().stream().mapToLong(QueueApis::countRecords).sum();
+    checkRange("the number of settled records", records, 0, MAX_SETTLED_RECORDS);
+    responder.execute(
+        threadOf(queue),
+        () -> {
+          var results =
+              header.getSettlementsList().stream().map(each -> settle(queue, each)).toList();
+          responder.respondWhenDone(
+              CompletableFuture.allOf(results.toArray(CompletableFuture<?>[]::new))
+                  .thenApply(done -> results.stream().map(CompletableFuture::join).toList())
+                  .thenApply(
+                      errors -> QueueSettleResponse.newBuilder().addAllResults(errors).build()));
+        });
+  }
+
+  private CompletableFuture<ErrorInfo> settle(QueueInfo queue, Settlement settlement) {
+    return CompletableFuture.completedFuture(settlement)
+        .thenAccept(QueueApis::checkDuration)
+        .thenCompose(
+            valid ->
+                service
+                    .dispatcher(queue, settlement.getPartition())
+                    .call(dispatcher -> dispatcher.settle(settlement)))
+        .exceptionally(
+            failure -> {
+              if (failure.getCause() instanceof RequestRejectedException e) {
+                return Errors.info(e.code(), e.getMessage());
+              }
+              throw new CompletionException(failure.getCause());
+            });
+  }
+
+  /** Checks that a settlement is well-formed, and returns the number of records that it lists. */
+  private static long countRecords(Settlement settlement) {
+    checkRange("the action", settlement.getActionValue(), 1, SettleAction.SETTLE_ABANDON_VALUE);
+    boolean mayBeEmpty =
+        settlement.getAction() == SettleAction.SETTLE_RELEASE
+            || settlement.getAction() == SettleAction.SETTLE_EXTEND;
+    checkRange(
+        "the number of ranges",
+        settlement.getOffsetsCount(),
+        mayBeEmpty ? 0 : 1,
+        MAX_SETTLED_RECORDS);
+    long count = 0;
+    long previousEnd = 0;
+    for (OffsetRange range : settlement.getOffsetsList()) {
+      long first = range.getFirst();
+      checkRange("the start of a range", first, previousEnd, Long.MAX_VALUE - MAX_SETTLED_RECORDS);
+      checkRange("the end of a range", range.getEnd(), first + 1, first + MAX_SETTLED_RECORDS);
+      count += range.getEnd() - first;
+      previousEnd = range.getEnd();
+    }
+    return count;
+  }
+
+  private static void checkDuration(Settlement settlement) {
+    boolean restartsLease =
+        settlement.getAction() == SettleAction.SETTLE_EXTEND
+            || settlement.getAction() == SettleAction.SETTLE_ISOLATE;
+    if (settlement.hasMillis() && restartsLease) {
+      checkLease(settlement.getMillis());
+    } else {
+      checkRange(
+          ErrorCode.INVALID_DELAY,
+          "the delay in ms",
+          settlement.getMillis(),
+          0,
+          QueueHeaders.MAX_DELAY.toMillis());
+    }
+  }
+
+  private static void checkLease(long millis) {
+    checkRange(
+        ErrorCode.INVALID_DELAY,
+        "the lease in ms",
+        millis,
+        QueueDefinitions.MIN_LEASE_MILLIS,
+        QueueDefinitions.MAX_LEASE_MILLIS);
+  }
+
+  private void describe(RequestContext request, Responder responder) {
+    var header = request.header(QueueDescribeRequest.parser());
+    QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
+    responder.respondWhenDone(call(queue, header.getPartition(), Dispatcher::describe));
+  }
+
+  private void where(RequestContext request, Responder responder) {
+    var header = request.header(QueueWhereRequest.parser());
+    QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
+    checkRange("the offset", header.getOffset(), 0, Long.MAX_VALUE);
+    responder.respondWhenDone(
+        call(queue, header.getPartition(), dispatcher -> dispatcher.where(header.getOffset()))
+            .thenApply(info -> QueueWhereResponse.newBuilder().setRecord(info).build()));
+  }
+
+  private void purge(RequestContext request, Responder responder) {
+    var header = request.header(QueuePurgeRequest.parser());
+    QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
+    var response = call(queue, header.getPartition(), Dispatcher::purge);
+    response.thenAccept(
+        done -> audit("Purged " + done.getPurged() + " records", queue, header.getPartition()));
+    responder.respondWhenDone(response);
+  }
+
+  private void resolve(RequestContext request, Responder responder) {
+    var header = request.header(QueueResolveRequest.parser());
+    QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
+    var response =
+        call(
+            queue,
+            header.getPartition(),
+            dispatcher -> dispatcher.resolve(header.getOffset(), header.getSkip()));
+    String action = (header.getSkip() ? "Skipped" : "Retried") + " offset " + header.getOffset();
+    response.thenRun(() -> audit(action, queue, header.getPartition()));
+    responder.respondWhenDone(response);
+  }
+
+  private void audit(String action, QueueInfo queue, int partition) {
+    events.add(
+        EventLog.Kind.ADMIN,
+        "%s of queue %s on %s-%s",
+        action,
+        queue.getName(),
+        queue.getTopic(),
+        partition);
+  }
+
+  private void deadLetter(RequestContext request, Responder responder) {
+    var header = request.header(DeadLetterRequest.parser());
+    ByteBuffer batch = ByteBuffer.wrap(ByteBufUtil.getBytes(request.payload()));
+    responder.respondWhenDone(
+        service
+            .deadLetters
+            .appendLocally(Uuids.of(header.getTopicId()), header.getPartition(), batch)
+            .thenApply(done -> DeadLetterResponse.getDefaultInstance()));
+  }
+
+  private <T> CompletableFuture<T> call(
+      QueueInfo queue, int partition, Function<Dispatcher, T> operation) {
+    return CompletableFuture.completedFuture(partition)
+        .thenComposeAsync(
+            number -> service.dispatcher(queue, number).call(operation), threadOf(queue));
+  }
+
+  private QueueThread threadOf(QueueInfo queue) {
+    return service.threadOf(Uuids.of(queue.getTopicId()));
+  }
+
+  /** Looks up the queue that a request names. An id of 0 matches any. */
+  private QueueInfo queue(long metadataIndex, String name, long id) {
+    QueueInfo queue = QueueRules.require(metadata(Math.max(metadataIndex, id)), name);
+    if (id != 0 && id != queue.getId()) {
+      throw new RequestRejectedException(
+          ErrorCode.UNKNOWN_QUEUE, "queue %s was deleted and created again", name);
+    }
+    return queue;
+  }
+
+  /** Stale metadata would report a new queue as unknown, so it causes a retriable error. */
+  private MetadataState metadata(long minIndex) {
+    if (!caughtUp.getAsBoolean() || service.metadata.state().index() < minIndex) {
+      throw new RequestRejectedException(ErrorCode.NOT_READY, "The broker is loading metadata");
+    }
+    return service.metadata.state();
+  }
+
+  private static void checkRange(String name, long value, long min, long max) {
+    checkRange(ErrorCode.MALFORMED_REQUEST, name, value, min, max);
+  }
+
+  private static void checkRange(ErrorCode code, String name, long value, long min, long max) {
+    if (value < min || value > max) {
+      throw new RequestRejectedException(
+          code, "%s is %d; it must be %d to %d", name, value, min, max);
+    }
+  }
+}

@@ -1,0 +1,617 @@
+package io.millrace.queue;
+
+import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.AcquiredRange;
+import io.millrace.protocol.message.OffsetRange;
+import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.QueuePartitionStats;
+import io.millrace.protocol.message.QueuePriority;
+import io.millrace.protocol.message.QueueRecordInfo;
+import io.millrace.protocol.message.QueueRecordState;
+import io.millrace.protocol.message.QueueSettings;
+import io.millrace.protocol.message.SettleAction;
+import io.millrace.protocol.message.Settlement;
+import io.millrace.queue.message.Change;
+import io.millrace.queue.message.Delivery;
+import io.millrace.queue.message.Delivery.Phase;
+import io.millrace.queue.message.Disposition;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableSet;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.random.RandomGenerator;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/**
+ * Makes the leader's decisions for one queue in one partition.
+ *
+ * <pre>{@code
+ * untouched --lease--> LEASED --ack--> finished <--copied-- DEAD <--skip-- BLOCKING
+ *                       ^  |                                 ^                ^
+ *                 lease |  | retry, release, timeout         +----------------+
+ *                       |  v                                 reject, or no attempts left
+ *                      WAITING
+ * }</pre>
+ *
+ * <p><b>Crashes.</b> A record that kills its consumer shows only as an expired lease, and the
+ * leases of all its neighbours in that process expire with it. Counting these as failed attempts
+ * would dead-letter good records. So an expired lease is excused, unless the record was running
+ * alone:
+ *
+ * <pre>
+ * A and B are leased together, and A crashes the process     both are excused
+ * the same happens again                                     both become suspects
+ * the consumer isolates A, and crashes                       A is to blame
+ * the consumer isolates B, and acks it                       B is finished
+ * </pre>
+ *
+ * <p>Each decision is applied to a private copy of the state at once, and is emitted as a {@link
+ * Change}. The caller must not reveal a result before all earlier changes are committed. It calls
+ * {@link #advance} before any other operation. Not thread-safe.
+ */
+final class QueueEngine implements AutoCloseable {
+
+  /** Bounds the work of one call, so that a burst of timers does not delay requests. */
+  static final int STEP_RECORDS = 4096;
+
+  private static final int MAX_REASON_CHARS = 1024;
+  private static final int MAX_STACK_CHARS = 4096;
+  private static final int SHORT_REASON_CHARS = 64;
+  private static final int MAX_EXPIRED_LEASES = 1000;
+
+  /** The heap usage of an entry in {@link #leases}. */
+  private static final long LEASE_BYTES = 400;
+
+  /** One crash is usually a restart or a failed machine, and not worth running records alone. */
+  private static final int SUSPECT_INTERRUPTIONS = 2;
+
+  /** Ends the crashes of a consumer that dies before it can isolate a record, or never does so. */
+  private static final int MAX_INTERRUPTIONS = 20;
+
+  private static final double JITTER = 0.2;
+
+  /** Covers an election and the largest difference between two brokers' cluster clocks. */
+  private static final long MAX_GRACE_MILLIS = 120_000;
+
+  private record Deadline(long time, long offset) implements Comparable<Deadline> {
+    @Override
+    public int compareTo(Deadline other) {
+      return time != other.time
+          ? Long.compare(time, other.time)
+          : Long.compare(offset, other.offset);
+    }
+  }
+
+  private final QueueInfo queue;
+  private final QueueSettings settings;
+  private final QueueState state;
+  private final IndexStore store;
+  private final RandomGenerator random;
+  private final Consumer<Change> changes;
+
+  // Views of the state's deliveries, maintained by track() and untrack().
+  private final NavigableSet<Deadline> deadlines = new TreeSet<>();
+  private final Map<Long, OffsetSet> leases = new HashMap<>();
+  private final OffsetSet due = new OffsetSet();
+  private final OffsetSet dead = new OffsetSet();
+  private final OffsetSet blocking = new OffsetSet();
+
+  /** Distinguishes a late ack from a repeated one when the record is already finished. */
+  private final Set<Long> expiredLeases = new LinkedHashSet<>();
+
+  private QueueIndex index;
+  private long maxDeliveryBytes = Long.MAX_VALUE;
+  private long now;
+
+  /**
+   * Creates an engine with an empty index.
+   *
+   * @param indexStart the first unfinished offset, less the records of one deduplication window
+   */
+  QueueEngine(
+      QueueInfo queue,
+      QueueState state,
+      IndexStore store,
+      long indexStart,
+      RandomGenerator random,
+      Consumer<Change> changes) {
+    this.queue = queue;
+    this.settings = queue.getSettings();
+    this.state = state;
+    this.store = store;
+    this.random = random;
+    this.changes = changes;
+    index = new QueueIndex(queue, state, due, store, indexStart);
+    state.deliveries().forEach(this::track);
+  }
+
+  /** Renews the inherited leases, whose holders could not extend them while there was no leader. */
+  void renewLeases(long time) {
+    List<Long> leased =
+        leases.values().stream().flatMap(set -> set.first(set.size()).stream()).toList();
+    update(
+        leased,
+        delivery -> {
+          long graceEnd = time + Math.min(delivery.getLeaseMillis(), MAX_GRACE_MILLIS);
+          return delivery.toBuilder().setUntilMillis(Math.max(delivery.getUntilMillis(), graceEnd));
+        });
+  }
+
+  // Records and time
+
+  /** Returns the offset of the next record that {@link #index} needs. */
+  long nextOffsetToIndex() {
+    return index.nextOffset();
+  }
+
+  /** Indexes consecutive records, and finishes those that are filtered or duplicates. */
+  void index(List<QueueRecord> records) {
+    index.addAll(records, now).forEach((disposition, offsets) -> finish(offsets, disposition));
+  }
+
+  /** Sets the time, and ends the leases, delays and TTLs that have run out. */
+  void advance(long time) {
+    now = time;
+    List<Long> timedOut = new ArrayList<>();
+    while (!deadlines.isEmpty() && deadlines.first().time() <= now) {
+      long offset = deadlines.pollFirst().offset();
+      if (state.delivery(offset).getPhase() == Phase.LEASED) {
+        timedOut.add(offset);
+      } else {
+        due.add(offset);
+        index.updated(offset);
+      }
+    }
+    update(timedOut, this::timeOut);
+    index.advance(now);
+    if (canDiscard()) {
+      discardUndeliverable();
+    }
+    if (!index.undeliverable().isEmpty()) {
+      due.first(due.size()).stream().filter(index.undeliverable()::contains).forEach(due::remove);
+    }
+  }
+
+  /** Returns a time before which {@link #advance} has nothing to do. */
+  long nextTimer() {
+    long deadline = deadlines.isEmpty() ? Long.MAX_VALUE : deadlines.first().time();
+    return canDiscard() ? now : Math.min(deadline, index.nextTimer());
+  }
+
+  private Delivery.Builder timeOut(Delivery leased) {
+    expiredLeases.add(leased.getLease());
+    if (expiredLeases.size() > MAX_EXPIRED_LEASES) {
+      expiredLeases.remove(expiredLeases.iterator().next());
+    }
+    String reason = "the lease of consumer " + leased.getConsumer() + " expired";
+    return isToBlame(leased)
+        ? fail(leased, reason, "")
+        : interrupted(leased).setExcused(leased.getExcused() + (leased.getIsolated() ? 0 : 1));
+  }
+
+  private Delivery.Builder abandon(Delivery leased) {
+    if (isToBlame(leased)) {
+      return fail(leased, "consumer " + leased.getConsumer() + " stopped while processing it", "");
+    }
+    return interrupted(leased).setAttempts(leased.getAttempts() - (leased.getIsolated() ? 0 : 1));
+  }
+
+  /** Once a record has crashed a consumer on its own, its excused attempts count as well. */
+  private boolean isToBlame(Delivery leased) {
+    return (leased.getIsolated() || leased.getInterruptions() >= MAX_INTERRUPTIONS)
+        && leased.getAttempts() >= settings.getMaxAttempts();
+  }
+
+  private Delivery.Builder interrupted(Delivery leased) {
+    return waiting(leased, 0)
+        .setInterruptions(leased.getInterruptions() + 1)
+        .setFirstFailureMillis(firstFailure(leased));
+  }
+
+  /** Dead records take memory, so a mass expiry proceeds at the pace of dead-lettering. */
+  private boolean canDiscard() {
+    return !index.undeliverable().isEmpty()
+        && (dead.isEmpty() || dead.size() < STEP_RECORDS && !isFull());
+  }
+
+  private void discardUndeliverable() {
+    Map<Boolean, List<Long>> invalid =
+        index.undeliverable().first(roomFor(STEP_RECORDS)).stream()
+            .collect(Collectors.partitioningBy(index::isInvalid));
+    update(invalid.get(true), delivery -> deadLetter(delivery, QueueRecord.INVALID_REASON));
+    if (settings.getDeadLetterExpired()) {
+      update(invalid.get(false), delivery -> deadLetter(delivery, "the record expired"));
+    } else {
+      finish(invalid.get(false), Disposition.EXPIRED);
+    }
+  }
+
+  // Leasing
+
+  /**
+   * Returns the records of one priority to lease next. First deliveries are below {@code
+   * endOffset}. A suspect is returned alone.
+   */
+  List<Long> peek(QueuePriority priority, int maxCount, long endOffset) {
+    if (index.hasOverdueExpiries(now)) {
+      return List.of();
+    }
+    int maxFresh = isFull() ? 0 : roomFor(maxCount);
+    List<Long> next = index.ready().peek(priority, maxCount, maxFresh, endOffset);
+    for (int i = 0; i < next.size() && !due.isEmpty(); i++) {
+      if (isSuspect(next.get(i))) {
+        return next.subList(0, Math.max(1, i));
+      }
+    }
+    return next;
+  }
+
+  /** Returns whether a record may be crashing its consumers, and should be run alone. */
+  boolean isSuspect(long offset) {
+    Delivery delivery = state.delivery(offset);
+    return delivery != null && delivery.getInterruptions() >= SUSPECT_INTERRUPTIONS;
+  }
+
+  /**
+   * Leases a prefix of the result of {@link #peek}, and returns the delivery counts in that order.
+   */
+  List<AcquiredRange> lease(List<Long> offsets, long lease, String consumer, long millis) {
+    update(
+        offsets,
+        previous ->
+            successor(previous, Phase.LEASED)
+                .setAttempts(previous.getAttempts() + 1)
+                .setLease(lease)
+                .setConsumer(consumer)
+                .setLeaseMillis(millis)
+                .setUntilMillis(now + millis));
+    List<AcquiredRange.Builder> ranges = new ArrayList<>();
+    AcquiredRange.Builder last = null;
+    for (long offset : offsets) {
+      int count = state.delivery(offset).getAttempts();
+      if (last == null
+          || last.getRangeBuilder().getEnd() != offset
+          || last.getDeliveryCount() != count) {
+        last = AcquiredRange.newBuilder().setDeliveryCount(count);
+        last.getRangeBuilder().setFirst(offset);
+        ranges.add(last);
+      }
+      last.getRangeBuilder().setEnd(offset + 1);
+    }
+    return ranges.stream().map(AcquiredRange.Builder::build).toList();
+  }
+
+  /** Sets the heap usage of deliveries at which first deliveries pause. */
+  void setMaxDeliveryBytes(long bytes) {
+    maxDeliveryBytes = bytes;
+  }
+
+  boolean isFull() {
+    return state.deliveryBytes() >= maxDeliveryBytes;
+  }
+
+  /** Returns how many of the wanted deliveries to create. One may always exceed the limit. */
+  private int roomFor(int wanted) {
+    long fitting = (maxDeliveryBytes - state.deliveryBytes()) / QueueState.DELIVERY_BYTES;
+    return (int) Math.min(wanted, Math.max(1, fitting));
+  }
+
+  /** Returns the approximate heap usage of the leases, without their deliveries. */
+  long leaseBytes() {
+    return LEASE_BYTES * leases.size();
+  }
+
+  // Settling
+
+  /**
+   * Applies a well-formed settlement.
+   *
+   * @throws RequestRejectedException with {@code LEASE_LOST}; nothing has changed
+   */
+  void settle(Settlement settlement) {
+    List<Long> offsets = leasedOffsets(settlement);
+    String reason = settlement.getReason();
+    String stack = settlement.getStack();
+    long millis = settlement.getMillis();
+    switch (settlement.getAction()) {
+      case SETTLE_ACK -> finish(offsets, Disposition.ACKED);
+      case SETTLE_RETRY ->
+          update(
+              offsets,
+              leased ->
+                  retry(leased, settlement.hasMillis() ? millis : backoff(leased), reason, stack));
+      case SETTLE_RELEASE -> update(offsets, leased -> release(leased, millis));
+      case SETTLE_REJECT ->
+          update(
+              offsets,
+              leased ->
+                  fail(leased, reason.isEmpty() ? "rejected" : reason, stack).setPermanent(true));
+      case SETTLE_ABANDON -> update(offsets, this::abandon);
+      case SETTLE_EXTEND, SETTLE_ISOLATE -> {
+        long timeout = settlement.hasMillis() ? millis : settings.getLeaseMillis();
+        boolean isolate = settlement.getAction() == SettleAction.SETTLE_ISOLATE;
+        update(
+            offsets,
+            leased ->
+                leased.toBuilder()
+                    .setLeaseMillis(timeout)
+                    .setUntilMillis(now + timeout)
+                    .setIsolated(isolate || leased.getIsolated()));
+      }
+      default -> throw new IllegalArgumentException("unknown action " + settlement.getAction());
+    }
+  }
+
+  private List<Long> leasedOffsets(Settlement settlement) {
+    OffsetSet held = leases.getOrDefault(settlement.getLease(), new OffsetSet());
+    if (settlement.getOffsetsCount() == 0) {
+      if (held.isEmpty() && settlement.getAction() != SettleAction.SETTLE_RELEASE) {
+        throw new RequestRejectedException(ErrorCode.LEASE_LOST, "the lease has ended");
+      }
+      return held.first(held.size());
+    }
+    boolean mayRepeat =
+        settlement.getAction() == SettleAction.SETTLE_ACK
+            && !expiredLeases.contains(settlement.getLease());
+    List<Long> offsets = new ArrayList<>();
+    for (OffsetRange range : settlement.getOffsetsList()) {
+      for (long offset = range.getFirst(); offset < range.getEnd(); offset++) {
+        if (held.contains(offset)) {
+          offsets.add(offset);
+        } else if (!mayRepeat || !state.isFinished(offset)) {
+          throw new RequestRejectedException(
+              ErrorCode.LEASE_LOST,
+              "the lease on offset %d of queue %s has ended; settle or extend it sooner",
+              offset,
+              queue.getName());
+        }
+      }
+    }
+    return offsets;
+  }
+
+  /** A suspect that has run alone without a crash is cleared. */
+  private Delivery.Builder release(Delivery leased, long delayMillis) {
+    return waiting(leased, delayMillis)
+        .setAttempts(leased.getAttempts() - 1)
+        .setInterruptions(leased.getIsolated() ? 0 : leased.getInterruptions());
+  }
+
+  private long backoff(Delivery leased) {
+    double doubled = Math.scalb((double) settings.getInitialBackoffMillis(), failures(leased) - 1);
+    return Math.round(
+        Math.min(doubled, settings.getMaxBackoffMillis())
+            * random.nextDouble(1 - JITTER, 1 + JITTER));
+  }
+
+  private Delivery.Builder retry(Delivery leased, long delayMillis, String reason, String stack) {
+    return failures(leased) >= settings.getMaxAttempts()
+        ? fail(leased, reason.isEmpty() ? "no attempts left" : reason, stack)
+        : waiting(leased, delayMillis)
+            .setInterruptions(0)
+            .setFirstFailureMillis(firstFailure(leased));
+  }
+
+  /** Returns the number of attempts that count against the record, if the current one fails. */
+  private static int failures(Delivery leased) {
+    return leased.getAttempts() - leased.getExcused();
+  }
+
+  private Delivery.Builder waiting(Delivery previous, long delayMillis) {
+    return successor(previous, Phase.WAITING)
+        .setUntilMillis(delayMillis == 0 ? 0 : now + delayMillis);
+  }
+
+  private Delivery.Builder fail(Delivery previous, String reason, String stack) {
+    return successor(previous, settings.getBlockKeyOnFailure() ? Phase.BLOCKING : Phase.DEAD)
+        .setFirstFailureMillis(firstFailure(previous))
+        .setLastFailureMillis(now)
+        .setReason(prefix(reason, isFull() ? SHORT_REASON_CHARS : MAX_REASON_CHARS))
+        .setStack(prefix(stack, isFull() ? 0 : MAX_STACK_CHARS));
+  }
+
+  private Delivery.Builder deadLetter(Delivery previous, String reason) {
+    return fail(previous, reason, "").setPhase(Phase.DEAD).setPermanent(true);
+  }
+
+  private long firstFailure(Delivery previous) {
+    return previous.getFirstFailureMillis() == 0 ? now : previous.getFirstFailureMillis();
+  }
+
+  private static Delivery.Builder successor(Delivery previous, Phase phase) {
+    return Delivery.newBuilder()
+        .setPhase(phase)
+        .setAttempts(previous.getAttempts())
+        .setExcused(previous.getExcused())
+        .setInterruptions(previous.getInterruptions())
+        .setFirstFailureMillis(previous.getFirstFailureMillis());
+  }
+
+  private static String prefix(String text, int maxCodePoints) {
+    int length = Math.min(maxCodePoints, text.codePointCount(0, text.length()));
+    return text.substring(0, text.offsetByCodePoints(0, length));
+  }
+
+  // Dead letters and administration
+
+  /** Returns the next records to copy to the dead-letter topic. */
+  List<Long> pendingDeadLetters() {
+    return dead.first(STEP_RECORDS);
+  }
+
+  /** Finishes records whose copies are acknowledged, unless they were purged meanwhile. */
+  void deadLettered(List<Long> offsets) {
+    finish(offsets.stream().filter(dead::contains).toList(), Disposition.DEAD_LETTERED);
+  }
+
+  /** Dead-letters a failed record, or makes it ready with its attempts reset. */
+  void resolve(long offset, boolean skip) {
+    Delivery delivery = state.delivery(offset);
+    if (dead.contains(offset)) {
+      throw new RequestRejectedException(
+          ErrorCode.REJECTED,
+          "offset %d is waiting for the dead-letter topic; see `queue describe %s`",
+          offset,
+          queue.getName());
+    }
+    if (delivery == null || delivery.getPhase() == Phase.LEASED) {
+      throw new RequestRejectedException(
+          ErrorCode.REJECTED,
+          "offset %d neither blocks its key nor waits for a retry; see `queue describe %s`",
+          offset,
+          queue.getName());
+    }
+    if (!skip) {
+      update(List.of(offset), previous -> waiting(previous, 0).setAttempts(0).setExcused(0));
+    } else if (delivery.getPhase() == Phase.BLOCKING) {
+      update(List.of(offset), previous -> previous.toBuilder().setPhase(Phase.DEAD));
+    } else {
+      update(List.of(offset), previous -> deadLetter(previous, "skipped by an operator"));
+    }
+  }
+
+  /** Finishes all records below an offset, and restarts the index there. */
+  void truncate(long endOffset, Disposition disposition) {
+    if (endOffset > state.firstUnfinished()) {
+      state.deliveries().headMap(endOffset).keySet().forEach(this::untrack);
+      emit(Change.newBuilder().addOffsets(endOffset).setTruncated(disposition));
+      index.close();
+      index = new QueueIndex(queue, state, due, store, endOffset);
+    }
+  }
+
+  /** Returns the first records that count as dead. */
+  List<Long> failed(int maxCount) {
+    return Stream.of(blocking, dead)
+        .flatMap(set -> set.first(maxCount).stream())
+        .sorted()
+        .limit(maxCount)
+        .toList();
+  }
+
+  /** Describes a record below the high watermark. */
+  QueueRecordInfo.Builder describe(long offset) {
+    QueueRecordInfo.Builder info = QueueRecordInfo.newBuilder().setOffset(offset);
+    Delivery delivery = state.delivery(offset);
+    if (delivery == null) {
+      return info.setState(
+          state.isFinished(offset) ? QueueRecordState.RECORD_FINISHED : index.stateOf(offset));
+    }
+    QueueRecordState current =
+        switch (delivery.getPhase()) {
+          case LEASED -> QueueRecordState.RECORD_IN_FLIGHT;
+          case WAITING ->
+              due.contains(offset)
+                  ? QueueRecordState.RECORD_READY
+                  : QueueRecordState.RECORD_DELAYED;
+          default -> QueueRecordState.RECORD_DEAD;
+        };
+    return info.setState(current)
+        .setAttempts(delivery.getAttempts())
+        .setUntilMillis(delivery.getUntilMillis())
+        .setConsumer(delivery.getConsumer())
+        .setReason(delivery.getReason());
+  }
+
+  QueuePartitionStats.Builder stats(long highWatermark) {
+    long indexed = index.nextOffset();
+    long unindexed =
+        state.countUnfinished(indexed, highWatermark) - state.deliveries().tailMap(indexed).size();
+    long ready = index.ready().freshCount() + due.size();
+    long inFlight = leases.values().stream().mapToLong(OffsetSet::size).sum();
+    long failed = dead.size() + blocking.size() + index.undeliverable().size();
+    long others = unindexed + ready + inFlight + failed + index.blockedCount();
+    return QueuePartitionStats.newBuilder()
+        .setReady(ready)
+        .setInFlight(inFlight)
+        .setDelayed(state.countUnfinished(0, highWatermark) - others)
+        .setBlocked(index.blockedCount())
+        .setDead(failed)
+        .setUnindexed(unindexed)
+        .setFirstUnfinishedOffset(state.firstUnfinished())
+        .setHighWatermark(highWatermark)
+        .setTotals(state.totals());
+  }
+
+  /** Compresses the index and returns its approximate heap usage. */
+  long compressIndex() {
+    return index.compress();
+  }
+
+  // Changes
+
+  private void update(List<Long> offsets, Function<Delivery, Delivery.Builder> transition) {
+    state
+        .groupByDelivery(offsets)
+        .forEach(
+            (previous, group) -> {
+              Delivery next = transition.apply(previous).build();
+              Collections.sort(group);
+              group.forEach(this::untrack);
+              emit(QueueState.change(group).setDelivery(next));
+              for (long offset : group) {
+                track(offset, next);
+                index.updated(offset);
+              }
+            });
+  }
+
+  private void finish(List<Long> offsets, Disposition disposition) {
+    if (!offsets.isEmpty()) {
+      offsets.forEach(this::untrack);
+      emit(QueueState.change(offsets).setFinished(disposition));
+      offsets.forEach(index::finished);
+    }
+  }
+
+  private void emit(Change.Builder builder) {
+    Change change = builder.build();
+    state.apply(change);
+    changes.accept(change);
+  }
+
+  private void track(long offset, Delivery delivery) {
+    Phase phase = delivery.getPhase();
+    if (phase == Phase.LEASED) {
+      leases.computeIfAbsent(delivery.getLease(), lease -> new OffsetSet()).add(offset);
+    }
+    if (phase == Phase.DEAD) {
+      dead.add(offset);
+    } else if (phase == Phase.BLOCKING) {
+      blocking.add(offset);
+    } else if (delivery.getUntilMillis() == 0) {
+      due.add(offset);
+    } else {
+      deadlines.add(new Deadline(delivery.getUntilMillis(), offset));
+    }
+  }
+
+  private void untrack(long offset) {
+    Delivery delivery = state.delivery(offset);
+    if (delivery == null) {
+      return;
+    }
+    deadlines.remove(new Deadline(delivery.getUntilMillis(), offset));
+    due.remove(offset);
+    dead.remove(offset);
+    blocking.remove(offset);
+    OffsetSet held = leases.get(delivery.getLease());
+    if (held != null && held.remove(offset) && held.isEmpty()) {
+      leases.remove(delivery.getLease());
+    }
+  }
+
+  @Override
+  public void close() {
+    index.close();
+  }
+}

@@ -1,0 +1,169 @@
+package io.millrace.queue;
+
+import io.millrace.broker.partition.Partition;
+import io.millrace.common.MillraceException;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.IndexedBatch;
+import io.millrace.protocol.batch.InvalidBatchException;
+import io.millrace.protocol.batch.RecordView;
+import io.millrace.protocol.message.QueueSettings;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.TreeMap;
+
+/**
+ * Reads individual records of a partition, through a cache of batches. Failures are thrown as
+ * {@link UncheckedIOException}. Only the methods that deal with time are thread-safe.
+ */
+final class QueueLog {
+
+  /** The recently used batches of all logs that one thread reads. */
+  static final class Cache {
+    private static final long MAX_BYTES = 8 << 20;
+
+    private final Map<IndexedBatch, QueueLog> owners = new LinkedHashMap<>(16, 0.75f, true);
+    private long bytes;
+
+    private void touch(IndexedBatch batch, QueueLog owner) {
+      if (owners.put(batch, owner) == null) {
+        owner.cached.put(batch.header().baseOffset(), batch);
+        bytes += batch.heapBytes();
+      }
+      while (bytes > MAX_BYTES && owners.size() > 1) {
+        IndexedBatch eldest = owners.keySet().iterator().next();
+        owners.remove(eldest).cached.remove(eldest.header().baseOffset());
+        bytes -= eldest.heapBytes();
+      }
+    }
+  }
+
+  /** Batches that contain exactly the records at {@code offsets}, in that order. */
+  record Selection(List<Long> offsets, List<ByteBuffer> batches, int bytes) {}
+
+  private final Partition partition;
+  private final Cache cache;
+  private final NavigableMap<Long, IndexedBatch> cached = new TreeMap<>();
+
+  QueueLog(Partition partition, Cache cache) {
+    this.partition = partition;
+    this.cache = cache;
+  }
+
+  /** Returns consecutive records without their values. The last one may exceed the byte limit. */
+  List<QueueRecord> scan(long from, long end, int maxBytes) {
+    List<QueueRecord> records = new ArrayList<>();
+    long offset = from;
+    for (long bytes = 0; offset < end && bytes < maxBytes; ) {
+      IndexedBatch batch = batchAt(offset);
+      long logTime = timeOf(offset);
+      for (; offset < Math.min(end, batch.header().nextOffset()) && bytes < maxBytes; offset++) {
+        records.add(new QueueRecord(decode(batch, offset, false), logTime));
+        bytes += batch.sizeOf(offset);
+      }
+    }
+    return records;
+  }
+
+  RecordView read(long offset) {
+    return decode(batchAt(offset), offset, true);
+  }
+
+  /** Encodes as many of the records as fit into the limit, but at least one. */
+  Selection select(List<Long> offsets, long maxBytes) {
+    List<ByteBuffer> batches = new ArrayList<>();
+    long bytes = 0;
+    int count = 0;
+    while (count < offsets.size() && (count == 0 || bytes < maxBytes)) {
+      int first = count;
+      IndexedBatch batch = batchAt(offsets.get(first));
+      bytes += BatchHeader.SIZE;
+      for (long previous = -1; count < offsets.size(); previous = offsets.get(count++)) {
+        long offset = offsets.get(count);
+        if (offset < previous || offset >= batch.header().nextOffset()) {
+          break;
+        }
+        bytes += batch.sizeOf(offset);
+        if (bytes > maxBytes && count > 0) {
+          break;
+        }
+      }
+      if (count > first) {
+        batches.add(batch.select(offsets.subList(first, count)));
+      }
+    }
+    return new Selection(
+        offsets.subList(0, count), batches, batches.stream().mapToInt(ByteBuffer::remaining).sum());
+  }
+
+  /** Returns the log time of a record, or the latest log time if that is unknown. */
+  long timeOf(long offset) {
+    try {
+      long time = partition.log().logTimeAt(offset);
+      return time < 0 ? partition.logTime() : time;
+    } catch (IOException e) {
+      throw failure(offset, e);
+    }
+  }
+
+  /**
+   * Returns the first offset that a rebuild of the index needs. With deduplication, that is one
+   * window before the first unfinished record.
+   */
+  long indexStart(QueueSettings settings, long startOffset, long firstUnfinished, long now) {
+    if (settings.getDedupWindowMillis() == 0) {
+      return firstUnfinished;
+    }
+    long newest = firstUnfinished < partition.highWatermark() ? timeOf(firstUnfinished) : now;
+    long since = newest - DedupWindow.logTimeSpan(settings);
+    long low = Math.max(startOffset, partition.logStartOffset());
+    long high = firstUnfinished;
+    while (low < high) {
+      long middle = (low + high) >>> 1;
+      if (timeOf(middle) < since) {
+        low = middle + 1;
+      } else {
+        high = middle;
+      }
+    }
+    return high;
+  }
+
+  private IndexedBatch batchAt(long offset) {
+    var floor = cached.floorEntry(offset);
+    boolean hit = floor != null && offset < floor.getValue().header().nextOffset();
+    IndexedBatch batch = hit ? floor.getValue() : load(offset);
+    cache.touch(batch, this);
+    return batch;
+  }
+
+  private IndexedBatch load(long offset) {
+    try {
+      ByteBuffer batch = partition.log().readAtOffset(offset);
+      if (batch == null) {
+        throw new IOException("it is not in the local log");
+      }
+      return new IndexedBatch(batch);
+    } catch (IOException | InvalidBatchException | MillraceException e) {
+      throw failure(offset, e);
+    }
+  }
+
+  private RecordView decode(IndexedBatch batch, long offset, boolean withValue) {
+    try {
+      return batch.record(offset, withValue);
+    } catch (InvalidBatchException e) {
+      throw failure(offset, e);
+    }
+  }
+
+  private UncheckedIOException failure(long offset, Exception cause) {
+    return new UncheckedIOException(
+        new IOException(partition.readFailed(offset, cause).message(), cause));
+  }
+}

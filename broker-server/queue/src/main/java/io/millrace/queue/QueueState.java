@@ -1,0 +1,198 @@
+package io.millrace.queue;
+
+import io.millrace.protocol.message.QueueTotals;
+import io.millrace.queue.message.Change;
+import io.millrace.queue.message.Delivery;
+import io.millrace.queue.message.Disposition;
+import io.millrace.queue.message.QueueImage;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.TreeMap;
+import java.util.function.LongConsumer;
+import java.util.stream.LongStream;
+
+/**
+ * The replicated state of one queue in one partition. A record is either <em>finished</em>, or has
+ * a {@link Delivery}, or is untouched. Untouched records take no space, however many there are.
+ *
+ * <p>The state depends only on the changes applied to it. Not thread-safe.
+ */
+final class QueueState {
+
+  /** The approximate heap usage of a delivery and its map entry, without strings. */
+  static final int DELIVERY_BYTES = 160;
+
+  private final long id;
+  private final NavigableMap<Long, Delivery> deliveries = new TreeMap<>();
+  private final QueueTotals.Builder totals;
+
+  /** The finished offsets above {@link #firstUnfinished}. */
+  private final OffsetSet finished;
+
+  private long startOffset;
+  private long firstUnfinished;
+  private long deliveryBytes;
+
+  QueueState(long id, long startOffset) {
+    this(
+        QueueImage.newBuilder()
+            .setId(id)
+            .setStartOffset(startOffset)
+            .setFirstUnfinished(startOffset)
+            .build());
+  }
+
+  QueueState(QueueImage image) {
+    id = image.getId();
+    startOffset = image.getStartOffset();
+    firstUnfinished = image.getFirstUnfinished();
+    finished = OffsetSet.of(image.getFinishedList());
+    totals = image.getTotals().toBuilder();
+    image.getDeliveriesList().forEach(this::apply);
+  }
+
+  /** Starts a change for ascending offsets, which it stores as ranges. */
+  static Change.Builder change(List<Long> offsets) {
+    Change.Builder change = Change.newBuilder();
+    for (long offset : offsets) {
+      int last = change.getOffsetsCount() - 1;
+      if (last > 0 && change.getOffsets(last) == offset) {
+        change.setOffsets(last, offset + 1);
+      } else {
+        change.addOffsets(offset).addOffsets(offset + 1);
+      }
+    }
+    return change;
+  }
+
+  void apply(Change change) {
+    switch (change.getEffectCase()) {
+      case DELIVERY -> forEachOffset(change, offset -> update(offset, change.getDelivery()));
+      case FINISHED -> forEachOffset(change, offset -> finish(offset, change.getFinished()));
+      case TRUNCATED -> truncate(change.getOffsets(0), change.getTruncated());
+      default -> throw new IllegalStateException("unknown queue change; upgrade this broker");
+    }
+    if (finished.contains(firstUnfinished)) {
+      firstUnfinished = finished.nextAbsent(firstUnfinished);
+      finished.removeBelow(firstUnfinished);
+    }
+  }
+
+  private static void forEachOffset(Change change, LongConsumer action) {
+    for (int i = 0; i < change.getOffsetsCount(); i += 2) {
+      LongStream.range(change.getOffsets(i), change.getOffsets(i + 1)).forEach(action);
+    }
+  }
+
+  private void update(long offset, Delivery delivery) {
+    Delivery previous = deliveries.put(offset, delivery);
+    deliveryBytes += bytes(delivery) - bytes(previous);
+    if (previous != null && delivery.getAttempts() > Math.max(1, previous.getAttempts())) {
+      totals.setRedelivered(totals.getRedelivered() + 1);
+    }
+  }
+
+  private void finish(long offset, Disposition disposition) {
+    deliveryBytes -= bytes(deliveries.remove(offset));
+    finished.add(offset);
+    count(disposition, 1);
+  }
+
+  private void truncate(long end, Disposition disposition) {
+    count(disposition, end - firstUnfinished - finished.removeBelow(end));
+    deliveries.headMap(end).values().forEach(delivery -> deliveryBytes -= bytes(delivery));
+    deliveries.headMap(end).clear();
+    startOffset = end;
+    firstUnfinished = end;
+  }
+
+  private void count(Disposition disposition, long records) {
+    switch (disposition) {
+      case ACKED -> totals.setAcked(totals.getAcked() + records);
+      case DEAD_LETTERED -> totals.setDeadLettered(totals.getDeadLettered() + records);
+      case EXPIRED -> totals.setExpired(totals.getExpired() + records);
+      case FILTERED -> totals.setFiltered(totals.getFiltered() + records);
+      case DUPLICATE -> totals.setDuplicates(totals.getDuplicates() + records);
+      case PURGED -> totals.setPurged(totals.getPurged() + records);
+      case LOST -> totals.setLost(totals.getLost() + records);
+      default -> throw new IllegalStateException("unknown disposition; upgrade this broker");
+    }
+  }
+
+  private static long bytes(Delivery delivery) {
+    return delivery == null ? 0 : DELIVERY_BYTES + delivery.getSerializedSize();
+  }
+
+  /** Returns the offset at which the queue was created or last truncated. */
+  long startOffset() {
+    return startOffset;
+  }
+
+  long firstUnfinished() {
+    return firstUnfinished;
+  }
+
+  long nextUnfinished(long from) {
+    return finished.nextAbsent(Math.max(from, firstUnfinished));
+  }
+
+  boolean isFinished(long offset) {
+    return offset < firstUnfinished || finished.contains(offset);
+  }
+
+  /** Counts the unfinished records from an offset up to the high watermark. */
+  long countUnfinished(long from, long highWatermark) {
+    return highWatermark - Math.max(from, firstUnfinished) - finished.countFrom(from);
+  }
+
+  /** Returns null if the record is finished or untouched. */
+  Delivery delivery(long offset) {
+    return deliveries.get(offset);
+  }
+
+  NavigableMap<Long, Delivery> deliveries() {
+    return Collections.unmodifiableNavigableMap(deliveries);
+  }
+
+  /** Groups offsets by their delivery, so that each group needs only one change. */
+  Map<Delivery, List<Long>> groupByDelivery(Collection<Long> offsets) {
+    Map<Delivery, List<Long>> groups = new LinkedHashMap<>();
+    for (Long offset : offsets) {
+      Delivery delivery = deliveries.getOrDefault(offset, Delivery.getDefaultInstance());
+      groups.computeIfAbsent(delivery, key -> new ArrayList<>()).add(offset);
+    }
+    return groups;
+  }
+
+  /** Returns the approximate heap usage of the deliveries. */
+  long deliveryBytes() {
+    return deliveryBytes;
+  }
+
+  /** Compresses the finished offsets and returns their approximate heap usage. */
+  long compressFinished() {
+    return finished.compress();
+  }
+
+  QueueTotals totals() {
+    return totals.build();
+  }
+
+  QueueImage toImage() {
+    QueueImage.Builder image =
+        QueueImage.newBuilder()
+            .setId(id)
+            .setStartOffset(startOffset)
+            .setFirstUnfinished(firstUnfinished)
+            .addAllFinished(finished.toImage())
+            .setTotals(totals);
+    groupByDelivery(deliveries.keySet())
+        .forEach((delivery, offsets) -> image.addDeliveries(change(offsets).setDelivery(delivery)));
+    return image.build();
+  }
+}

@@ -1,0 +1,405 @@
+package io.millrace.queue;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.millrace.common.ErrorCode;
+import io.millrace.common.Header;
+import io.millrace.common.QueueHeaders;
+import io.millrace.protocol.batch.RecordView;
+import io.millrace.protocol.message.OffsetRange;
+import io.millrace.protocol.message.QueueFilter;
+import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.QueuePriority;
+import io.millrace.protocol.message.QueueRecordState;
+import io.millrace.protocol.message.QueueSettings;
+import io.millrace.protocol.message.SettleAction;
+import io.millrace.protocol.message.Settlement;
+import io.millrace.queue.QueueModel.Job;
+import io.millrace.queue.message.Disposition;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.stream.LongStream;
+import java.util.stream.Stream;
+import net.jqwik.api.Example;
+import net.jqwik.api.ForAll;
+import net.jqwik.api.Property;
+import net.jqwik.api.lifecycle.AfterProperty;
+import net.jqwik.api.lifecycle.BeforeProperty;
+
+/** Compares the engine with {@link QueueModel}, using a real RocksDB index. */
+class QueueEngineTest {
+
+  private static final long LEASE_MILLIS = 5000;
+
+  private final List<QueueRecord> log = new ArrayList<>();
+  private Path directory;
+  private IndexStore store;
+  private Random random = new Random(1);
+  private QueueInfo queue;
+  private QueueModel model;
+  private QueueState leader;
+  private QueueState follower;
+  private QueueEngine engine;
+  private long lastLease;
+
+  @BeforeProperty
+  void openStore() throws IOException {
+    directory = Files.createTempDirectory("queue");
+    store = new IndexStore(directory.resolve("index"), 48 << 20);
+  }
+
+  @AfterProperty
+  void deleteStore() throws IOException {
+    store.close();
+    deleteTree(directory);
+  }
+
+  private static void deleteTree(Path root) throws IOException {
+    try (Stream<Path> paths = Files.walk(root)) {
+      for (Path path : paths.sorted(Comparator.reverseOrder()).toList()) {
+        Files.delete(path);
+      }
+    }
+  }
+
+  @Property(tries = 150)
+  void matchesTheModelWhenTheIndexIsDroppedAtRandom(@ForAll long seed) {
+    random = new Random(seed);
+    boolean ordered = random.nextInt(3) > 0;
+    start(
+        QueueSettings.newBuilder()
+            .setMaxAttempts(1 + random.nextInt(4))
+            .setOrdered(ordered)
+            .setBlockKeyOnFailure(ordered && random.nextBoolean())
+            .setDeadLetterExpired(random.nextBoolean())
+            .setDedupWindowMillis(random.nextInt(3) * 20_000L)
+            .addFilters(QueueFilter.newBuilder().setHeader("type").addPatterns("order.*")));
+    for (int step = 0; step < 200; step++) {
+      switch (random.nextInt(16)) {
+        case 0, 1, 2, 3 -> produce();
+        case 4, 5, 6 -> leaseAndCheck();
+        case 7, 8, 9, 10 -> settleAny();
+        case 11, 12 -> model.now += random.nextInt(8000);
+        case 13 -> copyDeadLetters();
+        case 14 -> intervene();
+        default -> failOverAndWorkOnAPartialIndex();
+      }
+      catchUp();
+      model.runTimers();
+      compare();
+    }
+    assertThat(follower.toImage()).isEqualTo(leader.toImage());
+  }
+
+  private void produce() {
+    Job job = new Job();
+    job.offset = log.size();
+    job.appendedAt = model.now;
+    job.key = random.nextInt(5) == 0 ? null : "key" + random.nextInt(4);
+    job.messageId = "id" + random.nextInt(40);
+    job.matches = random.nextInt(8) > 0;
+    job.until = random.nextInt(4) == 0 ? model.now + random.nextInt(10_000) : 0;
+    job.expiresAt = random.nextInt(4) == 0 ? model.now + random.nextInt(20_000) : Long.MAX_VALUE;
+    model.add(job);
+    append(
+        job.key,
+        Map.of(
+            "type",
+            job.matches ? "order.paid" : "user.paid",
+            QueueHeaders.MESSAGE_ID,
+            job.messageId,
+            QueueHeaders.DELIVER_AT,
+            job.until,
+            QueueHeaders.EXPIRES_AT,
+            job.expiresAt,
+            QueueHeaders.PRIORITY,
+            QueueRecord.PRIORITIES.get(random.nextInt(3))));
+  }
+
+  private void leaseAndCheck() {
+    for (long offset : lease(1 + random.nextInt(4))) {
+      Job job = model.jobs.get((int) offset);
+      assertThat(model.stateOf(job)).isEqualTo(QueueRecordState.RECORD_READY);
+      job.lease = lastLease;
+      job.attempts++;
+      job.until = model.now + LEASE_MILLIS;
+    }
+  }
+
+  private void settleAny() {
+    List<Job> leased = model.inState(QueueRecordState.RECORD_IN_FLIGHT);
+    if (!leased.isEmpty()) {
+      Job job = leased.get(random.nextInt(leased.size()));
+      SettleAction action = SettleAction.forNumber(Math.max(1, random.nextInt(8)));
+      Settlement valid =
+          settlement(action, job.offset)
+              .setLease(job.lease)
+              .setMillis(random.nextInt(3) * 2000L)
+              .build();
+      assertLeaseLost(valid.toBuilder().setLease(job.lease - 1));
+      engine.settle(valid);
+      model.settle(job, action, valid.getMillis());
+    }
+  }
+
+  private void copyDeadLetters() {
+    engine.deadLettered(engine.pendingDeadLetters());
+    model.inState(QueueRecordState.RECORD_DEAD).stream()
+        .filter(job -> job.dead)
+        .forEach(job -> job.finished = Disposition.DEAD_LETTERED);
+  }
+
+  private void intervene() {
+    if (random.nextInt(20) == 0) {
+      engine.truncate(log.size(), Disposition.PURGED);
+      model.purge();
+    }
+    for (Job job : model.inState(QueueRecordState.RECORD_DEAD)) {
+      if (job.blocking) {
+        job.blocking = false;
+        job.dead = random.nextBoolean();
+        job.attempts = job.dead ? job.attempts : 0;
+        job.until = 0;
+        job.excused = 0;
+        engine.resolve(job.offset, job.dead);
+      }
+    }
+  }
+
+  private void failOverAndWorkOnAPartialIndex() {
+    failOver();
+    int from = (int) engine.nextOffsetToIndex();
+    engine.index(log.subList(from, random.nextInt(from, log.size() + 1)));
+    engine.advance(model.now);
+    leaseAndCheck();
+    settleAny();
+  }
+
+  private void compare() {
+    for (Job job : model.jobs) {
+      var info = engine.describe(job.offset);
+      assertThat(info.getState()).as("offset %s", job.offset).isEqualTo(model.stateOf(job));
+      assertThat(info.getAttempts()).isEqualTo(job.finished == null ? job.attempts : 0);
+    }
+    var stats = engine.stats(log.size());
+    assertThat(stats.getReady()).isEqualTo(model.inState(QueueRecordState.RECORD_READY).size());
+    assertThat(stats.getDelayed()).isEqualTo(model.inState(QueueRecordState.RECORD_DELAYED).size());
+    assertThat(stats.getBlocked()).isEqualTo(model.inState(QueueRecordState.RECORD_BLOCKED).size());
+    assertThat(peek(1).isEmpty()).isEqualTo(stats.getReady() == 0);
+    assertThat(follower.totals().getAcked()).isEqualTo(model.count(Disposition.ACKED));
+    assertThat(follower.totals().getExpired()).isEqualTo(model.count(Disposition.EXPIRED));
+    assertThat(follower.totals().getPurged()).isEqualTo(model.count(Disposition.PURGED));
+  }
+
+  @Example
+  void manyDelayedRecordsBecomeReadyExactlyWhenDue() {
+    start(QueueSettings.newBuilder());
+    long[] times = random.longs(40_000, model.now, model.now + 100_000).toArray();
+    for (long time : times) {
+      append(null, Map.of(QueueHeaders.DELIVER_AT, time));
+      if (random.nextInt(1000) == 0) {
+        catchUp();
+      }
+    }
+    for (long step = 1; step < 200_000; step *= 3) {
+      model.now += step;
+      catchUp();
+      assertThat(peek(times.length))
+          .isEqualTo(
+              LongStream.range(0, times.length)
+                  .filter(i -> times[(int) i] <= model.now)
+                  .boxed()
+                  .toList());
+    }
+  }
+
+  @Example
+  void backoffDoublesUpToItsLimit() {
+    start(
+        QueueSettings.newBuilder()
+            .setMaxAttempts(9)
+            .setInitialBackoffMillis(1000)
+            .setMaxBackoffMillis(5000));
+    append(null, Map.of());
+    for (long expected : List.of(1000L, 2000L, 4000L, 5000L, 5000L)) {
+      catchUp();
+      assertThat(lease(1)).containsExactly(0L);
+      engine.settle(settlement(SettleAction.SETTLE_RETRY, 0).build());
+      assertThat(engine.nextTimer() - model.now).isBetween(expected * 8 / 10, expected * 12 / 10);
+      model.now = engine.nextTimer();
+    }
+    assertThat(follower.totals().getRedelivered()).isEqualTo(4);
+  }
+
+  @Example
+  void expiredLeasesAreExcusedUntilARecordHasRunAlone() {
+    start(QueueSettings.newBuilder().setMaxAttempts(1));
+    append(null, Map.of());
+    append(null, Map.of());
+    for (int crashes = 0; crashes < 2; crashes++) {
+      catchUp();
+      assertThat(engine.isSuspect(0)).isFalse();
+      assertThat(lease(2)).containsExactly(0L, 1L);
+      model.now += LEASE_MILLIS;
+    }
+    catchUp();
+    assertThat(engine.isSuspect(0)).isTrue();
+    assertThat(lease(2)).containsExactly(0L);
+    engine.settle(settlement(SettleAction.SETTLE_ISOLATE, 0).build());
+    assertThat(lease(2)).containsExactly(1L);
+    failOver();
+    model.now += LEASE_MILLIS;
+    catchUp();
+    assertThat(engine.pendingDeadLetters()).containsExactly(0L);
+    assertThat(lease(2)).containsExactly(1L);
+  }
+
+  @Example
+  void recordThatIsNeverIsolatedIsDeadLetteredInTheEnd() {
+    start(QueueSettings.newBuilder().setMaxAttempts(5));
+    append(null, Map.of());
+    int deliveries = 0;
+    for (catchUp(); !lease(1).isEmpty() && deliveries < 100; catchUp()) {
+      deliveries++;
+      model.now += LEASE_MILLIS;
+    }
+    assertThat(deliveries).isEqualTo(21);
+    assertThat(engine.pendingDeadLetters()).containsExactly(0L);
+  }
+
+  @Example
+  void repeatedAckSucceedsButLateAckFails() {
+    start(QueueSettings.newBuilder().setMaxAttempts(5));
+    append(null, Map.of());
+    append(null, Map.of());
+    for (int timeouts = 0; timeouts < 2; timeouts++) {
+      catchUp();
+      assertThat(lease(2)).hasSize(2);
+      model.now += LEASE_MILLIS;
+    }
+    catchUp();
+    assertThat(lease(2)).as("a record is leased alone after two timeouts").hasSize(1);
+    var ack = settlement(SettleAction.SETTLE_ACK, 0);
+    engine.settle(ack.build());
+    engine.settle(ack.build());
+    assertLeaseLost(ack.setLease(lastLease - 1));
+    assertThat(follower.totals().getAcked()).isEqualTo(1);
+  }
+
+  @Example
+  void memoryLimitPausesOnlyFirstDeliveries() {
+    start(QueueSettings.newBuilder());
+    engine.setMaxDeliveryBytes(1);
+    append(null, Map.of());
+    append(null, Map.of());
+    catchUp();
+    lease(1);
+    engine.settle(settlement(SettleAction.SETTLE_RELEASE, 0).build());
+    assertThat(lease(2)).containsExactly(0L);
+    engine.settle(settlement(SettleAction.SETTLE_ACK, 0).build());
+    assertThat(lease(2)).containsExactly(1L);
+  }
+
+  @Example
+  void invalidHeadersAreDeadLetteredAndTheQueueTtlStartsWhenDue() {
+    start(QueueSettings.newBuilder().setTtlMillis(3000));
+    append(null, Map.of(QueueHeaders.PRIORITY, "urgent"));
+    append(null, Map.of(QueueHeaders.DELIVER_AT, Long.MAX_VALUE));
+    append(null, Map.of(QueueHeaders.EXPIRES_AT, "soon"));
+    append(null, Map.of());
+    append(null, Map.of(QueueHeaders.DELIVER_AT, model.now + 4000));
+    model.now += 4000;
+    catchUp();
+    assertThat(engine.pendingDeadLetters()).containsExactly(0L, 1L, 2L);
+    assertThat(lease(5)).containsExactly(4L);
+  }
+
+  @Example
+  void storeFailsLoudlyAndStartsOverWhenItsFilesAreDeleted() throws IOException {
+    IndexStore.Table bystander = store.newTable();
+    bystander.put(new long[] {1}, 1);
+    deleteTree(directory.resolve("index"));
+    IndexStore.Table table = store.newTable();
+    assertThatThrownBy(
+            () ->
+                LongStream.range(0, 1000)
+                    .forEach(i -> table.put(new long[] {i}, new long[1 << 15])))
+        .isInstanceOf(UncheckedIOException.class);
+    IndexStore.Table fresh = store.newTable();
+    fresh.put(new long[] {1}, 2);
+    assertThat(fresh.get(1)).containsExactly(2);
+    assertThatThrownBy(() -> bystander.get(1)).isInstanceOf(UncheckedIOException.class);
+  }
+
+  private void start(QueueSettings.Builder settings) {
+    queue = QueueInfo.newBuilder().setName("jobs").setSettings(settings).build();
+    model = new QueueModel(queue.getSettings());
+    log.clear();
+    follower = new QueueState(1, 0);
+    failOver();
+  }
+
+  /** Starts a new engine from nothing but the replicated state. */
+  private void failOver() {
+    if (engine != null) {
+      engine.close();
+    }
+    leader = new QueueState(follower.toImage());
+    engine = new QueueEngine(queue, leader, store, leader.startOffset(), random, follower::apply);
+    engine.advance(model.now);
+  }
+
+  private void catchUp() {
+    engine.index(log.subList((int) engine.nextOffsetToIndex(), log.size()));
+    do {
+      engine.advance(model.now);
+    } while (engine.nextTimer() <= model.now);
+  }
+
+  private void append(String key, Map<String, ?> headers) {
+    List<Header> encoded = new ArrayList<>();
+    headers.forEach(
+        (name, value) -> encoded.add(new Header(name, value.toString().getBytes(UTF_8))));
+    log.add(
+        new QueueRecord(
+            new RecordView(log.size(), 0, key == null ? null : key.getBytes(UTF_8), null, encoded),
+            model.now));
+  }
+
+  private List<Long> peek(int maxCount) {
+    return Stream.of(
+            QueuePriority.PRIORITY_HIGH, QueuePriority.PRIORITY_NORMAL, QueuePriority.PRIORITY_LOW)
+        .map(priority -> engine.peek(priority, maxCount, log.size()))
+        .filter(offsets -> !offsets.isEmpty())
+        .findFirst()
+        .orElse(List.of());
+  }
+
+  private List<Long> lease(int maxCount) {
+    List<Long> offsets = peek(maxCount);
+    assertThat(offsets).hasSizeLessThanOrEqualTo(maxCount);
+    engine.lease(offsets, ++lastLease, "worker", LEASE_MILLIS);
+    return offsets;
+  }
+
+  private Settlement.Builder settlement(SettleAction action, long offset) {
+    return Settlement.newBuilder()
+        .setLease(lastLease)
+        .setAction(action)
+        .addOffsets(OffsetRange.newBuilder().setFirst(offset).setEnd(offset + 1));
+  }
+
+  private void assertLeaseLost(Settlement.Builder settlement) {
+    assertThatThrownBy(() -> engine.settle(settlement.build()))
+        .hasFieldOrPropertyWithValue("code", ErrorCode.LEASE_LOST);
+  }
+}
