@@ -161,7 +161,7 @@ final class PeerRpcClient implements RpcClient {
           .heartbeatsTo(brokerId)
           .send(
               (AppendEntriesRequest) request,
-              observed(brokerId, callback),
+              observed(brokerId, (AppendEntriesRequest) request, callback),
               Math.max(timeoutMs, MIN_HEARTBEAT_TIMEOUT_MILLIS));
       return;
     }
@@ -184,13 +184,17 @@ final class PeerRpcClient implements RpcClient {
         new CallbackAdapter(callback));
   }
 
-  private InvokeCallback observed(int brokerId, InvokeCallback callback) {
+  private InvokeCallback observed(
+      int brokerId, AppendEntriesRequest heartbeat, InvokeCallback callback) {
     return new OnSharedPool(
         (response, error) -> {
           if (response != null) {
             group.heartbeatResponses.received(brokerId, response instanceof AppendEntriesResponse);
           }
           callback.complete(response, error);
+          if (response instanceof AppendEntriesResponse) {
+            ForgottenReplicators.resumeIfStalled(replicators, PeerIds.parse(heartbeat.getPeerId()));
+          }
         },
         callback.executor());
   }

@@ -2,25 +2,66 @@ package com.alipay.sofa.jraft.core;
 
 import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.entity.PeerId;
+import com.alipay.sofa.jraft.util.ThreadId;
+import com.alipay.sofa.jraft.util.Utils;
 
 /**
- * Restarts replicators that JRaft has lost track of.
- *
- * <p>JRaft retries the replicators that failed to start, but clears that list when it begins a
- * leadership transfer. If the transfer fails, those followers receive nothing until the next
- * election. The list is accessible only from this package.
+ * Restarts replication to a follower after JRaft has lost track of it. A replicator is the object
+ * with which a leader sends entries to one follower. Its state is accessible only from this
+ * package.
  */
 public final class ForgottenReplicators {
 
   private ForgottenReplicators() {}
 
-  /** Starts the member's replicator if it is missing on the leader. Takes the node's lock. */
+  /**
+   * Starts the member's replicator if it is missing on the leader. Takes the node's lock.
+   *
+   * <p>JRaft retries the replicators that failed to start, but clears that list when it begins a
+   * leadership transfer. If the transfer fails, those followers would receive nothing until the
+   * next election.
+   */
   public static void start(ReplicatorGroup group, PeerId member, boolean learner) {
     if (!group.contains(member)) {
       ((ReplicatorGroupImpl) group)
           .getFailureReplicators()
           .putIfAbsent(member, learner ? ReplicatorType.Learner : ReplicatorType.Follower);
       group.checkReplicator(member, true);
+    }
+  }
+
+  /**
+   * Schedules a probe if the member's replicator waits for a response, but has no request in
+   * flight. Call it whenever the member responds to a heartbeat. May take the replicator's lock.
+   *
+   * <p>JRaft gets into that state if the leader truncates its log while a probe is in flight:
+   *
+   * <pre>
+   * probe after entry 100    -&gt;
+   * truncate the log up to entry 120
+   * InstallSnapshot          -&gt;
+   *                          &lt;-    probe rejected: the follower's log ends at entry 90
+   * forget all requests in flight, and probe again
+   * entry 90 is gone, but a snapshot "is being installed" already, so send nothing
+   *                          &lt;-    the response to InstallSnapshot, which is ignored as forgotten
+   * </pre>
+   *
+   * <p>Heartbeats keep succeeding, so the follower would get no entry until the next election.
+   */
+  public static void resumeIfStalled(ReplicatorGroup group, PeerId member) {
+    ThreadId id = group.getReplicator(member);
+    if (id == null || ((Replicator) id.getData()).getState() == Replicator.State.Replicate) {
+      return;
+    }
+    Replicator replicator = (Replicator) id.lock();
+    if (replicator == null) {
+      return; // It has been stopped.
+    }
+    if (replicator.getInflights().isEmpty()) {
+      replicator.setState(Replicator.State.Probe);
+      replicator.block(Utils.nowMs(), 0); // Unlocks, and keeps a probe that is scheduled already.
+    } else {
+      id.unlock();
     }
   }
 }
