@@ -1,8 +1,11 @@
 package io.millrace.broker;
 
+import io.millrace.broker.admin.AdminApis;
+import io.millrace.broker.admin.NetworkFaultsHandler;
+import io.millrace.broker.admin.ReassignmentApis;
 import io.millrace.broker.admin.ReplicaAdmin;
+import io.millrace.broker.admin.ReplicaApis;
 import io.millrace.broker.admin.StatusReport;
-import io.millrace.broker.api.AdminApis;
 import io.millrace.broker.api.DecompressionQueue;
 import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.api.DeleteRecordsHandler;
@@ -11,10 +14,8 @@ import io.millrace.broker.api.GroupApis;
 import io.millrace.broker.api.HandshakeApis;
 import io.millrace.broker.api.ListOffsetsHandler;
 import io.millrace.broker.api.MetadataApis;
-import io.millrace.broker.api.NetworkFaultsHandler;
 import io.millrace.broker.api.PeerApis;
 import io.millrace.broker.api.ProduceHandler;
-import io.millrace.broker.api.ReplicaApis;
 import io.millrace.broker.api.RequestLimits;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.MetadataService;
@@ -23,7 +24,6 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
-import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.net.NettyServer;
 import io.millrace.broker.net.NetworkConfig;
@@ -34,6 +34,7 @@ import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BarrierProgressRequest;
 import java.net.InetAddress;
+import java.util.Map;
 import org.slf4j.LoggerFactory;
 
 /** Wires the request handlers and the server that calls them. */
@@ -142,6 +143,7 @@ final class ApiLayer {
   }
 
   private void addAdminRoutes() {
+    new ReassignmentApis(cluster.metadata).register(routes);
     NetworkFaults faults = raft.network.faults();
     boolean faultsAllowed = context.config.get(BrokerConfig.FAULTS_ALLOWED);
     routes.add(
@@ -182,14 +184,14 @@ final class ApiLayer {
         || config.get(BrokerConfig.AUTH_ALLOW_ANONYMOUS_REMOTE)) {
       return;
     }
-    for (ConfigKey<HostPort> key : BrokerConfig.LISTENERS) {
+    for (Map.Entry<String, HostPort> listener : config.listeners().entrySet()) {
       // An unresolvable host is null here, and fails when it is bound.
-      InetAddress address = config.get(key) == null ? null : config.get(key).resolve().getAddress();
+      InetAddress address = listener.getValue().resolve().getAddress();
       if (address != null && !address.isLoopbackAddress()) {
         throw new ConfigException(
-            key.name()
+            listener.getKey()
                 + " = "
-                + config.get(key)
+                + listener.getValue()
                 + " would let other machines read and delete all data. Set auth.enabled=true, bind"
                 + " to 127.0.0.1, or accept the risk with auth.allow.anonymous.remote=true");
       }

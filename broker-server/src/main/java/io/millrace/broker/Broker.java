@@ -65,6 +65,7 @@ public final class Broker implements AutoCloseable {
   private final MonitorLayer monitor;
   final Extensions extensions;
   final Map<ConfigKey<HostPort>, InetSocketAddress> listenerAddresses = new ConcurrentHashMap<>();
+  volatile HostPort kafkaAddress;
   private volatile InetSocketAddress advertised;
   private volatile boolean stopped;
 
@@ -129,8 +130,7 @@ public final class Broker implements AutoCloseable {
       extension.install(services);
     }
     FatalErrorHandler handler = context.executors.fatalErrorHandler();
-    raft.metadataGroup.addListener(
-        () -> extensions.checkMetadata(raft.metadataGroup.state(), handler));
+    raft.metadataGroup.onUnknownField(field -> extensions.unknownMetadataField(field, handler));
     HostPort configured = context.config.get(BrokerConfig.ADVERTISED);
     advertised = configured.resolve();
     InetSocketAddress bound = api.server.start(context.config.get(BrokerConfig.LISTEN).resolve());
@@ -220,11 +220,7 @@ public final class Broker implements AutoCloseable {
 
   /** Returns the address advertised to Kafka clients, or null without a Kafka listener. */
   public HostPort kafkaAddress() {
-    InetSocketAddress bound = address(BrokerConfig.KAFKA_LISTEN);
-    HostPort configured = context.config.get(BrokerConfig.KAFKA_ADVERTISED);
-    return bound != null && configured.port() == 0
-        ? new HostPort(configured.host(), bound.getPort())
-        : configured;
+    return kafkaAddress;
   }
 
   public NetworkFaults faults() {

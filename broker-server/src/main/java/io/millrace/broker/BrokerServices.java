@@ -18,6 +18,7 @@ import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.ServerTls;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.monitor.ClusterEvents;
 import io.millrace.broker.monitor.Readiness;
 import io.millrace.broker.monitor.Sampler;
 import io.millrace.broker.net.NettyServer;
@@ -94,6 +95,16 @@ public final class BrokerServices {
   /** Publishes the address that a module has bound for a setting, whose port may be 0. */
   public void listening(ConfigKey<HostPort> setting, InetSocketAddress bound) {
     broker.listenerAddresses.put(setting, bound);
+  }
+
+  /** Adds an address for Kafka clients to this broker's registration. Call it when starting. */
+  public void advertiseToKafkaClients(HostPort address) {
+    broker.kafkaAddress = address;
+  }
+
+  /** Lets a module report the metadata changes that concern it as {@link #events}. */
+  public void onMetadataChange(ClusterEvents.Reporter reporter) {
+    monitor.events.addReporter(reporter);
   }
 
   public BrokerConfig config() {

@@ -2,7 +2,9 @@ package io.millrace.broker;
 
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.ConfigKey;
 import java.io.IOException;
+import java.util.List;
 import java.util.Optional;
 
 /**
@@ -13,7 +15,7 @@ import java.util.Optional;
  * enabled, the broker calls it in this order, from one thread at a time:
  *
  * <pre>
- * install   add request handlers and partition state
+ * install   add request handlers, metadata and partition state
  *           the broker opens its port and its replicas
  * start     open ports and start tasks
  * stop      stop taking requests
@@ -28,7 +30,20 @@ public interface Extension {
   /** Returns the module's artifact id, such as {@code millrace-queue}. */
   String name();
 
-  /** Returns whether a broker with this configuration uses the module. */
+  /**
+   * Returns the module's broker settings. A key that makes the module bind a port must end in
+   * {@code listen}, so that the broker does not open it to other machines without logins.
+   */
+  default List<ConfigKey<?>> settings() {
+    return List.of();
+  }
+
+  /**
+   * Returns whether a broker with this configuration uses the module.
+   *
+   * @throws io.millrace.broker.config.ConfigException if the module's settings contradict each
+   *     other
+   */
   default boolean isEnabled(BrokerConfig config) {
     return true;
   }

@@ -2,23 +2,46 @@ package io.millrace.broker;
 
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
-import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.config.ConfigKey;
+import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.ServiceLoader;
+import java.util.stream.Stream;
 
 /**
  * The modules of one broker. A broker does not run without a module that its settings or its data
  * need. Without millrace-auth it would serve everyone, and without millrace-queue its retention
  * would delete jobs that are not finished.
  */
-record Extensions(List<Extension> all) {
+public final class Extensions {
 
   static final String QUEUE = "millrace-queue";
   private static final String AUTH = "millrace-auth";
+
+  /** Each module has ten field numbers in the metadata; see {@code MetadataPart}. */
+  private static final Map<Integer, String> MODULE_BY_FIRST_FIELD = Map.of(30, QUEUE, 40, AUTH);
+
+  private final List<Extension> all;
+
+  private Extensions(List<Extension> all) {
+    this.all = all;
+  }
+
+  /** Returns the settings of all modules on the class path, for {@link BrokerConfig#load}. */
+  public static List<ConfigKey<?>> settings() {
+    return onClassPath().flatMap(extension -> extension.settings().stream()).toList();
+  }
+
+  /** Sorts them, so that nothing depends on the order of the class path. */
+  private static Stream<Extension> onClassPath() {
+    return ServiceLoader.load(Extension.class, Extension.class.getClassLoader()).stream()
+        .map(ServiceLoader.Provider::get)
+        .sorted(Comparator.comparing(Extension::name));
+  }
 
   /**
    * Returns the enabled modules on the class path.
@@ -26,47 +49,28 @@ record Extensions(List<Extension> all) {
    * @throws ConfigException if a setting needs another one
    */
   static Extensions load(BrokerConfig config) {
-    var loaded =
-        new Extensions(
-            ServiceLoader.load(Extension.class, Extension.class.getClassLoader()).stream()
-                .map(ServiceLoader.Provider::get)
-                .filter(extension -> extension.isEnabled(config))
-                .toList());
-    if (config.get(BrokerConfig.AUTH_ENABLED)) {
-      loaded.requireIfSet(config, BrokerConfig.AUTH_ENABLED, AUTH);
+    var loaded = new Extensions(onClassPath().filter(each -> each.isEnabled(config)).toList());
+    if (config.get(BrokerConfig.AUTH_ENABLED)
+        && loaded.all.stream().noneMatch(each -> each.name().equals(AUTH))) {
+      throw new ConfigException(BrokerConfig.describeMissingModule("auth.enabled is set", AUTH));
     }
-    loaded.requireIfSet(config, BrokerConfig.HTTP_LISTEN, "millrace-http");
-    loaded.requireIfSet(config, BrokerConfig.KAFKA_LISTEN, "millrace-kafka");
-    loaded.requireIfSet(config, BrokerConfig.HTTP_LISTEN, AUTH);
-    loaded.requireIfSet(config, BrokerConfig.KAFKA_LISTEN, AUTH);
-    loaded.requireIfSet(config, BrokerConfig.QUEUE_MEMORY_BYTES, QUEUE);
-    loaded.requireIfSet(config, BrokerConfig.QUEUE_INDEX_MEMORY_BYTES, QUEUE);
     return loaded;
   }
 
-  private void requireIfSet(BrokerConfig config, ConfigKey<?> setting, String module) {
-    if (config.isSet(setting) && !has(module)) {
-      throw new ConfigException(describeMissing(setting.name() + " is set", module));
-    }
+  List<Extension> all() {
+    return all;
   }
 
-  /** Stops the broker if the metadata needs a missing module. It is read after the start. */
-  void checkMetadata(MetadataState state, FatalErrorHandler handler) {
-    if (!state.queues().isEmpty() && !has(QUEUE)) {
-      handler.fatal(describeMissing("The cluster has queues", QUEUE));
+  /**
+   * Stops the broker if a field of the stored metadata belongs to a missing module. Any other field
+   * comes from a newer release, and stops only the metadata replica.
+   */
+  void unknownMetadataField(int field, FatalErrorHandler handler) {
+    String module = MODULE_BY_FIRST_FIELD.get(field - field % 10);
+    if (module != null && all.stream().noneMatch(each -> each.name().equals(module))) {
+      handler.fatal(
+          BrokerConfig.describeMissingModule("The cluster has state of a module", module));
     }
-    if (!state.users().byName().isEmpty() && !has(AUTH)) {
-      handler.fatal(describeMissing("The cluster has users", AUTH));
-    }
-  }
-
-  static String describeMissing(String need, String module) {
-    return "%s, but %s is not on the class path. Add it, or run the broker from the release"
-        .formatted(need, module);
-  }
-
-  private boolean has(String module) {
-    return all.stream().anyMatch(extension -> extension.name().equals(module));
   }
 
   MeterRegistry newMeterRegistry() {

@@ -20,6 +20,7 @@ final class MonitorLayer {
 
   final Readiness readiness;
   final Sampler sampler;
+  final ClusterEvents events;
 
   private final MeterRegistry meters;
 
@@ -36,7 +37,7 @@ final class MonitorLayer {
             cluster.metadata::hasLeaderContact,
             raft.replicas::isDiskHung,
             context.diskSpace);
-    var events =
+    events =
         new ClusterEvents(
             context.self.id(),
             raft.metadataGroup,

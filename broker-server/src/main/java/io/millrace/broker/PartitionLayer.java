@@ -1,5 +1,6 @@
 package io.millrace.broker;
 
+import io.millrace.broker.admin.LocalRaftGroups;
 import io.millrace.broker.cluster.ClusterMetadata;
 import io.millrace.broker.cluster.Reconciler;
 import io.millrace.broker.cluster.controller.ClusterController;
@@ -24,7 +25,6 @@ import io.millrace.broker.partition.PartitionMetrics;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.replica.LeaderTransfers;
 import io.millrace.broker.replica.LocalPartitions;
-import io.millrace.broker.replica.LocalRaftGroups;
 import io.millrace.broker.replica.ReplicaDirectories;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.RetentionManager;
@@ -146,7 +146,7 @@ final class PartitionLayer {
       return extension.apply(partition);
     }
     String reason =
-        Extensions.describeMissing(partition.id() + " has queue state", Extensions.QUEUE);
+        BrokerConfig.describeMissingModule(partition.id() + " has queue state", Extensions.QUEUE);
     return new NoExtension(() -> environment.fatalErrorHandler().fatal(reason));
   }
 

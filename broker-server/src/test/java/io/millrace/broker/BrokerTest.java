@@ -57,7 +57,8 @@ class BrokerTest {
                 Disk.class.getClassLoader(), new Class<?>[] {Disk.class}, handler);
     Properties settings = new Properties();
     settings.putAll(Map.of("broker.id", "1", "listen", "127.0.0.1:0", "data.dir", dir.toString()));
-    return Broker.start(BrokerConfig.of(settings, 256 << 20), disk, fatalError::complete);
+    return Broker.start(
+        BrokerConfig.of(settings, 256 << 20, List.of()), disk, fatalError::complete);
   }
 
   private static RawClient connect(Broker broker) throws IOException {

@@ -1,16 +1,26 @@
 package io.millrace.broker;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
 import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import com.google.protobuf.UnknownFieldSet;
 import io.millrace.broker.api.RequestHandler;
 import io.millrace.broker.api.Routes;
+import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.partition.NoExtension;
+import io.millrace.protocol.batch.ControlBatch;
+import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.frame.ApiKind;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -24,12 +34,13 @@ class ExtensionsTest {
   private static BrokerConfig config(String key, String value) {
     Properties settings = new Properties();
     settings.putAll(Map.of("broker.id", "1", "listen", "127.0.0.1:0", "data.dir", "d", key, value));
-    return BrokerConfig.of(settings, 256 << 20);
+    return BrokerConfig.of(settings, 256 << 20, List.of());
   }
 
   @ParameterizedTest
   @CsvSource({
     "auth.enabled, true, millrace-auth",
+    "auth.max.failed.logins, 3, millrace-auth",
     "http.listen, 127.0.0.1:0, millrace-http",
     "kafka.listen, 127.0.0.1:0, millrace-kafka",
     "queue.memory.bytes, 1MiB, millrace-queue",
@@ -44,6 +55,28 @@ class ExtensionsTest {
   @Test
   void disabledAuthenticationNeedsNoModule() {
     assertThat(Extensions.load(config("auth.enabled", "false")).all()).isEmpty();
+  }
+
+  @ParameterizedTest
+  @CsvSource({"30, millrace-queue", "31, millrace-queue", "40, millrace-auth", "41, millrace-auth"})
+  void metadataOfAMissingModuleIsFatal(int field, String module) {
+    List<String> fatal = new ArrayList<>();
+    var extensions = Extensions.load(config("auth.enabled", "false"));
+    var metadata = new MetadataGroup();
+    metadata.onUnknownField(
+        unknown -> extensions.unknownMetadataField(unknown, new FatalErrorHandler(fatal::add)));
+    UnknownFieldSet stored =
+        UnknownFieldSet.newBuilder()
+            .addField(field, UnknownFieldSet.Field.newBuilder().addVarint(1).build())
+            .build();
+    ByteBuffer entry =
+        ControlBatch.encode(
+            ControlType.METADATA, MetadataCommand.newBuilder().setUnknownFields(stored).build());
+
+    assertThatIllegalArgumentException().isThrownBy(() -> metadata.apply(1, 1, entry, null));
+    assertThatIllegalArgumentException()
+        .isThrownBy(() -> metadata.restore(stored.toByteString(), 1, 1));
+    assertThat(fatal).hasSize(2).allMatch(text -> text.contains(module + " is not on the class"));
   }
 
   @Test

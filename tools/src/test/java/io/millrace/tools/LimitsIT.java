@@ -7,8 +7,8 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.net.RawClient;
-import io.millrace.broker.partition.PartitionId;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Acl;
 import io.millrace.client.admin.Admin;
@@ -310,7 +310,7 @@ class LimitsIT {
   }
 
   private ByteString idOf(int topic) throws Exception {
-    return PartitionId.toBytes(admin.describeTopic(TOPICS.get(topic)).get().id());
+    return Uuids.toBytes(admin.describeTopic(TOPICS.get(topic)).get().id());
   }
 
   private double highestUsage(String budget) throws Exception {

@@ -3,8 +3,8 @@ package io.millrace.tools;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.net.RawClient;
-import io.millrace.broker.partition.PartitionId;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
@@ -128,7 +128,7 @@ class OverloadIT {
             "127.0.0.1", CLUSTER.basePort() + topic.partitions().get(0).leader() - 1);
     var hello = HelloRequest.newBuilder().setMinVersion(1).setMaxVersion(1).build();
     var fetch = FetchRequest.newBuilder().setMaxBytes(8 << 20).setPrefetchRecords(1_000);
-    fetch.addPartitionsBuilder().setTopicId(PartitionId.toBytes(topic.id()));
+    fetch.addPartitionsBuilder().setTopicId(Uuids.toBytes(topic.id()));
     byte[] frame = RawClient.frame(ApiKind.FETCH, 2, fetch.build(), new byte[0]);
     ByteBuffer requests = ByteBuffer.allocate(1_000 * frame.length);
     while (requests.hasRemaining()) {

@@ -1,6 +1,6 @@
 package io.millrace.auth;
 
-import io.millrace.broker.cluster.message.AlterUser;
+import io.millrace.auth.message.AlterUser;
 import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;

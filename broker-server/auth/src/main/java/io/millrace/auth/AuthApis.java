@@ -1,14 +1,14 @@
 package io.millrace.auth;
 
+import io.millrace.auth.message.AlterUser;
+import io.millrace.auth.message.UserImage;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.ClusterMetadata;
 import io.millrace.broker.cluster.Deadlines;
-import io.millrace.broker.cluster.message.AlterUser;
 import io.millrace.broker.cluster.message.MetadataCommand;
-import io.millrace.broker.cluster.message.UserImage;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.peer.PeerClient;
@@ -91,9 +91,7 @@ public record AuthApis(
 
   private static MetadataCommand toCommand(UserChange change) {
     try {
-      return MetadataCommand.newBuilder()
-          .setAlterUser(UserChanges.toCommand(change, AlterUser.Origin.CLIENT))
-          .build();
+      return Users.toCommand(UserChanges.toCommand(change, AlterUser.Origin.CLIENT));
     } catch (IllegalArgumentException e) {
       throw new RequestRejectedException(ErrorCode.INVALID_SETTING, e.getMessage());
     }

@@ -1,10 +1,14 @@
 package io.millrace.auth;
 
+import io.millrace.auth.message.AlterUser;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Extension;
 import io.millrace.broker.cluster.ClusterMetadata;
+import io.millrace.broker.common.EventLog;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.ConfigKey;
 import java.io.IOException;
+import java.util.List;
 import java.util.function.LongSupplier;
 
 /**
@@ -12,6 +16,14 @@ import java.util.function.LongSupplier;
  * it guards nothing, and its {@link Authorizer} allows everything.
  */
 public final class AuthExtension implements Extension {
+
+  static final ConfigKey<Integer> MAX_FAILED_LOGINS =
+      new ConfigKey<>(
+          "auth.max.failed.logins",
+          ConfigKey.integer(1, 1_000_000),
+          config -> 10,
+          "Maximum failed logins per minute for one user from one address, 1 to 1000000. An"
+              + " address gets ten times as many for all users. Default: 10.");
 
   private UserDirectory users;
   private Authorizer authorizer;
@@ -23,7 +35,18 @@ public final class AuthExtension implements Extension {
   }
 
   @Override
+  public List<ConfigKey<?>> settings() {
+    return List.of(MAX_FAILED_LOGINS);
+  }
+
+  @Override
   public void install(BrokerServices broker) throws IOException {
+    broker.metadataGroup().addPart(Users.NONE);
+    broker.onMetadataChange(
+        (command, before, after) ->
+            Users.changeIn(command)
+                .filter(change -> !Users.of(before).equals(Users.of(after)))
+                .ifPresent(change -> report(broker.events(), change)));
     boolean enabled = broker.config().get(BrokerConfig.AUTH_ENABLED);
     LongSupplier clock = broker.scheduler()::nowMillis;
     ClusterMetadata metadata = broker.metadata();
@@ -39,6 +62,15 @@ public final class AuthExtension implements Extension {
       broker.server().requireLogin(authenticator::open);
       broker.metadataGroup().addListener(authenticator::closeRevokedSessions);
     }
+  }
+
+  private static void report(EventLog events, AlterUser command) {
+    events.add(
+        EventLog.Kind.ADMIN,
+        "Changed user %s (%s, origin %s)",
+        command.getChange().getUser(),
+        command.getChange().getChangeCase(),
+        command.getOrigin());
   }
 
   @Override

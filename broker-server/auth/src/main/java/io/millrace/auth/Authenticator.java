@@ -3,10 +3,9 @@ package io.millrace.auth;
 import com.google.protobuf.ByteString;
 import com.ongres.scram.common.ScramFunctions;
 import com.ongres.scram.common.ScramMechanism;
+import io.millrace.auth.message.UserImage;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.RequestRejectedException;
-import io.millrace.broker.cluster.message.UserImage;
-import io.millrace.broker.cluster.metadata.Users;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.auth.Scram;
@@ -39,7 +38,7 @@ public final class Authenticator {
       LongSupplier clockMillis) {
     this.directory = directory;
     this.authorizer = authorizer;
-    limiter = new LoginLimiter(config.get(BrokerConfig.AUTH_MAX_FAILED_LOGINS), clockMillis);
+    limiter = new LoginLimiter(config.get(AuthExtension.MAX_FAILED_LOGINS), clockMillis);
   }
 
   /** Starts the session of a new connection. */

@@ -1,8 +1,7 @@
 package io.millrace.auth;
 
+import io.millrace.auth.message.UserImage;
 import io.millrace.broker.api.RequestRejectedException;
-import io.millrace.broker.cluster.message.UserImage;
-import io.millrace.broker.cluster.metadata.Users;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.EventLog;
 import io.millrace.common.ErrorCode;

@@ -7,9 +7,8 @@ import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Scope;
 import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.cluster.metadata.QueueRules;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
@@ -84,7 +83,7 @@ final class Caller implements Scope {
 
   /** Includes deleted topics, whose replicas stay open for a moment. Empty for an unknown id. */
   String topicName(ByteString topicId) {
-    UUID id = PartitionId.fromBytes(topicId);
+    UUID id = Uuids.orNull(topicId);
     return id == null ? "" : Objects.requireNonNullElse(state.topicName(id), "");
   }
 
@@ -111,7 +110,10 @@ final class Caller implements Scope {
     }
   }
 
-  /** Also returns the queue. Its id, if known, is the metadata index of its creation. */
+  /**
+   * Also returns the queue's name and topic. Its id, if known, is the metadata index of its
+   * creation.
+   */
   QueueInfo requireQueue(
       Permission permission,
       String name,
@@ -121,8 +123,20 @@ final class Caller implements Scope {
     if (state.index() < Math.max(context.getMetadataIndex(), id)) {
       throw new RequestRejectedException(ErrorCode.NOT_READY, "The broker is loading metadata");
     }
-    queue = QueueRules.require(state, name);
+    String topic = state.parts().group(name).orElseThrow(() -> noQueue(name)).topic();
+    queue = QueueInfo.newBuilder().setName(name).setTopic(topic).build();
     return queue;
+  }
+
+  /** The handler cannot report this, because the queue might exist by then and go unchecked. */
+  private RequestRejectedException noQueue(String name) {
+    return state.groups().containsKey(name)
+        ? new RequestRejectedException(
+            ErrorCode.WRONG_GROUP_TYPE,
+            "%s is a consumer group, not a queue; use another name",
+            name)
+        : new RequestRejectedException(
+            ErrorCode.UNKNOWN_QUEUE, "there is no queue %s; see `queue list`", name);
   }
 
   /** Returns the error for one item of a request and logs it, or returns null if it is allowed. */

@@ -15,7 +15,7 @@ import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.metadata.QueueRules;
+import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.AlterTopicRequest;
@@ -196,7 +196,7 @@ public record RequestRules(
     caller.require(GROUP_ADMIN, request.getQueue());
     var queue =
         QueueInfo.newBuilder().setName(request.getQueue()).setTopic(request.getTopic()).build();
-    String deadLetters = QueueRules.deadLetterTopic(queue);
+    String deadLetters = DeadLetterNames.topic(queue.getTopic(), queue.getName());
     if (caller.state.topic(deadLetters) == null) {
       caller.require(TOPIC_ADMIN, deadLetters);
     }
@@ -225,6 +225,6 @@ public record RequestRules(
   /** Even receiving writes to the dead-letter topic, if the consumer lets its leases expire. */
   private static void requireQueueTopics(Caller caller, QueueInfo queue) {
     caller.require(TOPIC_READ, queue.getTopic());
-    caller.require(TOPIC_WRITE, QueueRules.deadLetterTopic(queue));
+    caller.require(TOPIC_WRITE, DeadLetterNames.topic(queue.getTopic(), queue.getName()));
   }
 }

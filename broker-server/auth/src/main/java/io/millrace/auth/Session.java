@@ -1,8 +1,8 @@
 package io.millrace.auth;
 
+import io.millrace.auth.message.UserImage;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.RequestRejectedException;
-import io.millrace.broker.cluster.message.UserImage;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.auth.Scram;

@@ -1,7 +1,7 @@
 package io.millrace.auth;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.cluster.message.AlterUser;
+import io.millrace.auth.message.AlterUser;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.protocol.auth.Scram;
 import io.millrace.protocol.message.AclEntries;

@@ -1,10 +1,8 @@
 package io.millrace.auth;
 
+import io.millrace.auth.message.AlterUser;
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.message.AlterUser;
-import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.MetadataResults;
-import io.millrace.broker.cluster.metadata.Users;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.datadir.DataLayout;
@@ -44,13 +42,13 @@ public final class UserDirectory {
   }
 
   public Users current() {
-    return isLoaded() ? metadata.state().users() : untilLoaded;
+    return isLoaded() ? Users.of(metadata.state()) : untilLoaded;
   }
 
   /** Returns whether {@link #current} is complete. Once true, it stays true. */
   boolean isLoaded() {
     return caughtUp.getAsBoolean()
-        && (pendingAdmin == null || metadata.state().users().isObsolete(pendingAdmin));
+        && (pendingAdmin == null || Users.of(metadata.state()).isObsolete(pendingAdmin));
   }
 
   /** Commits the {@link AdminFile}, if there is one, in the background. */
@@ -58,7 +56,7 @@ public final class UserDirectory {
     if (pendingAdmin == null) {
       return;
     }
-    var command = MetadataCommand.newBuilder().setAlterUser(pendingAdmin).build();
+    var command = Users.toCommand(pendingAdmin);
     FatalErrorHandler.watch(
         metadata
             .submit(command, SUBMIT_MILLIS)

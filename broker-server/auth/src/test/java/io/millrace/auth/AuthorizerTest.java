@@ -2,9 +2,8 @@ package io.millrace.auth;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.message.AlterUser;
-import io.millrace.broker.cluster.message.AlterUser.Origin;
-import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.auth.message.AlterUser;
+import io.millrace.auth.message.AlterUser.Origin;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.EventLog;
 import io.millrace.protocol.message.AclEntries;
@@ -29,9 +28,10 @@ class AuthorizerTest {
 
   private static final List<String> NAMES = List.of("a", "ab", "b");
 
-  private MetadataState state = MetadataState.EMPTY;
+  private MetadataState state = MetadataState.EMPTY.with(Users.NONE);
   private final EventLog events = new EventLog();
-  private final Authorizer authorizer = new Authorizer(true, () -> state.users(), events, () -> 0);
+  private final Authorizer authorizer =
+      new Authorizer(true, () -> Users.of(state), events, () -> 0);
 
   @Provide
   Arbitrary<List<String>> toggles() {
@@ -49,7 +49,7 @@ class AuthorizerTest {
   /** Each step grants an ACL, or revokes it if the user has it. */
   @Property(tries = 200)
   void decisionsMatchAModel(@ForAll("toggles") List<String> toggles) {
-    state = MetadataState.EMPTY;
+    state = MetadataState.EMPTY.with(Users.NONE);
     apply(create("root", Origin.FORMAT));
     apply(create("alice", Origin.CLIENT));
     Principal alice = login("alice");
@@ -98,7 +98,7 @@ class AuthorizerTest {
             UserChange.newBuilder().setUser("alice").setDelete(true).build(), Origin.CLIENT));
     apply(reset);
     apply(create("alice", Origin.FORMAT));
-    assertThat(state.users().byName()).containsOnlyKeys("root");
+    assertThat(Users.of(state).byName()).containsOnlyKeys("root");
 
     apply(create("alice", Origin.RESET));
     assertThat(authorizer.allows(alice, Permission.CLUSTER_ADMIN, "")).isFalse();
@@ -120,15 +120,16 @@ class AuthorizerTest {
 
   /** Passes every state through a checkpoint. */
   private void apply(AlterUser command) {
-    var step =
-        state.apply(state.index() + 1, MetadataCommand.newBuilder().setAlterUser(command).build());
+    var step = state.apply(state.index() + 1, Users.toCommand(command));
     assertThat(step.result().getErrorText()).isEmpty();
-    state = MetadataState.ofImage(step.state().image());
+    state = state.restore(step.state().image());
   }
 
   private Principal login(String name) {
     return new Principal(
-        name, InetAddress.getLoopbackAddress(), state.users().byName().get(name).getLoginVersion());
+        name,
+        InetAddress.getLoopbackAddress(),
+        Users.of(state).byName().get(name).getLoginVersion());
   }
 
   private static AlterUser create(String name, Origin origin) {

@@ -2,7 +2,9 @@ package io.millrace.embedded;
 
 import com.alipay.sofa.jraft.Node;
 import io.millrace.auth.AdminFile;
+import io.millrace.auth.Users;
 import io.millrace.broker.Broker;
+import io.millrace.broker.Extensions;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.broker.datadir.DataDirectory;
@@ -11,6 +13,7 @@ import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.broker.replica.BrokerStorage;
+import io.millrace.http.HttpListener;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
 import java.io.IOException;
@@ -128,7 +131,7 @@ public final class EmbeddedCluster implements AutoCloseable {
 
     /** Serves metrics, health checks and the web console at {@link EmbeddedCluster#httpUrl}. */
     public Builder http() {
-      return setting(BrokerConfig.HTTP_LISTEN.name(), HOST + ":0");
+      return setting(HttpListener.LISTEN.name(), HOST + ":0");
     }
 
     /** Sets a key of {@code broker.properties} on every broker. */
@@ -335,7 +338,7 @@ public final class EmbeddedCluster implements AutoCloseable {
             settings.setProperty(key, value.toString());
           }
         });
-    BrokerConfig config = BrokerConfig.of(settings, HEAP_PER_BROKER);
+    BrokerConfig config = BrokerConfig.of(settings, HEAP_PER_BROKER, Extensions.settings());
     Broker started = Broker.start(config, disk, this::fatal);
     brokers.put(id, started);
     for (Broker broker : brokers.values()) {
@@ -413,7 +416,7 @@ public final class EmbeddedCluster implements AutoCloseable {
    * @throws IllegalStateException if the cluster was built without {@link Builder#http}
    */
   public String httpUrl(int id) {
-    InetSocketAddress address = broker(id).address(BrokerConfig.HTTP_LISTEN);
+    InetSocketAddress address = broker(id).address(HttpListener.LISTEN);
     if (address == null) {
       throw new IllegalStateException("HTTP is disabled; call http() on the builder");
     }
@@ -508,7 +511,7 @@ public final class EmbeddedCluster implements AutoCloseable {
 
   private boolean allHaveUsers() {
     return brokers.values().stream()
-        .noneMatch(b -> b.metadata().state().users().byName().isEmpty());
+        .noneMatch(b -> Users.of(b.metadata().state()).byName().isEmpty());
   }
 
   private boolean allRegistered() {

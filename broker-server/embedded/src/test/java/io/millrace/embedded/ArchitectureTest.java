@@ -24,8 +24,8 @@ class ArchitectureTest {
   /** The broker's layers, from top to bottom. */
   private static final List<String> LAYERS =
       Stream.of(
-              ("net api monitor admin growth replica.. cluster.controller group cluster cluster.metadata"
-                      + " partition state raft.. peer credentials datadir log.. io limit config common")
+              ("net admin api monitor growth replica.. cluster.controller group cluster cluster.metadata"
+                      + " partition partition.growth state raft.. peer credentials datadir log.. io limit config common")
                   .split(" "))
           .map(name -> "io.millrace.broker." + name)
           .toList();

@@ -7,8 +7,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.TextFormat;
-import io.millrace.broker.cluster.metadata.Users;
-import io.millrace.broker.cluster.metadata.Uuids;
+import io.millrace.auth.Users;
+import io.millrace.broker.common.Uuids;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
@@ -288,7 +288,7 @@ class AuthorizationIT {
 
   @Test
   void invalidChangesAreRejected() throws Exception {
-    Users before = cluster.broker(1).metadata().state().users();
+    Users before = Users.of(cluster.broker(1).metadata().state());
     assertThat(admin.tryAlter("admin", "create {}")).isEqualTo(ErrorCode.USER_EXISTS);
     assertThat(admin.tryAlter("nobody", "delete: true")).isEqualTo(ErrorCode.UNKNOWN_USER);
     assertThat(admin.tryAlter("a,b", "create {}")).isEqualTo(ErrorCode.INVALID_SETTING);
@@ -303,7 +303,7 @@ class AuthorizationIT {
           .as(acl)
           .isEqualTo(ErrorCode.INVALID_SETTING);
     }
-    assertThat(cluster.broker(1).metadata().state().users()).isEqualTo(before);
+    assertThat(Users.of(cluster.broker(1).metadata().state())).isEqualTo(before);
   }
 
   private static void prepare(ApiKind kind, String request) {

@@ -4,8 +4,8 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.net.RawClient;
-import io.millrace.broker.partition.PartitionId;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ClaimPartition;
@@ -97,7 +97,7 @@ final class GroupWire implements AutoCloseable {
 
   ByteString topicId(String topic) {
     TopicEntry entry = cluster.broker(anyRunning()).metadata().state().topic(topic);
-    return PartitionId.toBytes(entry.id());
+    return Uuids.toBytes(entry.id());
   }
 
   private int anyRunning() {

@@ -5,7 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.TextFormat;
-import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.common.Uuids;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.ProducerRecord;
@@ -137,7 +137,7 @@ class LeadershipIT {
   private void moveLeaderToBroker1() {
     for (int id : List.of(2, 3)) {
       if (leads(id)) {
-        cluster.broker(id).moveLeader(PartitionId.fromBytes(topicId()), 0, 1).join();
+        cluster.broker(id).moveLeader(Uuids.orNull(topicId()), 0, 1).join();
       }
     }
   }

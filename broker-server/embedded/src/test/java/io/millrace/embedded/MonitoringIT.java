@@ -5,7 +5,6 @@ import static org.awaitility.Awaitility.await;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.common.EventLog;
-import io.millrace.broker.config.BrokerConfig;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.metrics.ClientMetrics;
@@ -13,6 +12,7 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueRecord;
 import io.millrace.common.TopicPartition;
+import io.millrace.kafka.KafkaListener;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -165,7 +165,7 @@ class MonitoringIT extends MonitoredCluster {
   void coversKafkaClients() {
     createTopic("views", 1);
     produce("views", 5);
-    int port = cluster.broker(1).address(BrokerConfig.KAFKA_LISTEN).getPort();
+    int port = cluster.broker(1).address(KafkaListener.LISTEN).getPort();
     Map<String, Object> config =
         Map.of(
             "bootstrap.servers",

@@ -7,6 +7,8 @@ import io.millrace.auth.AuthExtension;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Extension;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.ConfigKey;
+import io.millrace.broker.config.HostPort;
 import io.millrace.http.console.WebConsole;
 import io.millrace.http.server.AllowedHosts;
 import io.millrace.http.server.HttpLogin;
@@ -22,6 +24,20 @@ import java.util.Optional;
 /** Connects the HTTP routes to a broker. */
 public final class HttpListener implements Extension {
 
+  public static final ConfigKey<HostPort> LISTEN =
+      new ConfigKey<>(
+          "http.listen",
+          HostPort::parse,
+          config -> null,
+          "The host:port for metrics, health checks and the web console. Default: disabled.");
+  static final ConfigKey<List<String>> ALLOWED_HOSTS =
+      new ConfigKey<>(
+          "http.allowed.hosts",
+          HttpListener::parseHostNames,
+          config -> List.of(),
+          "Comma-separated host names under which the console may be opened, besides localhost,"
+              + " IP addresses and the hosts of http.listen and advertised.");
+
   private PrometheusMeterRegistry registry;
   private PrometheusRoute metrics;
   private WebConsole console;
@@ -33,8 +49,13 @@ public final class HttpListener implements Extension {
   }
 
   @Override
+  public List<ConfigKey<?>> settings() {
+    return List.of(LISTEN, ALLOWED_HOSTS);
+  }
+
+  @Override
   public boolean isEnabled(BrokerConfig config) {
-    return config.isSet(BrokerConfig.HTTP_LISTEN);
+    return config.isSet(LISTEN);
   }
 
   @Override
@@ -61,8 +82,7 @@ public final class HttpListener implements Extension {
     console = new WebConsole(broker, login);
     server = new HttpServer(broker.executors(), monitoring, console, allowedHosts(broker.config()));
     server.requireTls(broker.tls());
-    broker.listening(
-        BrokerConfig.HTTP_LISTEN, server.start(broker.config().get(BrokerConfig.HTTP_LISTEN)));
+    broker.listening(LISTEN, server.start(broker.config().get(LISTEN)));
   }
 
   private static Response readiness(List<String> problems) {
@@ -72,8 +92,8 @@ public final class HttpListener implements Extension {
   }
 
   private static AllowedHosts allowedHosts(BrokerConfig config) {
-    List<String> names = new ArrayList<>(config.get(BrokerConfig.HTTP_ALLOWED_HOSTS));
-    names.add(config.get(BrokerConfig.HTTP_LISTEN).host());
+    List<String> names = new ArrayList<>(config.get(ALLOWED_HOSTS));
+    names.add(config.get(LISTEN).host());
     names.add(config.get(BrokerConfig.ADVERTISED).host());
     return new AllowedHosts(names);
   }
@@ -89,5 +109,13 @@ public final class HttpListener implements Extension {
     if (metrics != null) {
       metrics.close();
     }
+  }
+
+  private static List<String> parseHostNames(String text) {
+    List<String> names = List.of(text.split("\\s*,\\s*", -1));
+    if (!names.stream().allMatch(name -> name.matches("[\\w.-]+"))) {
+      throw new IllegalArgumentException("expected host names without scheme, port or wildcards");
+    }
+    return names;
   }
 }

@@ -6,7 +6,6 @@ import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.HostPort;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
@@ -66,7 +65,7 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
             : named;
     boolean create =
         request.data().allowAutoTopicCreation()
-            && broker.config().get(BrokerConfig.KAFKA_AUTO_CREATE_TOPICS);
+            && broker.config().get(KafkaListener.AUTO_CREATE_TOPICS);
     Map<String, CompletableFuture<ApiError>> creations = new HashMap<>();
     requireCurrentMetadata();
     for (MetadataRequestTopic topic : requested) {

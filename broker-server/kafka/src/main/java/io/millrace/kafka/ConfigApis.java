@@ -3,7 +3,6 @@ package io.millrace.kafka;
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.config.BrokerConfig;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.KafkaRequest;
@@ -106,8 +105,7 @@ record ConfigApis(BrokerServices broker, TopicApis topics) {
     return List.of(
         brokerConfig("broker.id", id),
         brokerConfig(
-            "auto.create.topics.enable",
-            broker.config().get(BrokerConfig.KAFKA_AUTO_CREATE_TOPICS)),
+            "auto.create.topics.enable", broker.config().get(KafkaListener.AUTO_CREATE_TOPICS)),
         brokerConfig("delete.topic.enable", true),
         brokerConfig("num.partitions", defaults.getPartitions()),
         brokerConfig("default.replication.factor", defaults.getReplicas()),

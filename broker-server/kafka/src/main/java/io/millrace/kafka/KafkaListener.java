@@ -4,6 +4,7 @@ import io.millrace.auth.AuthExtension;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Extension;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
 import io.millrace.kafka.group.KafkaGroups;
 import io.millrace.kafka.protocol.ApiTable;
@@ -11,9 +12,35 @@ import io.millrace.kafka.protocol.KafkaLogin;
 import io.millrace.kafka.protocol.KafkaProtocol;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.util.List;
 
 /** Wires the Kafka handlers and serves them on {@code kafka.listen}. */
 public final class KafkaListener implements Extension {
+
+  public static final ConfigKey<HostPort> LISTEN =
+      new ConfigKey<>(
+          "kafka.listen",
+          HostPort::parse,
+          config -> null,
+          "The host:port to bind for Kafka clients. Default: disabled.");
+  static final ConfigKey<HostPort> ADVERTISED =
+      new ConfigKey<>(
+          "kafka.advertised",
+          HostPort::parse,
+          config -> config.get(LISTEN),
+          "The host:port that Kafka clients connect to. Default: kafka.listen.");
+  static final ConfigKey<HostPort> FORWARDED_LISTEN =
+      new ConfigKey<>(
+          "kafka.forwarded.listen",
+          HostPort::parse,
+          config -> null,
+          "Like forwarded.listen, for Kafka clients. Default: disabled.");
+  static final ConfigKey<Boolean> AUTO_CREATE_TOPICS =
+      new ConfigKey<>(
+          "kafka.auto.create.topics",
+          ConfigKey::parseBoolean,
+          config -> true,
+          "Lets Kafka clients create a topic with default settings by using it. Default: true.");
 
   private KafkaGroups groups;
 
@@ -23,8 +50,19 @@ public final class KafkaListener implements Extension {
   }
 
   @Override
+  public List<ConfigKey<?>> settings() {
+    return List.of(LISTEN, ADVERTISED, FORWARDED_LISTEN, AUTO_CREATE_TOPICS);
+  }
+
+  @Override
   public boolean isEnabled(BrokerConfig config) {
-    return config.isSet(BrokerConfig.KAFKA_LISTEN);
+    if (!config.isSet(LISTEN) && (config.isSet(ADVERTISED) || config.isSet(FORWARDED_LISTEN))) {
+      throw BrokerConfig.missing(LISTEN);
+    }
+    if (config.isSet(LISTEN) && config.get(ADVERTISED).isWildcard()) {
+      throw config.invalid(ADVERTISED, "must be a host and port that Kafka clients can connect to");
+    }
+    return config.isSet(LISTEN);
   }
 
   @Override
@@ -42,12 +80,16 @@ public final class KafkaListener implements Extension {
     groups = new KafkaGroups(broker, apis);
     var login = new KafkaLogin(auth.authorizer(), auth.authenticator());
     var protocol = new KafkaProtocol(apis, login, broker.server().requestBudget(), broker.meters());
-    HostPort forwarded = broker.config().get(BrokerConfig.KAFKA_FORWARDED_LISTEN);
+    HostPort forwarded = broker.config().get(FORWARDED_LISTEN);
     if (forwarded != null) {
       broker.server().listen(forwarded.resolve(), true, protocol);
     }
-    InetSocketAddress address = broker.config().get(BrokerConfig.KAFKA_LISTEN).resolve();
-    broker.listening(BrokerConfig.KAFKA_LISTEN, broker.server().listen(address, false, protocol));
+    InetSocketAddress address = broker.config().get(LISTEN).resolve();
+    InetSocketAddress bound = broker.server().listen(address, false, protocol);
+    broker.listening(LISTEN, bound);
+    HostPort advertised = broker.config().get(ADVERTISED);
+    broker.advertiseToKafkaClients(
+        advertised.port() == 0 ? new HostPort(advertised.host(), bound.getPort()) : advertised);
   }
 
   /** The broker's server closes the port and its connections. */

@@ -6,7 +6,9 @@ import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionWrites;
 import io.millrace.broker.common.Futures;
+import io.millrace.broker.partition.OffsetLookup;
 import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionError;
 import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
@@ -81,20 +83,20 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
     if (leader.partition() == null) {
       return completedFuture(result.setErrorCode(leader.error().code()));
     }
-    CompletableFuture<Partition.OffsetResult> lookup;
+    CompletableFuture<OffsetLookup.Result> lookup;
     if (item.timestamp() == ListOffsetsRequest.EARLIEST_TIMESTAMP) {
-      lookup = completedFuture(leader.partition().earliestOffset());
+      lookup = completedFuture(leader.partition().offsets().earliest());
     } else if (item.timestamp() == ListOffsetsRequest.LATEST_TIMESTAMP) {
-      lookup = leader.partition().latestOffset();
+      lookup = leader.partition().offsets().latest();
     } else if (item.timestamp() >= 0) {
-      lookup = leader.partition().offsetForTimestamp(item.timestamp());
+      lookup = leader.partition().offsets().atTimestamp(item.timestamp());
     } else {
       return completedFuture(result.setErrorCode(Errors.UNSUPPORTED_VERSION.code()));
     }
     return lookup.thenApply(
         found -> {
-          if (found.error() != null) {
-            return result.setErrorCode(KafkaErrors.ofRead(found.error().code()).code());
+          if (found.status() instanceof PartitionError error) {
+            return result.setErrorCode(KafkaErrors.ofRead(error.code()).code());
           }
           boolean noSuchRecord = item.timestamp() >= 0 && found.timestampMillis() < 0;
           return result
@@ -140,11 +142,12 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
     long term = leader.partition().leaderTerm();
     return leader
         .partition()
-        .endOffsetOfTerm(item.leaderEpoch())
+        .offsets()
+        .endOfTerm(item.leaderEpoch())
         .thenApply(
             end -> {
-              if (end.error() != null) {
-                return result.setErrorCode(KafkaErrors.ofRead(end.error().code()).code());
+              if (end.status() instanceof PartitionError error) {
+                return result.setErrorCode(KafkaErrors.ofRead(error.code()).code());
               }
               boolean known = item.leaderEpoch() >= 0 && item.leaderEpoch() <= term;
               return known
@@ -187,13 +190,14 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
     if (offset == DeleteRecordsRequest.HIGH_WATERMARK) {
       // The high watermark of a deposed leader could leave acknowledged records undeleted.
       partition
-          .latestOffset()
+          .offsets()
+          .latest()
           .thenAccept(
               latest -> {
-                if (latest.error() == null) {
-                  delete(topic, partition, latest.offset(), done);
+                if (latest.status() instanceof PartitionError error) {
+                  done.accept(deletion(error.code(), -1));
                 } else {
-                  done.accept(deletion(latest.error().code(), -1));
+                  delete(topic, partition, latest.offset(), done);
                 }
               });
       return;
@@ -202,12 +206,15 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
       done.accept(deletion(ErrorCode.OFFSET_OUT_OF_RANGE, -1));
       return;
     }
-    partition.deleteRecords(
-        offset,
-        error ->
-            done.accept(
-                deletion(
-                    error == null ? ErrorCode.NONE : error.code(), partition.logStartOffset())));
+    partition
+        .maintenance()
+        .deleteRecords(
+            offset,
+            status ->
+                done.accept(
+                    deletion(
+                        status instanceof PartitionError error ? error.code() : ErrorCode.NONE,
+                        partition.logStartOffset())));
   }
 
   private static DeleteRecordsPartitionResult deletion(ErrorCode code, long logStartOffset) {

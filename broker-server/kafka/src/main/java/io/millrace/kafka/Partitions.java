@@ -5,8 +5,8 @@ import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionWrites;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionId;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.RequestContext;
@@ -45,7 +45,7 @@ record Partitions(BrokerServices broker) {
   /** Returns a topic's id. It is empty for an unknown topic, and then matches no partition. */
   ByteString topicId(String name) {
     TopicEntry topic = broker.metadata().state().topic(name);
-    return topic == null ? ByteString.EMPTY : PartitionId.toBytes(topic.id());
+    return topic == null ? ByteString.EMPTY : Uuids.toBytes(topic.id());
   }
 
   /** Returns whether a topic exists and has the policy {@code compact} without {@code delete}. */

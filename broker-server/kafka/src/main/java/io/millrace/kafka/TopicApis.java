@@ -9,7 +9,7 @@ import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
-import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
@@ -207,7 +207,7 @@ record TopicApis(BrokerServices broker) {
       if (topic == null) {
         throw Errors.UNKNOWN_TOPIC_ID.exception();
       }
-      request.setName(topic.name()).setTopicId(PartitionId.toBytes(topic.id()));
+      request.setName(topic.name()).setTopicId(Uuids.toBytes(topic.id()));
     }
     if (!caller.authorize(Permission.TOPIC_ADMIN, request.getName())) {
       // The default message does not reveal the name that belongs to an id.
@@ -268,7 +268,7 @@ record TopicApis(BrokerServices broker) {
         AlterTopicRequest.newBuilder()
             .setContext(context(timeoutMillis))
             .setName(topic.name())
-            .setTopicId(PartitionId.toBytes(topic.id()))
+            .setTopicId(Uuids.toBytes(topic.id()))
             .setChanges(changes);
     return broker.metadata().alterTopic(request.build()).thenApply(AlterTopicResponse::getContext);
   }

@@ -100,7 +100,7 @@ final class ChangeBatcher {
       partition.appendExtensionEntry(
           entry.setQueueId(queueId).build(),
           term,
-          error -> thread.execute(() -> complete(entry, error)));
+          status -> thread.execute(() -> complete(entry, status.errorOrNull())));
     }
   }
 

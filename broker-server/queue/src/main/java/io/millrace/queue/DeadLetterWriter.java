@@ -3,7 +3,7 @@ package io.millrace.queue;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.cluster.metadata.Uuids;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.AppendResult;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;

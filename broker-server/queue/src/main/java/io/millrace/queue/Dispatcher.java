@@ -2,12 +2,11 @@ package io.millrace.queue;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.api.RequestRejectedException;
-import io.millrace.broker.cluster.metadata.QueueRules;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.FatalErrorHandler;
-import io.millrace.broker.partition.BarrierHold;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
+import io.millrace.broker.partition.growth.BarrierHold;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.frame.Errors;
@@ -120,7 +119,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
     log = owner.log;
     wake = thread.coalesce(() -> guarded(this::step));
     batcher = new ChangeBatcher(partition, term, queue.getId(), thread, this::replicated);
-    barrier = new BarrierHold(partition, queue.getName(), queue.getId(), wake);
+    barrier = partition.holds().newHold(queue.getName(), queue.getId(), wake);
   }
 
   void start() {
@@ -344,7 +343,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
     batcher
         .whenCommitted()
         .thenCompose(
-            done -> service.deadLetters.write(QueueRules.deadLetterTopic(queue), source, batch))
+            done -> service.deadLetters.write(Queues.deadLetterTopic(queue), source, batch))
         .whenComplete(
             (done, failure) -> thread.execute(() -> guarded(() -> copyEnded(copied, failure))));
   }
@@ -360,7 +359,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
     }
     String problem =
         "cannot write to the dead-letter topic %s: %s"
-            .formatted(QueueRules.deadLetterTopic(queue), failure.getCause().getMessage());
+            .formatted(Queues.deadLetterTopic(queue), failure.getCause().getMessage());
     if (deadLetterProblem.isEmpty()) {
       LOG.warn("Keeping dead records in {}: {}", this, problem);
     }

@@ -8,6 +8,7 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionExtension;
+import io.millrace.broker.partition.Status;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.queue.message.QueueEntry;
@@ -156,7 +157,7 @@ final class PartitionQueues implements PartitionExtension {
   }
 
   private Map<Long, QueueInfo> definitions(MetadataState metadata) {
-    return metadata.queuesOf(partition.id().topicId()).stream()
+    return Queues.ofTopic(metadata, partition.id().topicId()).stream()
         .collect(Collectors.toMap(QueueInfo::getId, queue -> queue));
   }
 
@@ -172,7 +173,7 @@ final class PartitionQueues implements PartitionExtension {
 
   /** Schedules a reconciliation, but starts no thread on a broker without queues. */
   void reconcileIfUsed() {
-    if (!service.metadata.state().queues().isEmpty()
+    if (!Queues.of(service.metadata.state()).byName().isEmpty()
         || !dispatchers.isEmpty()
         || !queueIds().isEmpty()) {
       reconcile.run();
@@ -185,9 +186,9 @@ final class PartitionQueues implements PartitionExtension {
 
   private void reconcile() {
     long term = partition.leaderTerm();
-    PartitionError notLeader = partition.checkLeader();
+    Status leading = partition.checkLeader();
     MetadataState metadata = service.metadata.state();
-    if (notLeader != null) {
+    if (leading instanceof PartitionError notLeader) {
       dispatchers.keySet().forEach(id -> stopDispatcher(id, notLeader));
     } else if (term != 0 && metadata.index() >= minMetadataIndex) {
       Map<Long, QueueInfo> defined = definitions(metadata);
@@ -227,8 +228,7 @@ final class PartitionQueues implements PartitionExtension {
 
   /** Returns a dispatcher that can serve requests, or throws {@link RequestRejectedException}. */
   Dispatcher dispatcher(QueueInfo queue) {
-    PartitionError error = partition.checkQuorumContact();
-    if (error != null) {
+    if (partition.checkQuorumContact() instanceof PartitionError error) {
       throw new RequestRejectedException(error.code(), error.message());
     }
     Dispatcher dispatcher = dispatchers.get(queue.getId());

@@ -6,15 +6,13 @@ import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.Deadlines;
-import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataLimits;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.cluster.metadata.QueueRules;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
-import io.millrace.broker.cluster.metadata.Uuids;
 import io.millrace.broker.common.EventLog;
+import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.frame.ApiKind;
@@ -84,7 +82,7 @@ public record QueueApis(
     QueueInfo queue =
         QueueDefinitions.define(state, header.getQueue(), header.getTopic(), header.getSettings());
     long timeout = Deadlines.millisFor(header.getContext());
-    var command = MetadataCommand.newBuilder().setCreateQueue(queue).build();
+    var command = Queues.createCommand(queue);
     // The leader checks again, but by then a rejected queue would have left its dead-letter topic.
     new MetadataLimits(() -> state).reserve(command);
     responder.respondWhenDone(
@@ -94,13 +92,13 @@ public record QueueApis(
                 result ->
                     QueueCreateResponse.newBuilder()
                         .setContext(MetadataResults.toContext(result))
-                        .setQueue(result.getQueue())
+                        .setQueue(Queues.created(result))
                         .build()));
   }
 
   private CompletableFuture<Void> ensureDeadLetterTopic(
       MetadataState state, QueueInfo queue, long timeout) {
-    String name = QueueRules.deadLetterTopic(queue);
+    String name = Queues.deadLetterTopic(queue);
     if (state.topic(name) != null) {
       return CompletableFuture.completedFuture(null);
     }
@@ -131,7 +129,7 @@ public record QueueApis(
   private void delete(RequestContext request, Responder responder) {
     var header = request.header(QueueDeleteRequest.parser());
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
-    var command = MetadataCommand.newBuilder().setDeleteQueue(queue.getId()).build();
+    var command = Queues.deleteCommand(queue);
     responder.respondWhenDone(
         service
             .metadata
@@ -151,7 +149,9 @@ public record QueueApis(
         QueueListResponse.newBuilder()
             .setContext(ResponseContext.newBuilder().setMetadataIndex(state.index()))
             .addAllQueues(
-                name.isEmpty() ? state.queues().values() : List.of(QueueRules.require(state, name)))
+                name.isEmpty()
+                    ? Queues.of(state).byName().values()
+                    : List.of(Queues.require(state, name)))
             .build());
   }
 
@@ -344,7 +344,7 @@ public record QueueApis(
 
   /** Looks up the queue that a request names. An id of 0 matches any. */
   private QueueInfo queue(long metadataIndex, String name, long id) {
-    QueueInfo queue = QueueRules.require(metadata(Math.max(metadataIndex, id)), name);
+    QueueInfo queue = Queues.require(metadata(Math.max(metadataIndex, id)), name);
     if (id != 0 && id != queue.getId()) {
       throw new RequestRejectedException(
           ErrorCode.UNKNOWN_QUEUE, "queue %s was deleted and created again", name);

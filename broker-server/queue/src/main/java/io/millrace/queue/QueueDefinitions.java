@@ -2,7 +2,6 @@ package io.millrace.queue;
 
 import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.cluster.metadata.QueueRules;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueHeaders;
@@ -41,7 +40,7 @@ final class QueueDefinitions {
     if (invalidName != null) {
       throw new CommandRejectedException(ErrorCode.INVALID_GROUP_NAME, "%s", invalidName);
     }
-    QueueRules.checkConflicts(state, name, topic);
+    Queues.checkConflicts(state, name, topic);
 
     QueueSettings settings = withDefaults(given);
     checkSettings(settings);

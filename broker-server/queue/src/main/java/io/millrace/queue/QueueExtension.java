@@ -2,10 +2,25 @@ package io.millrace.queue;
 
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Extension;
+import io.millrace.broker.common.EventLog;
+import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.datadir.DataLayout;
+import io.millrace.protocol.message.QueueInfo;
+import java.util.List;
 
 /** Wires the queues' requests, partition state and metrics into a broker. */
 public final class QueueExtension implements Extension {
+
+  static final ConfigKey<Long> MEMORY_BYTES =
+      ConfigKey.stateMemory(
+          "queue.memory.bytes", "the leased, retrying and dead records of queues");
+  static final ConfigKey<Long> INDEX_MEMORY_BYTES =
+      new ConfigKey<>(
+          "queue.index.memory.bytes",
+          ConfigKey.size(1),
+          config -> 48L << 20,
+          "Approximate native memory for the index of all queues. The rest of the"
+              + " index is on disk. Default: 48 MiB.");
 
   private QueueService queues;
 
@@ -15,7 +30,18 @@ public final class QueueExtension implements Extension {
   }
 
   @Override
+  public List<ConfigKey<?>> settings() {
+    return List.of(MEMORY_BYTES, INDEX_MEMORY_BYTES);
+  }
+
+  @Override
   public void install(BrokerServices broker) {
+    broker.metadataGroup().addPart(Queues.NONE);
+    broker.onMetadataChange(
+        (command, before, after) -> {
+          report(broker.events(), "Created", Queues.of(after), Queues.of(before));
+          report(broker.events(), "Deleted", Queues.of(before), Queues.of(after));
+        });
     queues =
         new QueueService(
             broker.executors(),
@@ -30,6 +56,19 @@ public final class QueueExtension implements Extension {
     new QueueApis(queues, broker.metadataApis(), broker::isCaughtUp, broker.events())
         .register(broker.routes());
     broker.sampler().addSource(new QueueMetrics(broker.sampler(), broker.meters(), queues)::sample);
+  }
+
+  private static void report(EventLog events, String action, Queues queues, Queues except) {
+    for (QueueInfo queue : queues.byName().values()) {
+      if (!except.byName().containsKey(queue.getName())) {
+        events.add(
+            EventLog.Kind.ADMIN,
+            "%s queue %s on topic %s",
+            action,
+            queue.getName(),
+            queue.getTopic());
+      }
+    }
   }
 
   @Override

@@ -3,9 +3,9 @@ package io.millrace.queue;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.metadata.Uuids;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionExtension;
@@ -71,9 +71,9 @@ public final class QueueService implements AutoCloseable {
     this.metadata = metadata;
     this.partitions = partitions;
     clock = network.clock();
-    memory = new ByteBudget(config.get(BrokerConfig.QUEUE_MEMORY_BYTES));
+    memory = new ByteBudget(config.get(QueueExtension.MEMORY_BYTES));
     ledDeliveries = new ByteBudget(memory.limit());
-    store = new IndexStore(indexDirectory, config.get(BrokerConfig.QUEUE_INDEX_MEMORY_BYTES));
+    store = new IndexStore(indexDirectory, config.get(QueueExtension.INDEX_MEMORY_BYTES));
     deadLetters =
         new DeadLetterWriter(
             executors.brokerId(), metadata, leaders, partitions, new PeerClient(network));

@@ -15,7 +15,6 @@ import io.millrace.broker.common.EventLog;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.raft.GroupMembers;
 import io.millrace.broker.raft.Replica;
-import io.millrace.broker.replica.LocalRaftGroups;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.repair.RepairJob;
 import io.millrace.broker.replica.repair.ReplicaSource;

@@ -1,5 +1,5 @@
 /**
- * Operator commands and status reporting. Nothing here is on the data path.
+ * Operator requests, reassignment and status reporting. Nothing here is on the data path.
  *
  * <p>Start with {@link io.millrace.broker.admin.ReplicaAdmin}, which rebuilds, salvages and
  * recovers replicas after checking that the request is justified. {@link

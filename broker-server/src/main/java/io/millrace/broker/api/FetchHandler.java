@@ -157,14 +157,14 @@ public final class FetchHandler implements RequestHandler {
     long readableEnd = partition.readableEnd();
     result
         .setTerm(partition.leaderTerm())
-        .setPartitionCount(partition.barriers().newest())
+        .setPartitionCount(partition.holds().barriers().newest())
         .setReadableEnd(readableEnd)
         .setLastStableOffset(readableEnd)
         .setHighWatermark(partition.highWatermark())
         .setLogStartOffset(partition.logStartOffset());
     if (fetched.failure() == null) {
       // Withheld records must not look like a backlog, or the client would fetch without waiting.
-      return result.setReadableEnd(partition.groups().fetchLimit(group, readableEnd));
+      return result.setReadableEnd(partition.holds().fetchLimit(group, readableEnd));
     }
     PartitionError error = fetched.failure().error();
     long next = fetched.failure().nextValidOffset();

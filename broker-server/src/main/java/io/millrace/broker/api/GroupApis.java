@@ -2,13 +2,15 @@ package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
+import io.millrace.broker.cluster.metadata.MetadataPart;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.Futures;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.group.GroupRuntime;
 import io.millrace.broker.group.Heartbeat;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
@@ -40,6 +42,7 @@ import io.netty.util.Timer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -283,7 +286,14 @@ public record GroupApis(
         ? CompletableFuture.completedFuture(new Leader(item, null, notFound(item)))
         : partition
             .confirmLeader()
-            .thenApply(error -> new Leader(item, partition, PartitionMessages.toInfo(error)));
+            .thenApply(
+                status ->
+                    new Leader(
+                        item,
+                        partition,
+                        status instanceof PartitionError error
+                            ? PartitionMessages.toInfo(error)
+                            : null));
   }
 
   private OffsetFetchResponse offsetsOfGroup(String group, List<Leader> leaders) {
@@ -328,7 +338,7 @@ public record GroupApis(
   }
 
   private OffsetFetchResult offsetError(OffsetFetchPartition item, ErrorInfo error) {
-    UUID topicId = PartitionId.fromBytes(item.getTopicId());
+    UUID topicId = Uuids.orNull(item.getTopicId());
     TopicEntry topic = topicId == null ? null : metadata.state().topic(topicId);
     return OffsetFetchResult.newBuilder()
         .setTopic(topic == null ? "" : topic.name())
@@ -368,7 +378,7 @@ public record GroupApis(
 
   private static OffsetFetchPartition toWire(UUID topicId, int partition) {
     return OffsetFetchPartition.newBuilder()
-        .setTopicId(PartitionId.toBytes(topicId))
+        .setTopicId(Uuids.toBytes(topicId))
         .setPartition(partition)
         .build();
   }
@@ -379,11 +389,13 @@ public record GroupApis(
   }
 
   private void checkName(String group) {
-    if (metadata.state().queues().containsKey(group)) {
+    Optional<MetadataPart.Group> other = metadata.state().parts().group(group);
+    if (other.isPresent()) {
       throw new RequestRejectedException(
           ErrorCode.WRONG_GROUP_TYPE,
-          "%s is a queue, not a consumer group; use another name",
-          group);
+          "%s is a %s, not a consumer group; use another name",
+          group,
+          other.get().type());
     }
     String error = GroupNames.validate(group);
     if (error != null) {

@@ -1,7 +1,9 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.common.Futures;
+import io.millrace.broker.partition.OffsetLookup;
 import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.protocol.message.ListOffsetsPartition;
 import io.millrace.protocol.message.ListOffsetsRequest;
@@ -60,18 +62,18 @@ public final class ListOffsetsHandler implements RequestHandler {
                   PartitionMessages.notFound(partitions, query.getTopicId(), query.getPartition()))
               .build());
     }
-    CompletableFuture<Partition.OffsetResult> lookup =
+    CompletableFuture<OffsetLookup.Result> lookup =
         switch (query.getKind()) {
-          case OFFSET_EARLIEST -> CompletableFuture.completedFuture(partition.earliestOffset());
-          case OFFSET_LATEST -> partition.latestOffset();
-          case OFFSET_TIMESTAMP -> partition.offsetForTimestamp(query.getTimestamp());
+          case OFFSET_EARLIEST -> CompletableFuture.completedFuture(partition.offsets().earliest());
+          case OFFSET_LATEST -> partition.offsets().latest();
+          case OFFSET_TIMESTAMP -> partition.offsets().atTimestamp(query.getTimestamp());
           case UNRECOGNIZED ->
               throw RequestLimits.malformed("unknown offset kind " + query.getKindValue());
         };
     return lookup.thenApply(
         found -> {
-          if (found.error() != null) {
-            result.setError(PartitionMessages.toInfo(found.error()));
+          if (found.status() instanceof PartitionError error) {
+            result.setError(PartitionMessages.toInfo(error));
           }
           return result
               .setOffset(found.offset())

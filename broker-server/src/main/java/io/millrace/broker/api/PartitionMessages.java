@@ -1,12 +1,13 @@
 package io.millrace.broker.api;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.GroupOffsetManager;
 import io.millrace.broker.partition.GroupReply;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
-import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.partition.Status;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.broker.state.GroupOffsets;
 import io.millrace.broker.state.GroupOutcome;
@@ -37,11 +38,8 @@ public final class PartitionMessages {
 
   private PartitionMessages() {}
 
-  /** Converts an error to its wire form. Null stays null. */
+  /** Converts an error to its wire form. */
   public static ErrorInfo toInfo(PartitionError error) {
-    if (error == null) {
-      return null;
-    }
     ErrorInfo.Builder info = Errors.info(error.code(), error.message()).toBuilder();
     if (error.leaderId() != 0 || error.leaderTerm() != 0) {
       info.setLeader(
@@ -52,13 +50,13 @@ public final class PartitionMessages {
 
   /** Returns the local replica, or null if there is none or the topic id is malformed. */
   static Partition find(PartitionLookup partitions, ByteString topicId, int partition) {
-    UUID id = PartitionId.fromBytes(topicId);
+    UUID id = Uuids.orNull(topicId);
     return id == null ? null : partitions.find(id, partition);
   }
 
   /** Returns the error for a partition that {@link #find} did not find. */
   static ErrorInfo notFound(PartitionLookup partitions, ByteString topicId, int partition) {
-    UUID id = PartitionId.fromBytes(topicId);
+    UUID id = Uuids.orNull(topicId);
     return id == null
         ? Errors.info(ErrorCode.UNKNOWN_TOPIC, "a topic id has 16 bytes, not " + topicId.size())
         : partitions.explainMissing(id, partition);
@@ -68,19 +66,19 @@ public final class PartitionMessages {
       Partition partition, DeleteRecordsPartition request, Consumer<DeleteRecordsResult> done) {
     DeleteRecordsResult.Builder result = DeleteRecordsResult.newBuilder();
     result.setTopicId(partition.id().topicIdBytes()).setPartition(partition.id().partition());
-    Consumer<PartitionError> respond =
-        error -> {
-          if (error == null) {
-            result.setLogStartOffset(partition.logStartOffset());
-          } else {
+    Consumer<Status> respond =
+        status -> {
+          if (status instanceof PartitionError error) {
             result.setError(toInfo(error));
+          } else {
+            result.setLogStartOffset(partition.logStartOffset());
           }
           done.accept(result.build());
         };
     if (request.hasProducersIdleMillis()) {
-      partition.expireProducers(request.getProducersIdleMillis(), respond);
+      partition.maintenance().expireProducers(request.getProducersIdleMillis(), respond);
     } else {
-      partition.deleteRecords(request.getBefore(), respond);
+      partition.maintenance().deleteRecords(request.getBefore(), respond);
     }
   }
 
@@ -218,7 +216,7 @@ public final class PartitionMessages {
         .setFenceEpoch(offsets.fenceEpoch())
         .setHolder(offsets.holder())
         .setSentEnd(progress.fetchedUpTo())
-        .setHold(partition.groups().describeHold(group))
+        .setHold(partition.holds().describe(group))
         .setLogStartOffset(progress.logStartOffset())
         .setHighWatermark(progress.highWatermark());
     ProcessedOffsets processed = offsets.processed();

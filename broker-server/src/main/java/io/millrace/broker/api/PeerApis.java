@@ -9,7 +9,7 @@ import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
-import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
@@ -99,7 +99,6 @@ public record PeerApis(
       case REPLICAS_LEFT -> command.getReplicasLeft().getBroker();
       case PUBLISH_PARTITIONS -> 0;
       case CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC, UPDATE_GROUP, REMOVE_GROUP, SET_TARGETS -> 0;
-      case CREATE_QUEUE, DELETE_QUEUE, ALTER_USER -> 0;
       case SET_FEATURE_LEVEL, SET_DRAINING, FORGET_BROKER, LOSS_ACCEPTED, COMMAND_NOT_SET -> 0;
     };
   }
@@ -122,7 +121,7 @@ public record PeerApis(
 
   private void transferLeader(RequestContext request, Responder responder) {
     TransferLeaderRequest header = request.header(TransferLeaderRequest.parser());
-    UUID topicId = PartitionId.fromBytes(header.getTopicId());
+    UUID topicId = Uuids.orNull(header.getTopicId());
     if (topicId == null) {
       throw RequestLimits.malformed(
           "Topic id has %d bytes, expected 16", header.getTopicId().size());

@@ -18,7 +18,6 @@ import io.millrace.protocol.message.RetryInfo;
 import io.netty.buffer.ByteBuf;
 import io.netty.util.Timer;
 import java.nio.ByteBuffer;
-import java.util.Collections;
 import java.util.List;
 import java.util.function.Consumer;
 
@@ -150,8 +149,7 @@ public final class ProduceHandler implements RequestHandler {
     }
     // If the policy has changed meanwhile, only the weaker one is certain.
     FsyncPolicy fsync =
-        switch (Collections.max(
-            List.of(policyBefore, partition.fsyncPolicyAt(result.baseOffset())))) {
+        switch (policyBefore.weaker(partition.fsyncPolicyAt(result.baseOffset()))) {
           case ALWAYS -> FsyncPolicy.FSYNC_ALWAYS;
           case INTERVAL -> FsyncPolicy.FSYNC_INTERVAL;
           case OS -> FsyncPolicy.FSYNC_OS;

@@ -41,11 +41,11 @@ public record RequestLimits(int maxPartitions, int maxTopics) {
     }
   }
 
-  static RequestRejectedException unknownAction(int action) {
+  public static RequestRejectedException unknownAction(int action) {
     return malformed("Action %d is not supported. Upgrade the broker", action);
   }
 
-  static RequestRejectedException malformed(String text, Object... args) {
+  public static RequestRejectedException malformed(String text, Object... args) {
     return new RequestRejectedException(ErrorCode.MALFORMED_REQUEST, text, args);
   }
 }

@@ -14,7 +14,7 @@ import io.millrace.broker.cluster.metadata.MetadataLimits;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
-import io.millrace.broker.cluster.metadata.Uuids;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.TopicChanges;
@@ -59,10 +59,7 @@ final class CommandPreparer {
       case FORGET_BROKER -> checkForget(command.getForgetBroker().getBroker());
       case UPDATE_GROUP, REMOVE_GROUP ->
           throw new CommandRejectedException("only the coordinator may change consumer groups");
-      // A command from a newer broker would stop the replicas if it reached the log.
-      case COMMAND_NOT_SET ->
-          throw new CommandRejectedException(
-              ErrorCode.UNSUPPORTED_VERSION, "unknown metadata command; upgrade all brokers");
+      case COMMAND_NOT_SET -> checkKnown(command);
       default -> {}
     }
     MetadataCommand complete = prepared.build();
@@ -82,6 +79,17 @@ final class CommandPreparer {
       inFlight.remove(Uuids.of(command.getCreateTopic().getId()));
     } else if (command.hasAlterTopic()) {
       inFlight.remove(Uuids.of(command.getAlterTopic().getId()));
+    }
+  }
+
+  /**
+   * A command of a newer broker or a missing module would stop this replica if it reached the log.
+   */
+  private void checkKnown(MetadataCommand command) {
+    if (!group.state().parts().knows(command)) {
+      throw new CommandRejectedException(
+          ErrorCode.UNSUPPORTED_VERSION,
+          "unknown metadata command; upgrade all brokers and give them the same modules");
     }
   }
 

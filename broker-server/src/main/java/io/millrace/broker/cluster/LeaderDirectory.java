@@ -3,7 +3,7 @@ package io.millrace.broker.cluster;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.cluster.metadata.Uuids;
+import io.millrace.broker.common.Uuids;
 import io.millrace.protocol.message.LeaderAnnouncement;
 import io.millrace.protocol.message.LedPartition;
 import java.util.ArrayList;

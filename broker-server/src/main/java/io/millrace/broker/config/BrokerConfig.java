@@ -8,6 +8,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -22,7 +23,7 @@ import java.util.function.Function;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** The validated settings of one broker. Immutable. */
+/** The validated settings of one broker. Modules declare their own keys. Immutable. */
 public final class BrokerConfig {
 
   public static final int MAX_BROKER_ID = 65_535;
@@ -34,7 +35,10 @@ public final class BrokerConfig {
   private static final int KIB = 1024;
   private static final int MIB = 1024 * KIB;
 
-  private static final Map<String, ConfigKey<?>> KEYS = new LinkedHashMap<>();
+  private static final List<ConfigKey<?>> CORE_KEYS = new ArrayList<>();
+
+  /** The prefixes of the modules' keys. They only serve to name a module that is missing. */
+  private static final List<String> MODULES = List.of("auth", "http", "kafka", "queue");
 
   public static final ConfigKey<Integer> BROKER_ID =
       define(
@@ -72,53 +76,6 @@ public final class BrokerConfig {
           "A second host:port, for clients behind a port forward such as Docker's. They are told"
               + " to reach each broker at 127.0.0.1 and its advertised port. Default: disabled.");
 
-  public static final ConfigKey<HostPort> HTTP_LISTEN =
-      define(
-          "http.listen",
-          HostPort::parse,
-          config -> null,
-          "The host:port for metrics, health checks and the web console. Default: disabled.");
-
-  public static final ConfigKey<List<String>> HTTP_ALLOWED_HOSTS =
-      define(
-          "http.allowed.hosts",
-          ConfigKey::parseHostNames,
-          config -> List.of(),
-          "Comma-separated host names under which the console may be opened, besides localhost,"
-              + " IP addresses and the hosts of http.listen and advertised.");
-
-  public static final ConfigKey<HostPort> KAFKA_LISTEN =
-      define(
-          "kafka.listen",
-          HostPort::parse,
-          config -> null,
-          "The host:port to bind for Kafka clients. Default: disabled.");
-
-  public static final ConfigKey<HostPort> KAFKA_ADVERTISED =
-      define(
-          "kafka.advertised",
-          HostPort::parse,
-          config -> config.get(KAFKA_LISTEN),
-          "The host:port that Kafka clients connect to. Default: kafka.listen.");
-
-  public static final ConfigKey<HostPort> KAFKA_FORWARDED_LISTEN =
-      define(
-          "kafka.forwarded.listen",
-          HostPort::parse,
-          config -> null,
-          "Like forwarded.listen, for Kafka clients. Default: disabled.");
-
-  public static final ConfigKey<Boolean> KAFKA_AUTO_CREATE_TOPICS =
-      define(
-          "kafka.auto.create.topics",
-          ConfigKey::parseBoolean,
-          config -> true,
-          "Lets Kafka clients create a topic with default settings by using it. Default: true.");
-
-  /** All settings that make the broker bind a port. */
-  public static final List<ConfigKey<HostPort>> LISTENERS =
-      List.of(LISTEN, FORWARDED_LISTEN, HTTP_LISTEN, KAFKA_LISTEN, KAFKA_FORWARDED_LISTEN);
-
   public static final ConfigKey<Boolean> AUTH_ENABLED =
       define(
           "auth.enabled",
@@ -141,14 +98,6 @@ public final class BrokerConfig {
           config -> 256,
           "Maximum native and Kafka connections that have not completed their handshake or login,"
               + " 1 to 10000. Above it, the address with the most loses its oldest. Default: 256.");
-
-  public static final ConfigKey<Integer> AUTH_MAX_FAILED_LOGINS =
-      define(
-          "auth.max.failed.logins",
-          integer(1, 1_000_000),
-          config -> 10,
-          "Maximum failed logins per minute for one user from one address, 1 to 1000000. An"
-              + " address gets ten times as many for all users. Default: 10.");
 
   public static final ConfigKey<Path> DATA_DIR =
       define(
@@ -300,25 +249,20 @@ public final class BrokerConfig {
               + " KiB of heap. Default: one per 512 KiB of heap, at most 4096.");
 
   public static final ConfigKey<Long> GROUP_MEMORY_BYTES =
-      defineStateMemory("group.memory.bytes", "the members and assignments of all consumer groups");
+      define(
+          ConfigKey.stateMemory(
+              "group.memory.bytes", "the members and assignments of all consumer groups"));
 
   public static final ConfigKey<Long> OFFSET_MEMORY_BYTES =
-      defineStateMemory("offset.memory.bytes", "the committed offsets in this broker's replicas");
+      define(
+          ConfigKey.stateMemory(
+              "offset.memory.bytes", "the committed offsets in this broker's replicas"));
 
   public static final ConfigKey<Long> PRODUCER_MEMORY_BYTES =
-      defineStateMemory(
-          "producer.memory.bytes", "the sequence numbers of producers in this broker's replicas");
-
-  public static final ConfigKey<Long> QUEUE_MEMORY_BYTES =
-      defineStateMemory("queue.memory.bytes", "the leased, retrying and dead records of queues");
-
-  public static final ConfigKey<Long> QUEUE_INDEX_MEMORY_BYTES =
       define(
-          "queue.index.memory.bytes",
-          size(1),
-          config -> 48L * MIB,
-          "Approximate native memory for the index of all queues. The rest of the"
-              + " index is on disk. Default: 48 MiB.");
+          ConfigKey.stateMemory(
+              "producer.memory.bytes",
+              "the sequence numbers of producers in this broker's replicas"));
 
   public static final ConfigKey<Long> APPEND_INFLIGHT_BYTES =
       define(
@@ -460,37 +404,57 @@ public final class BrokerConfig {
           "Lets any client inject network faults between brokers. For tests only. Default: false.");
 
   private final long maxHeapBytes;
+  private final Map<String, ConfigKey<?>> keys = new LinkedHashMap<>();
   private final Map<String, String> configured = new HashMap<>();
   private final Map<String, Object> values = new LinkedHashMap<>();
 
-  private BrokerConfig(Properties properties, long maxHeapBytes) {
+  private BrokerConfig(Properties properties, long maxHeapBytes, List<ConfigKey<?>> moduleKeys) {
     this.maxHeapBytes = maxHeapBytes;
+    CORE_KEYS.forEach(key -> keys.put(key.name(), key));
+    moduleKeys.forEach(key -> keys.put(key.name(), key));
     for (String name : new TreeSet<>(properties.stringPropertyNames())) {
-      if (!KEYS.containsKey(name)) {
-        throw new ConfigException(
-            "Unknown key %s. Did you mean %s?"
-                .formatted(name, EditDistance.closest(name, KEYS.keySet())));
+      if (!keys.containsKey(name)) {
+        throw unknown(name, moduleKeys);
       }
       if (!properties.getProperty(name).isBlank()) {
         configured.put(name, properties.getProperty(name).trim());
       }
     }
-    KEYS.forEach((name, key) -> values.put(name, resolve(key)));
+    keys.forEach((name, key) -> values.put(name, resolve(key)));
     checkConsistency();
+  }
+
+  private ConfigException unknown(String name, List<ConfigKey<?>> moduleKeys) {
+    for (String module : MODULES) {
+      if (name.startsWith(module + ".")
+          && moduleKeys.stream().noneMatch(key -> key.name().startsWith(module + "."))) {
+        return new ConfigException(describeMissingModule(name + " is set", "millrace-" + module));
+      }
+    }
+    return new ConfigException(
+        "Unknown key %s. Did you mean %s?"
+            .formatted(name, EditDistance.closest(name, keys.keySet())));
+  }
+
+  /** Returns the error for a setting or stored state that needs a module which is not there. */
+  public static String describeMissingModule(String need, String module) {
+    return "%s, but %s is not on the class path. Add it, or run the broker from the release"
+        .formatted(need, module);
   }
 
   /**
    * Reads a UTF-8 properties file. In a value, <code>${NAME}</code> stands for an environment
    * variable.
    *
+   * @param moduleKeys the settings of the modules on the class path
    * @throws ConfigException if the file is unreadable or a setting is invalid
    */
-  public static BrokerConfig load(Path file) {
+  public static BrokerConfig load(Path file, List<ConfigKey<?>> moduleKeys) {
     try (BufferedReader reader = Files.newBufferedReader(file)) {
       Properties properties = new Properties();
       properties.load(reader);
       properties.replaceAll((key, value) -> substitute((String) value, System.getenv()));
-      return of(properties, Runtime.getRuntime().maxMemory());
+      return of(properties, Runtime.getRuntime().maxMemory(), moduleKeys);
     } catch (NoSuchFileException e) {
       throw new ConfigException("Configuration file " + file + " does not exist", e);
     } catch (IOException | IllegalArgumentException e) {
@@ -519,10 +483,12 @@ public final class BrokerConfig {
    * Creates a configuration from properties.
    *
    * @param maxHeapBytes the heap size from which default memory budgets are derived
+   * @param moduleKeys the settings of the modules on the class path
    * @throws ConfigException if a setting is invalid
    */
-  public static BrokerConfig of(Properties properties, long maxHeapBytes) {
-    return new BrokerConfig(properties, maxHeapBytes);
+  public static BrokerConfig of(
+      Properties properties, long maxHeapBytes, List<ConfigKey<?>> moduleKeys) {
+    return new BrokerConfig(properties, maxHeapBytes, moduleKeys);
   }
 
   /** Returns the configured or default value. An unset optional file is null. */
@@ -561,24 +527,35 @@ public final class BrokerConfig {
     return lines.toString();
   }
 
-  static List<ConfigKey<?>> keys() {
-    return List.copyOf(KEYS.values());
+  /** Returns the keys of the core, followed by those of the modules. */
+  public List<ConfigKey<?>> keys() {
+    return List.copyOf(keys.values());
+  }
+
+  /** Returns the addresses that the broker will bind, by key. Those keys end in "listen". */
+  public Map<String, HostPort> listeners() {
+    Map<String, HostPort> listeners = new LinkedHashMap<>();
+    values.forEach(
+        (name, value) -> {
+          if (name.endsWith("listen") && value instanceof HostPort address) {
+            listeners.put(name, address);
+          }
+        });
+    return listeners;
+  }
+
+  long maxHeapBytes() {
+    return maxHeapBytes;
   }
 
   private static <T> ConfigKey<T> define(
       String name, Function<String, T> parser, Function<BrokerConfig, T> defaultValue, String doc) {
-    ConfigKey<T> key = new ConfigKey<>(name, parser, defaultValue, doc);
-    KEYS.put(name, key);
-    return key;
+    return define(new ConfigKey<>(name, parser, defaultValue, doc));
   }
 
-  /** The maximum keeps a listing of the whole state below the frame size limit of clients. */
-  private static ConfigKey<Long> defineStateMemory(String name, String contents) {
-    return define(
-        name,
-        size(64 * KIB),
-        config -> Math.min(config.maxHeapBytes / 16, 128 * MIB),
-        "Heap for " + contents + ". Minimum: 64 KiB. Default: 1/16 of the heap, at most 128 MiB.");
+  private static <T> ConfigKey<T> define(ConfigKey<T> key) {
+    CORE_KEYS.add(key);
+    return key;
   }
 
   private <T> T resolve(ConfigKey<T> key) {
@@ -598,13 +575,6 @@ public final class BrokerConfig {
     boolean fixedPort = get(LISTEN).port() != 0;
     if (advertised.isWildcard() || (fixedPort && advertised.port() == 0)) {
       throw invalid(ADVERTISED, "must be a host and port that clients and brokers can connect to");
-    }
-    if (get(KAFKA_LISTEN) == null
-        && (get(KAFKA_ADVERTISED) != null || get(KAFKA_FORWARDED_LISTEN) != null)) {
-      throw missing(KAFKA_LISTEN);
-    }
-    if (get(KAFKA_ADVERTISED) != null && get(KAFKA_ADVERTISED).isWildcard()) {
-      throw invalid(KAFKA_ADVERTISED, "must be a host and port that Kafka clients can connect to");
     }
     if (fixedPort && get(CLUSTER_BROKERS).isEmpty()) {
       throw missing(CLUSTER_BROKERS);
@@ -637,11 +607,13 @@ public final class BrokerConfig {
     }
   }
 
-  private static ConfigException missing(ConfigKey<?> key) {
+  /** Returns the error for a key that is needed but not set. */
+  public static ConfigException missing(ConfigKey<?> key) {
     return new ConfigException(key.name() + " is missing. " + key.doc());
   }
 
-  private ConfigException invalid(ConfigKey<?> key, String reason) {
+  /** Returns the error for a value that does not fit the other settings. */
+  public ConfigException invalid(ConfigKey<?> key, String reason) {
     String value = configured.getOrDefault(key.name(), Objects.toString(get(key)));
     return new ConfigException("Invalid " + key.name() + " = " + value + ": " + reason);
   }

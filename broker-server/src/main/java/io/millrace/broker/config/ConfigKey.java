@@ -9,7 +9,7 @@ import java.util.TreeMap;
 import java.util.function.Function;
 
 /**
- * The definition of one broker setting. All keys are constants of {@link BrokerConfig}.
+ * The definition of one broker setting. The core's keys are constants of {@link BrokerConfig}.
  *
  * @param name the property name
  * @param parser converts and validates a value; throws {@link IllegalArgumentException}
@@ -26,7 +26,20 @@ public record ConfigKey<T>(
     return defaultValue == null;
   }
 
-  static Function<String, Integer> integer(int min, int max) {
+  /**
+   * Defines the heap budget for one kind of replicated state. The maximum of its default keeps a
+   * listing of the whole state below the frame size limit of clients.
+   */
+  public static ConfigKey<Long> stateMemory(String name, String contents) {
+    return new ConfigKey<>(
+        name,
+        size(64 << 10),
+        config -> Math.min(config.maxHeapBytes() / 16, 128 << 20),
+        "Heap for " + contents + ". Minimum: 64 KiB. Default: 1/16 of the heap, at most 128 MiB.");
+  }
+
+  /** Returns a parser for integers in a range. */
+  public static Function<String, Integer> integer(int min, int max) {
     return text -> {
       try {
         return (int) checkRange(Long.parseLong(text), min, max);
@@ -36,7 +49,8 @@ public record ConfigKey<T>(
     };
   }
 
-  static Function<String, Long> size(long min) {
+  /** Returns a parser for sizes such as {@code 4096} or {@code 16MiB}. */
+  public static Function<String, Long> size(long min) {
     return text -> checkRange(parseSize(text), min, Long.MAX_VALUE);
   }
 
@@ -44,7 +58,7 @@ public record ConfigKey<T>(
     return text -> (int) checkRange(Math.min(parseSize(text), Integer.MAX_VALUE), min, max);
   }
 
-  static boolean parseBoolean(String text) {
+  public static boolean parseBoolean(String text) {
     if (!text.equals("true") && !text.equals("false")) {
       throw new IllegalArgumentException("expected true or false");
     }
@@ -53,14 +67,6 @@ public record ConfigKey<T>(
 
   static Path parsePath(String text) {
     return Path.of(text).toAbsolutePath().normalize();
-  }
-
-  static List<String> parseHostNames(String text) {
-    List<String> names = List.of(text.split("\\s*,\\s*", -1));
-    if (!names.stream().allMatch(name -> name.matches("[\\w.-]+"))) {
-      throw new IllegalArgumentException("expected host names without scheme, port or wildcards");
-    }
-    return names;
   }
 
   /** Parses {@code id@host:port,id@host:port}. */

@@ -3,7 +3,7 @@ package io.millrace.broker.group;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
-import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.common.Uuids;
 import io.millrace.protocol.message.AssignedPartition;
 import java.util.ArrayList;
 import java.util.List;
@@ -39,7 +39,7 @@ record Assignment(List<AssignedPartition> assigned, List<AssignedPartition> pend
       }
       AssignedPartition assignedPartition =
           AssignedPartition.newBuilder()
-              .setTopicId(PartitionId.toBytes(partition.topicId()))
+              .setTopicId(Uuids.toBytes(partition.topicId()))
               .setTopic(topic.name())
               .setPartition(partition.partition())
               .setClaimEpoch(each.getValue())

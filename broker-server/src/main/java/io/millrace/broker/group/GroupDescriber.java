@@ -2,7 +2,7 @@ package io.millrace.broker.group;
 
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.MemberEntry;
-import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.common.Uuids;
 import io.millrace.protocol.message.GroupDescribeResponse;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.GroupPhase;
@@ -41,7 +41,7 @@ final class GroupDescriber {
       if (entry.topics().containsKey(topic.id())) {
         response.addTopics(
             GroupTopicInfo.newBuilder()
-                .setTopicId(PartitionId.toBytes(topic.id()))
+                .setTopicId(Uuids.toBytes(topic.id()))
                 .setTopic(topic.name())
                 .setPartitions(topic.partitions()));
       }
@@ -75,7 +75,7 @@ final class GroupDescriber {
             (partition, epoch) ->
                 info.addHeld(
                     HeldPartition.newBuilder()
-                        .setTopicId(PartitionId.toBytes(partition.topicId()))
+                        .setTopicId(Uuids.toBytes(partition.topicId()))
                         .setPartition(partition.partition())
                         .setClaimEpoch(epoch)));
     return info.build();

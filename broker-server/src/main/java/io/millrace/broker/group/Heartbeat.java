@@ -3,8 +3,8 @@ package io.millrace.broker.group;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.Subscription;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.limit.Limit;
-import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
@@ -120,12 +120,12 @@ public record Heartbeat(
     NavigableMap<GroupPartition, Long> held = new TreeMap<>();
     for (HeldPartition each : request.getHeldList()) {
       held.put(
-          new GroupPartition(PartitionId.fromBytes(each.getTopicId()), each.getPartition()),
+          new GroupPartition(Uuids.orNull(each.getTopicId()), each.getPartition()),
           each.getClaimEpoch());
     }
     Map<GroupPartition, Long> rejected = new TreeMap<>();
     for (RejectedClaim each : request.getRejectedList()) {
-      UUID topicId = PartitionId.fromBytes(each.getTopicId());
+      UUID topicId = Uuids.orNull(each.getTopicId());
       if (topicId != null) {
         rejected.put(new GroupPartition(topicId, each.getPartition()), each.getFenceEpoch());
       }

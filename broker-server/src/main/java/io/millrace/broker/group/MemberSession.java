@@ -2,7 +2,7 @@ package io.millrace.broker.group;
 
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
-import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.common.Uuids;
 import io.millrace.protocol.message.AssignedPartition;
 import java.util.HashMap;
 import java.util.Map;
@@ -112,7 +112,7 @@ final class MemberSession {
     }
     for (AssignedPartition assigned : assignment.assigned()) {
       offered.put(
-          new GroupPartition(PartitionId.fromBytes(assigned.getTopicId()), assigned.getPartition()),
+          new GroupPartition(Uuids.orNull(assigned.getTopicId()), assigned.getPartition()),
           assigned.getClaimEpoch());
     }
     return revision;

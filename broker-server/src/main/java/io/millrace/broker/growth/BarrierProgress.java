@@ -39,13 +39,13 @@ public record BarrierProgress(
     // A deposed leader could report the progress from before an offset reset.
     return Futures.inOrder(led.stream().map(Partition::confirmLeader).toList())
         .thenApply(
-            errors -> {
+            statuses -> {
               var response = BarrierProgressResponse.newBuilder();
               for (int i = 0; i < led.size(); i++) {
                 Partition partition = led.get(i);
-                if (errors.get(i) == null) {
+                if (statuses.get(i).isOk()) {
                   int reached =
-                      partition.barriers().reachedAt(firstUnprocessed(partition, request));
+                      partition.holds().barriers().reachedAt(firstUnprocessed(partition, request));
                   response.putReached(partition.id().partition(), reached);
                 }
               }

@@ -3,10 +3,10 @@ package io.millrace.broker.growth;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.cluster.metadata.Uuids;
-import io.millrace.broker.partition.BarrierHold;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.partition.growth.BarrierHold;
 import io.millrace.protocol.message.BarrierProgressRequest;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -53,10 +53,11 @@ public record GrowthDriver(
 
   private void appendBarriers(TopicEntry topic, List<Partition> led) {
     int count = topic.partitions().size();
-    List<Partition> missing = led.stream().filter(p -> p.barriers().newest() < count).toList();
+    List<Partition> missing =
+        led.stream().filter(p -> p.holds().barriers().newest() < count).toList();
     // Producers pause from the first barrier to the last, so begin only if all can be appended.
     if (!missing.isEmpty() && newestBarriers(topic).size() >= count) {
-      missing.forEach(partition -> partition.appendBarrier(count));
+      missing.forEach(partition -> partition.maintenance().appendBarrier(count));
     }
   }
 
@@ -81,8 +82,7 @@ public record GrowthDriver(
   private void checkHolds(TopicEntry topic, List<Partition> led) {
     Map<BarrierHold, Integer> holds = new HashMap<>();
     for (Partition partition : led) {
-      for (BarrierHold hold : partition.holdsToCheck()) {
-        partition.holdsToCheck().remove(hold);
+      for (BarrierHold hold : partition.holds().takeUnchecked()) {
         holds.put(hold, partition.id().partition());
       }
     }

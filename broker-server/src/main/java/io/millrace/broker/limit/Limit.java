@@ -5,67 +5,72 @@ import io.millrace.broker.config.ConfigKey;
 
 /**
  * The limits on stored state. Each has a subject, a maximum and a remedy, which together form its
- * error message and its row in the reference page. The maximum is fixed or a broker setting.
+ * error message and its row in the reference page. The maximum is fixed or a broker setting. The
+ * constants are the limits of the core; modules declare their own.
  *
  * <p>A limit on memory counts a fixed size for every object, so it also limits their number.
  */
-public enum Limit {
+public final class Limit {
   // Topics
-  PARTITIONS(
-      "partition replicas on a broker",
-      BrokerConfig.MAX_PARTITIONS,
-      "Use fewer partitions, delete topics or add brokers"),
-  DELETED_REPLICAS(
-      "replicas of deleted topics that their brokers have not removed yet",
-      20_000,
-      "Start or decommission the brokers that are down"),
-  PRODUCER_MEMORY(
-      "bytes of producer state on a broker",
-      BrokerConfig.PRODUCER_MEMORY_BYTES,
-      "Reuse producers, or remove idle ones with `topic expire-producers`"),
+  public static final Limit PARTITIONS =
+      new Limit(
+          "partition replicas on a broker",
+          BrokerConfig.MAX_PARTITIONS,
+          "Use fewer partitions, delete topics or add brokers");
+  public static final Limit DELETED_REPLICAS =
+      new Limit(
+          "replicas of deleted topics that their brokers have not removed yet",
+          20_000,
+          "Start or decommission the brokers that are down");
+  public static final Limit PRODUCER_MEMORY =
+      new Limit(
+          "bytes of producer state on a broker",
+          BrokerConfig.PRODUCER_MEMORY_BYTES,
+          "Reuse producers, or remove idle ones with `topic expire-producers`");
 
   // Consumer groups
-  GROUP_MEMORY(
-      "bytes of consumer groups in the cluster",
-      BrokerConfig.GROUP_MEMORY_BYTES,
-      "Delete unused groups with `group delete`"),
-  GROUP_BYTES(
-      "bytes of one consumer group", 12 << 20, "Use fewer members or smaller subscriptions"),
-  GROUP_MEMBERS("members of one consumer group", 1000, "Use fewer members with more workers"),
-  SUBSCRIBED_NAMES("topics and patterns of one member", 1000, "Subscribe by pattern"),
-  CLIENT_ID_CHARS("characters in a member's client id", 1024, "Use a shorter client.id"),
-  OFFSET_MEMORY(
-      "bytes of committed offsets on a broker",
-      BrokerConfig.OFFSET_MEMORY_BYTES,
-      "Delete unused groups with `group delete`"),
-  COMMIT_METADATA_CHARS("characters of metadata in a commit", 4096, "Commit less metadata"),
-
-  // Queues
-  QUEUES("queues", 1000, "Delete unused queues"),
-  QUEUE_PARTITIONS(
-      "replicas on a broker, counted once for each queue on their topic",
-      BrokerConfig.MAX_PARTITIONS,
-      "Delete queues, or use topics with fewer partitions"),
-  QUEUE_DEFINITION_BYTES("bytes of queue definitions", 2 << 20, "Delete queues or their filters"),
+  public static final Limit GROUP_MEMORY =
+      new Limit(
+          "bytes of consumer groups in the cluster",
+          BrokerConfig.GROUP_MEMORY_BYTES,
+          "Delete unused groups with `group delete`");
+  public static final Limit GROUP_BYTES =
+      new Limit(
+          "bytes of one consumer group", 12 << 20, "Use fewer members or smaller subscriptions");
+  public static final Limit GROUP_MEMBERS =
+      new Limit("members of one consumer group", 1000, "Use fewer members with more workers");
+  public static final Limit SUBSCRIBED_NAMES =
+      new Limit("topics and patterns of one member", 1000, "Subscribe by pattern");
+  public static final Limit CLIENT_ID_CHARS =
+      new Limit("characters in a member's client id", 1024, "Use a shorter client.id");
+  public static final Limit OFFSET_MEMORY =
+      new Limit(
+          "bytes of committed offsets on a broker",
+          BrokerConfig.OFFSET_MEMORY_BYTES,
+          "Delete unused groups with `group delete`");
+  public static final Limit COMMIT_METADATA_CHARS =
+      new Limit("characters of metadata in a commit", 4096, "Commit less metadata");
 
   // The rest of the metadata
-  USER_BYTES("bytes of users and ACLs", 8 << 20, "Delete users, or grant access by prefix"),
   /** Followers cannot receive an entry above the frame size, and it would block all later ones. */
-  METADATA_ENTRY_BYTES("bytes in one metadata change", 8 << 20, "Split the change");
+  public static final Limit METADATA_ENTRY_BYTES =
+      new Limit("bytes in one metadata change", 8 << 20, "Split the change");
 
   private final String subject;
   private final long fixedMax;
   private final ConfigKey<? extends Number> setting;
   private final String remedy;
 
-  Limit(String subject, long fixedMax, String remedy) {
+  /** Creates a limit with a fixed maximum. */
+  public Limit(String subject, long fixedMax, String remedy) {
     this.subject = subject;
     this.fixedMax = fixedMax;
     this.setting = null;
     this.remedy = remedy;
   }
 
-  Limit(String subject, ConfigKey<? extends Number> setting, String remedy) {
+  /** Creates a limit whose maximum is a broker setting. */
+  public Limit(String subject, ConfigKey<? extends Number> setting, String remedy) {
     this.subject = subject;
     this.fixedMax = 0;
     this.setting = setting;
@@ -79,7 +84,7 @@ public enum Limit {
   /** Returns the maximum of a fixed limit. */
   public long max() {
     if (setting != null) {
-      throw new IllegalStateException(this + " depends on " + setting.name());
+      throw new IllegalStateException("The limit on " + subject + " depends on " + setting.name());
     }
     return fixedMax;
   }

@@ -7,5 +7,10 @@ public enum FsyncPolicy {
   /** Periodically, by the owner of the log. */
   INTERVAL,
   /** Only at checkpoints and shutdown; otherwise the operating system decides. */
-  OS
+  OS;
+
+  /** Returns the policy that promises less. */
+  public FsyncPolicy weaker(FsyncPolicy other) {
+    return compareTo(other) > 0 ? this : other;
+  }
 }

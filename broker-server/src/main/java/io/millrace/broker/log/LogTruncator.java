@@ -25,20 +25,34 @@ final class LogTruncator {
   private final LogSyncer syncer;
   private final LogAppender appender;
   private final LogReader reader;
+  private final IndexRepair indexes;
 
-  LogTruncator(LogState state, LogSyncer syncer, LogAppender appender, LogReader reader) {
+  LogTruncator(
+      LogState state,
+      LogSyncer syncer,
+      LogAppender appender,
+      LogReader reader,
+      IndexRepair indexes) {
     this.state = state;
     this.syncer = syncer;
     this.appender = appender;
     this.reader = reader;
+    this.indexes = indexes;
   }
 
-  /**
-   * Removes all entries after an index.
-   *
-   * @throws CorruptIndexException if an index must be rebuilt first; the log is unchanged
-   */
+  /** Removes all entries after an index. */
   void truncateSuffix(long lastIndexKept) throws IOException {
+    try {
+      truncateSegments(lastIndexKept);
+    } catch (CorruptIndexException e) {
+      indexes.rebuild(e.segment());
+      truncateSegments(lastIndexKept);
+    }
+    state.compacted.truncateTo(state.view.logEndOffset());
+  }
+
+  /** Leaves the log unchanged if it throws {@link CorruptIndexException}. */
+  private void truncateSegments(long lastIndexKept) throws IOException {
     LogView view = state.view;
     List<LogSegment> affected = view.fromIndex(lastIndexKept + 1);
     LogSegment segment = affected.get(0);
@@ -77,6 +91,7 @@ final class LogTruncator {
 
   /** Quarantines all segments and starts an empty log. */
   void reset(SegmentName start, Quarantine quarantine) throws IOException {
+    state.compacted.discard(quarantine);
     List<LogSegment> old = state.view.segments();
     lowerRecoveryPoint(RecoveryPoint.NONE);
     storeRecoveryPoint(old);

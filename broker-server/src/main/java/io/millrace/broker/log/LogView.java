@@ -4,6 +4,7 @@ import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogSegment;
 import io.millrace.broker.log.segment.SegmentName;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.function.ToLongFunction;
 
@@ -33,6 +34,10 @@ record LogView(List<LogSegment> segments, IndexEntry end, EpochTable epochs) {
 
   LogSegment active() {
     return segments.get(segments.size() - 1);
+  }
+
+  List<Path> files() {
+    return segments.stream().map(segment -> segment.log().path()).toList();
   }
 
   boolean contains(long index) {

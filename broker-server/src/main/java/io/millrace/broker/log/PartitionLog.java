@@ -4,20 +4,15 @@ import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.PendingIo;
 import io.millrace.broker.io.Quarantine;
 import io.millrace.broker.log.compacted.CompactedPrefix;
-import io.millrace.broker.log.segment.CorruptIndexException;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.log.segment.EpochTable;
-import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.log.segment.LogIdentity;
-import io.millrace.broker.log.segment.LogSegment;
 import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.protocol.message.CompactedInfo;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongConsumer;
@@ -50,6 +45,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
   private final LogAppender appender;
   private final LogSyncer syncer;
   private final LogReader reader = new LogReader();
+  private final IndexRepair indexes;
   private final LogTruncator truncator;
   private final LogPrefix prefix;
   private final RecoveryReport recovery;
@@ -63,7 +59,8 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
     LogRecovery.Result recovered = new LogRecovery(state, hint).run(appender);
     this.recovery = recovered.report();
     this.syncer = new LogSyncer(state, recovered.recoveryPoint());
-    this.truncator = new LogTruncator(state, syncer, appender, reader);
+    this.indexes = new IndexRepair(state, syncer);
+    this.truncator = new LogTruncator(state, syncer, appender, reader, indexes);
     this.prefix = new LogPrefix(state, syncer, appender, reader);
 
     // The previous process may have died before it synced the name of the newest file.
@@ -197,13 +194,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
                     directory(), lastIndexKept, firstIndex()));
           }
           if (lastIndexKept < lastIndex()) {
-            try {
-              truncator.truncateSuffix(lastIndexKept);
-            } catch (CorruptIndexException e) {
-              rebuildIndex(e.segment());
-              truncator.truncateSuffix(lastIndexKept);
-            }
-            state.compacted.truncateTo(logEndOffset());
+            truncator.truncateSuffix(lastIndexKept);
           }
         });
   }
@@ -224,7 +215,6 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
           "reset",
           () -> {
             prefix.deleteDropped(0, 0, 0); // Recovery would mistake these files for live segments.
-            state.compacted.discard(quarantine);
             truncator.reset(new SegmentName(nextOffset, nextIndex), quarantine);
           });
     }
@@ -254,7 +244,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
 
   @Override
   public ByteBuffer read(long index) throws IOException {
-    return lookUp(view -> view.contains(index) ? reader.read(view, index) : null);
+    return indexes.lookUp(view -> view.contains(index) ? reader.read(view, index) : null);
   }
 
   /**
@@ -265,41 +255,15 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
    * @param maxBytes size limit, which the first batch may exceed
    */
   public FetchSlice slice(long offset, long endOffset, int maxBytes) throws IOException {
-    FetchSlice slice = lookUp(view -> SliceBuilder.build(view, offset, endOffset, maxBytes));
+    FetchSlice slice =
+        indexes.lookUp(view -> SliceBuilder.build(view, offset, endOffset, maxBytes));
     return slice == null ? FetchSlice.empty(offset) : slice;
-  }
-
-  /**
-   * Like {@link #slice}, for the compacted file. Returns null if the file does not cover the
-   * offset. The checksums are verified, and the first batch may exceed both limits.
-   */
-  public FetchSlice sliceCompacted(long offset, long maxRecords, int maxBytes) throws IOException {
-    if (offset >= state.compacted.info().getEndOffset()) {
-      return null;
-    }
-    return state.compacted.read(
-        file -> new CompactedReader().slice(file, offset, maxRecords, maxBytes));
-  }
-
-  /**
-   * Verifies about {@code maxBytes} of the compacted file, starting at an offset.
-   *
-   * @return the offset to continue from, or -1 if nothing was left to verify
-   */
-  public long verifyCompacted(long offset, int maxBytes) throws IOException {
-    long from = Math.max(offset, state.compacted.info().getStartOffset());
-    FetchSlice slice = sliceCompacted(from, Long.MAX_VALUE, maxBytes);
-    if (slice == null) {
-      return -1;
-    }
-    slice.release();
-    return slice.nextOffset();
   }
 
   /** Returns the offset of the first record after an entry, or -1 if the entry is out of range. */
   public long endOffsetAt(long index) throws IOException {
     Long offset =
-        lookUp(
+        indexes.lookUp(
             view -> {
               if (index == view.lastIndex()) {
                 return view.logEndOffset();
@@ -315,11 +279,11 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
   /** Visits the control batches at or after an index, in order. */
   public void forEachControl(long fromIndex, ControlVisitor visitor) throws IOException {
     BatchEntry entry =
-        lookUp(view -> reader.nextControl(view, Math.max(fromIndex, view.firstIndex())));
+        indexes.lookUp(view -> reader.nextControl(view, Math.max(fromIndex, view.firstIndex())));
     while (entry != null) {
       visitor.visit(entry.index(), entry.term(), entry.batch());
       long next = entry.index() + 1;
-      entry = lookUp(view -> reader.nextControl(view, next));
+      entry = indexes.lookUp(view -> reader.nextControl(view, next));
     }
   }
 
@@ -329,17 +293,17 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
    * @throws CorruptLogException if the stored batch is corrupt
    */
   public void verifyBatchAt(long offset) throws IOException {
-    lookUp(view -> LogReader.readAtOffset(view, offset));
+    indexes.lookUp(view -> LogReader.readAtOffset(view, offset));
   }
 
   /** Returns the verified batch that contains an offset, or null if the offset is out of range. */
   public ByteBuffer readAtOffset(long offset) throws IOException {
-    return lookUp(view -> LogReader.readAtOffset(view, offset));
+    return indexes.lookUp(view -> LogReader.readAtOffset(view, offset));
   }
 
   /** Returns the log time at which a record was appended, or -1 if it is unknown. */
   public long logTimeAt(long offset) throws IOException {
-    Long time = lookUp(view -> LogReader.logTimeAt(view, offset));
+    Long time = indexes.lookUp(view -> LogReader.logTimeAt(view, offset));
     return time == null ? -1 : time;
   }
 
@@ -347,67 +311,17 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
   public OffsetAndTimestamp offsetForTimestamp(
       long timestampMillis, long fromOffset, long endOffset) throws IOException {
     long uncompacted = Math.max(fromOffset, state.compacted.info().getEndOffset());
-    OffsetAndTimestamp found =
-        state.compacted.read(
-            file -> new CompactedReader().offsetForTimestamp(file, timestampMillis, fromOffset));
+    OffsetAndTimestamp found = compactedReader().offsetForTimestamp(timestampMillis, fromOffset);
     if (found != null) {
       return found.offset() < endOffset ? found : null;
     }
-    return lookUp(
+    return indexes.lookUp(
         view -> LogReader.offsetForTimestamp(view, timestampMillis, uncompacted, endOffset));
-  }
-
-  /** Runs a lookup, rebuilding each corrupt index once. Returns null if the log is closed. */
-  private <T> T lookUp(LogState.Read<T> read) throws IOException {
-    List<LogSegment> rebuilt = new ArrayList<>();
-    try {
-      while (true) {
-        try {
-          return state.read(read);
-        } catch (CorruptIndexException e) {
-          if (rebuilt.contains(e.segment())) {
-            throw new CorruptLogException(
-                directory(), e.segment().name().firstIndex(), e.getMessage());
-          }
-          rebuilt.add(e.segment());
-          rebuildIndex(e.segment());
-        }
-      }
-    } catch (NoSuchFileException e) {
-      CorruptLogException corruption = corruptionIfMissing(Path.of(e.getFile()));
-      if (corruption != null) {
-        throw corruption;
-      }
-      throw e;
-    }
-  }
-
-  private void rebuildIndex(LogSegment segment) throws IOException {
-    synchronized (state.appendLock) {
-      LogView view = state.view;
-      if (state.closed || !view.segments().contains(segment)) {
-        return;
-      }
-      IndexEntry end = view.endOf(segment);
-      state.excludingReaders(() -> segment.rebuildIndex(end, view.termBefore(segment)));
-      RecoveryPoint point = recoveryPoint();
-      if (point.segmentFirstIndex() == segment.name().firstIndex()
-          && point.position() == end.position()) {
-        segment.index().writeRecoveryPoint(end);
-      }
-    }
   }
 
   /** Returns an exception if a segment of this log has lost its file, otherwise null. */
   public CorruptLogException corruptionIfMissing(Path segmentFile) {
-    if (!segmentFiles().contains(segmentFile) || state.disk.exists(segmentFile) || state.closed) {
-      return null;
-    }
-    long firstIndex = SegmentName.parse(segmentFile).firstIndex();
-    // An empty segment has no file for a moment during a reset.
-    return firstIndex > lastIndex()
-        ? null
-        : new CorruptLogException(segmentFile, firstIndex, "the file is missing");
+    return indexes.corruptionIfMissing(segmentFile);
   }
 
   @Override
@@ -470,6 +384,11 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
     return state.compacted;
   }
 
+  /** Returns the reader of the {@link #compacted} records. */
+  public CompactedReader compactedReader() {
+    return new CompactedReader(state.compacted);
+  }
+
   /** Like {@link #logStartOffset}, but includes the compacted file if the segments continue it. */
   public long firstStoredOffset() {
     long segmentsStart = logStartOffset();
@@ -502,7 +421,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
 
   /** Returns a snapshot of the segment files, oldest first. */
   public List<Path> segmentFiles() {
-    return state.view.segments().stream().map(segment -> segment.log().path()).toList();
+    return state.view.files();
   }
 
   public int segmentCount() {

@@ -4,7 +4,6 @@ import com.google.protobuf.Message;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.broker.cluster.message.AlterUser;
 import io.millrace.broker.cluster.message.LossAccepted;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
@@ -16,13 +15,13 @@ import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.EventLog.Kind;
 import io.millrace.broker.common.Meters;
-import io.millrace.protocol.message.QueueInfo;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.StringJoiner;
 import java.util.TreeMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 
@@ -32,6 +31,12 @@ import java.util.function.Predicate;
  */
 public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirectory.Listener {
 
+  /** Reports a successful command, unless the broker only replays it at startup. Must not block. */
+  public interface Reporter {
+    void report(MetadataCommand command, MetadataState before, MetadataState after);
+  }
+
+  private final List<Reporter> reporters = new CopyOnWriteArrayList<>();
   private final int brokerId;
   private final MetadataGroup metadata;
   private final Predicate<MetadataState> caughtUp;
@@ -93,18 +98,24 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
 
   @Override
   public void applied(MetadataCommand command, MetadataState before, MetadataState after) {
-    if (!metadata.isReady() && !caughtUp.test(before)) {
-      return; // The broker is replaying old commands.
+    if (metadata.isReady() || caughtUp.test(before)) { // Otherwise it is replaying old commands.
+      report(command, before, after);
+      reporters.forEach(reporter -> reporter.report(command, before, after));
     }
+  }
+
+  /** Adds a reporter for the commands of a module. */
+  public void addReporter(Reporter reporter) {
+    reporters.add(reporter);
+  }
+
+  private void report(MetadataCommand command, MetadataState before, MetadataState after) {
     switch (command.getCommandCase()) {
       case CREATE_TOPIC -> topicChanged(command.getCreateTopic().getName(), before, after);
       case ALTER_TOPIC -> topicChanged(command.getAlterTopic().getName(), before, after);
       case DELETE_TOPIC -> topicChanged(command.getDeleteTopic().getName(), before, after);
       case UPDATE_GROUP -> groupChanged(command.getUpdateGroup().getGroup(), before, after);
       case REMOVE_GROUP -> admin("Deleted group %s", command.getRemoveGroup().getGroup());
-      case CREATE_QUEUE -> reportQueues(after, before, "Created");
-      case DELETE_QUEUE -> reportQueues(before, after, "Deleted");
-      case ALTER_USER -> userChanged(command.getAlterUser(), before, after);
       case SET_TARGETS -> reassigned(before, after);
       case SET_DRAINING ->
           admin(
@@ -114,15 +125,6 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
       case FORGET_BROKER -> admin("Removed broker %s", command.getForgetBroker().getBroker());
       case LOSS_ACCEPTED -> lossAccepted(command.getLossAccepted());
       default -> {} // Internal bookkeeping.
-    }
-  }
-
-  private void userChanged(AlterUser command, MetadataState before, MetadataState after) {
-    if (!before.users().equals(after.users())) {
-      var change = command.getChange();
-      admin(
-          "Changed user %s (%s, origin %s)",
-          change.getUser(), change.getChangeCase(), command.getOrigin());
     }
   }
 
@@ -139,7 +141,6 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
           name, topic.partitions().size(), topic.settings().getReplicas(), topic.id());
     } else if (topic == null) {
       admin("Deleted topic %s", name);
-      reportQueues(before, after, "Deleted");
     } else {
       admin("Changed topic %s: %s", name, differences(requested(old), requested(topic)));
     }
@@ -197,14 +198,6 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
     for (String member : clientIds.keySet()) {
       if (!except.contains(member)) {
         events.add(Kind.GROUP, "Member %s (client %s) %s", member, clientIds.get(member), action);
-      }
-    }
-  }
-
-  private void reportQueues(MetadataState state, MetadataState except, String action) {
-    for (QueueInfo queue : state.queues().values()) {
-      if (!except.queues().containsKey(queue.getName())) {
-        admin("%s queue %s on topic %s", action, queue.getName(), queue.getTopic());
       }
     }
   }

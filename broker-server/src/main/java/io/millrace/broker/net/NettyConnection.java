@@ -60,7 +60,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private final String remote;
   private final InetAddress address;
   private final NetworkFaults faults;
-  private final Admission admission;
+  private final ConnectionAdmission admission;
   private final long openedNanos = System.nanoTime();
 
   private volatile Role role = Role.NEW;
@@ -86,7 +86,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
       ByteBudget outBudget,
       EventLoopGroup peerLoops,
       NetworkFaults faults,
-      Admission admission) {
+      ConnectionAdmission admission) {
     this.channel = channel;
     this.config = config;
     this.metrics = metrics;

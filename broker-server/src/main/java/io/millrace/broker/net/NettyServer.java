@@ -79,7 +79,7 @@ public final class NettyServer implements AutoCloseable {
   private final FrameBudget clientInBudget;
   private final FrameBudget peerInBudget;
   private final ByteBudget outBudget;
-  private final Admission admission;
+  private final ConnectionAdmission admission;
   private final EventLoopGroup acceptLoop;
   private final EventLoopGroup clientLoops;
   private final EventLoopGroup peerLoops;
@@ -122,7 +122,7 @@ public final class NettyServer implements AutoCloseable {
     this.clientInBudget = new FrameBudget(config.inBytes());
     this.peerInBudget = new FrameBudget(config.inBytes());
     this.outBudget = new ByteBudget(config.outBytes());
-    this.admission = new Admission(config, metrics);
+    this.admission = new ConnectionAdmission(config, metrics);
     this.acceptLoop = executors.newEventLoops("net-accept", 1);
     this.clientLoops = executors.newEventLoops("net-client", config.clientThreads());
     this.peerLoops = executors.newEventLoops("net-peer", config.peerThreads());

@@ -9,6 +9,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 
 /**
@@ -52,9 +53,9 @@ final class FetchAttempt {
       return new ReadCheck.Failed(
           new PartitionError(ErrorCode.UNKNOWN_PARTITION, "no replica on this broker"));
     }
-    if (!params.group().isEmpty() && partition.checkLeader() == null) {
-      PartitionError fenced = partition.groups().checkClaim(params.group(), target.claimEpoch());
-      if (fenced != null) {
+    if (!params.group().isEmpty() && partition.checkLeader().isOk()) {
+      Status claim = partition.groups().checkClaim(params.group(), target.claimEpoch());
+      if (claim instanceof PartitionError fenced) {
         return new ReadCheck.Failed(fenced);
       }
       partition.groups().fetched(params.group(), target.claimEpoch(), target.position());
@@ -63,7 +64,7 @@ final class FetchAttempt {
         partition.checkRead(
             target.position(), target.lastFetchedTerm(), confirmed.contains(partition));
     if (check instanceof ReadCheck.Ready readable) {
-      long end = partition.groups().fetchLimit(params.group(), readable.endOffset());
+      long end = partition.holds().fetchLimit(params.group(), readable.endOffset());
       return target.position() < end ? new ReadCheck.Ready(end) : new ReadCheck.Wait();
     }
     return check;
@@ -73,20 +74,21 @@ final class FetchAttempt {
     return failed || (ready && credit.isAvailable());
   }
 
-  /** Returns the result, or null if the fetch should keep waiting. */
-  FetchedData read(boolean waitIsOver) {
+  /** Returns the result, or nothing if the fetch should keep waiting. */
+  Optional<FetchedData> read(boolean waitIsOver) {
     readPartitions();
     boolean enough = bytes > 0 && (bytes >= params.minBytes() || limitReached);
     if (!enough && !failed && !waitIsOver) {
       releaseSlices();
-      return null;
+      return Optional.empty();
     }
     ByteBudget budget = coordinator.responseBudget();
     if (!budget.tryAcquire(bytes)) {
       releaseSlices();
-      return coordinator.throttled(budget.used(), budget.limit(), "response bytes");
+      var full = FetchCoordinator.throttled(budget.used(), budget.limit(), "response bytes");
+      return Optional.of(coordinator.rejected(full));
     }
-    return new FetchedData(null, results(), budget);
+    return Optional.of(new FetchedData(null, results(), budget));
   }
 
   /** Returns the bytes that {@link #read} found, even if they were too few to respond. */
@@ -136,7 +138,7 @@ final class FetchAttempt {
     long end = position + Math.min(maxRecords, readableEnd - position);
     int byteLimit = (int) Math.min(target.maxBytes(), maxBytes);
     try {
-      FetchSlice compacted = log.sliceCompacted(position, maxRecords, byteLimit);
+      FetchSlice compacted = log.compactedReader().slice(position, maxRecords, byteLimit);
       if (compacted != null) {
         return compacted;
       }

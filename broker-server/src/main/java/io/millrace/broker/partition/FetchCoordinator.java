@@ -20,6 +20,9 @@ public final class FetchCoordinator implements AutoCloseable {
 
   public static final int DEFAULT_MAX_WAITING = 10_000;
 
+  static final PartitionError SHUTTING_DOWN =
+      new PartitionError(ErrorCode.SHUTTING_DOWN, "the broker is shutting down");
+
   private static final int GOLDEN_RATIO = 0x9E3779B9;
 
   final Scheduler scheduler;
@@ -76,16 +79,16 @@ public final class FetchCoordinator implements AutoCloseable {
     return (int) ((fraction * targets) >>> Integer.SIZE);
   }
 
-  /** Registers a waiting fetch. Returns null on success, or else the result that rejects it. */
-  synchronized FetchedData addWaiting(PendingFetch fetch) {
+  /** Registers a waiting fetch, unless the broker is shutting down or has too many. */
+  synchronized Status addWaiting(PendingFetch fetch) {
     if (closed) {
-      return shuttingDown();
+      return SHUTTING_DOWN;
     }
     if (waiting.size() >= maxWaiting) {
       return throttled(waiting.size(), maxWaiting, "waiting fetches");
     }
     waiting.add(fetch);
-    return null;
+    return Status.OK;
   }
 
   synchronized void removeWaiting(PendingFetch fetch) {
@@ -113,21 +116,17 @@ public final class FetchCoordinator implements AutoCloseable {
       closed = true;
       remaining = List.copyOf(waiting);
     }
-    remaining.forEach(fetch -> fetch.complete(shuttingDown()));
+    remaining.forEach(fetch -> fetch.complete(rejected(SHUTTING_DOWN)));
   }
 
-  FetchedData shuttingDown() {
-    return rejected(ErrorCode.SHUTTING_DOWN, "the broker is shutting down");
-  }
-
-  FetchedData throttled(long used, long limit, String unit) {
-    return rejected(
+  static PartitionError throttled(long used, long limit, String unit) {
+    return new PartitionError(
         ErrorCode.THROTTLED,
         "the broker holds %s of %s %s; retry later".formatted(used, limit, unit));
   }
 
-  FetchedData rejected(ErrorCode code, String message) {
-    metrics.fetchErrors(code).increment();
-    return new FetchedData(new PartitionError(code, message), List.of(), responseBudget);
+  FetchedData rejected(PartitionError error) {
+    metrics.fetchErrors(error.code()).increment();
+    return new FetchedData(error, List.of(), responseBudget);
   }
 }

@@ -123,7 +123,7 @@ final class GroupCommandBatcher {
     sequencer.appendGroupCommands(
         ControlBatch.encode(type(batch), entry.build()),
         outcomes::addAll,
-        error -> complete(batch, outcomes, error));
+        status -> complete(batch, outcomes, status));
   }
 
   private static ControlType type(List<Waiting> batch) {
@@ -139,9 +139,12 @@ final class GroupCommandBatcher {
     return type;
   }
 
-  private void complete(List<Waiting> batch, List<GroupOutcome> outcomes, PartitionError error) {
+  private void complete(List<Waiting> batch, List<GroupOutcome> outcomes, Status status) {
     for (int i = 0; i < batch.size(); i++) {
-      GroupReply reply = error == null ? GroupReply.of(outcomes.get(i)) : GroupReply.failed(error);
+      GroupReply reply =
+          status instanceof PartitionError error
+              ? GroupReply.failed(error)
+              : GroupReply.of(outcomes.get(i));
       count(batch.get(i).command, reply);
       Callbacks.run(batch.get(i).done, reply);
     }

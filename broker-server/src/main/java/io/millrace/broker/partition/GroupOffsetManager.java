@@ -74,7 +74,6 @@ public final class GroupOffsetManager {
   private final GroupCommandBatcher batcher;
   private final LogTimeline timeline = new LogTimeline();
   private final Map<String, FetchPosition> fetchPositions = new ConcurrentHashMap<>();
-  private final Map<String, BarrierHold> holds = new ConcurrentHashMap<>();
 
   GroupOffsetManager(
       Partition partition,
@@ -100,7 +99,7 @@ public final class GroupOffsetManager {
     submit(
         GroupCommand.newBuilder().setGroup(group).setUser(user).setClaim(claim),
         valid
-            ? null
+            ? Status.OK
             : malformed(group, "a claim needs a member, a positive epoch and a known start policy"),
         done);
   }
@@ -116,18 +115,17 @@ public final class GroupOffsetManager {
 
   /** Deletes a group's offsets. The fence epoch is kept, to reject claims that arrive late. */
   public void erase(String group, long fenceEpoch, Consumer<GroupReply> done) {
-    PartitionError error =
-        fenceEpoch < 1 ? malformed(group, "fence epoch " + fenceEpoch + " is not positive") : null;
+    Status valid =
+        fenceEpoch < 1
+            ? malformed(group, "fence epoch " + fenceEpoch + " is not positive")
+            : Status.OK;
     EraseCommand.Builder erase =
         EraseCommand.newBuilder().setFenceEpoch(fenceEpoch).setMaxTombstones(MAX_TOMBSTONES);
-    submit(GroupCommand.newBuilder().setGroup(group).setErase(erase), error, done);
+    submit(GroupCommand.newBuilder().setGroup(group).setErase(erase), valid, done);
   }
 
-  private void submit(
-      GroupCommand.Builder command, PartitionError invalid, Consumer<GroupReply> done) {
-    PartitionError notLeader = partition.checkLeader();
-    PartitionError error = notLeader != null ? notLeader : invalid;
-    if (error != null) {
+  private void submit(GroupCommand.Builder command, Status valid, Consumer<GroupReply> done) {
+    if (partition.checkLeader().andThen(() -> valid) instanceof PartitionError error) {
       environment.metrics().countIfFenced(error);
       Callbacks.run(done, GroupReply.failed(error));
     } else if (command.hasErase()) {
@@ -162,7 +160,7 @@ public final class GroupOffsetManager {
         });
   }
 
-  private PartitionError checkCommit(String group, CommitCommand commit) {
+  private Status checkCommit(String group, CommitCommand commit) {
     long claimEpoch = commit.getClaimEpoch();
     if (claimEpoch < 0 || commit.getFenceEpoch() < 0) {
       return malformed(group, "epochs must not be negative");
@@ -181,11 +179,13 @@ public final class GroupOffsetManager {
       return partition.id().error(ErrorCode.DISK_FULL, message, disk.freeBytes());
     }
     // Fence epochs never decrease, so a fenced commit can be rejected without a log entry.
-    return claimEpoch != 0 && claimEpoch < fenceEpoch(group) ? checkClaim(group, claimEpoch) : null;
+    return claimEpoch != 0 && claimEpoch < fenceEpoch(group)
+        ? checkClaim(group, claimEpoch)
+        : Status.OK;
   }
 
-  /** Returns null if the claim with this epoch currently owns the partition. */
-  PartitionError checkClaim(String group, long claimEpoch) {
+  /** Checks that the claim with this epoch currently owns the partition. */
+  Status checkClaim(String group, long claimEpoch) {
     GroupOffsets offsets = offsets(group);
     if (claimEpoch < offsets.fenceEpoch()) {
       return error(ErrorCode.CLAIM_FENCED, group, offsets.describeFenced(claimEpoch));
@@ -193,7 +193,7 @@ public final class GroupOffsetManager {
     if (claimEpoch > offsets.fenceEpoch() || !offsets.held()) {
       return error(ErrorCode.NOT_CLAIMED, group, offsets.describeNotClaimed(claimEpoch));
     }
-    return null;
+    return Status.OK;
   }
 
   private PartitionError malformed(String group, String message) {
@@ -241,35 +241,19 @@ public final class GroupOffsetManager {
     return processed == null ? start : processed.firstUnprocessed(start);
   }
 
-  /** Applies {@link BarrierHold#limit} to a fetch. A fetch without a group is never limited. */
-  public long fetchLimit(String group, long end) {
-    if (group.isEmpty() || partition.barriers().newest() == 0) {
-      return end;
-    }
-    return holds
-        .computeIfAbsent(group, name -> new BarrierHold(partition, name, 0, partition::wakeFetches))
-        .limit(end);
-  }
-
-  /** Explains why records are withheld from the group, or returns an empty string. */
-  public String describeHold(String group) {
-    BarrierHold hold = holds.get(group);
-    return hold == null ? "" : hold.describe();
-  }
-
   /**
    * Returns the group's progress. It is certain to be current only after {@link
    * Partition#confirmLeader}.
    */
   public Progress read(String group) {
-    PartitionError notLeader = partition.checkLeader();
+    Status leading = partition.checkLeader();
     GroupOffsets offsets = offsets(group);
     ProcessedOffsets processed = offsets.processed();
     long start = partition.logStartOffset();
     long end = partition.highWatermark();
     long lag = processed == null ? 0 : processed.countUnprocessed(start, end);
     long age = lag == 0 ? 0 : ageMillis(processed.firstUnprocessed(start));
-    PartitionError error = notLeader != null ? notLeader : partition.checkQuorumContact();
+    PartitionError error = leading.andThen(partition::checkQuorumContact).errorOrNull();
     return new Progress(error, offsets, start, end, fetchedUpTo(group, offsets), lag, age);
   }
 
@@ -303,7 +287,7 @@ public final class GroupOffsetManager {
   /** Called on the apply thread. Returns true if the commands may have ended a claim. */
   boolean applied(
       List<GroupCommand> commands, List<GroupOutcome> outcomes, ProposalCallback local) {
-    if (local instanceof Proposal.OfCommand own && own.outcomes != null) {
+    if (local instanceof Proposal.OfCommand own) {
       own.outcomes.accept(outcomes);
     }
     boolean claimEnded = false;
@@ -316,7 +300,9 @@ public final class GroupOffsetManager {
       boolean fences = !command.hasCommit() || commit.getFenceEpoch() != 0 || commit.getRelease();
       if (fences && outcomes.get(i).accepted()) {
         claimEnded = true;
-        holds.remove(command.getGroup()); // The group's offsets may be reset between claims.
+        partition
+            .holds()
+            .reset(command.getGroup()); // The group's offsets may be reset between claims.
       }
     }
     return claimEnded;

@@ -68,9 +68,8 @@ final class InFlightProposals {
    * Reserves capacity for a batch and for the control entries that may precede it.
    *
    * @param batchBytes 0 for a control entry, which is accepted even by a full partition
-   * @return null on success
    */
-  PartitionError admit(int batchBytes) {
+  Status admit(int batchBytes) {
     if (bytes > 0 && bytes + batchBytes > settings.maxPendingBytes()) {
       return throttled(bytes, settings.maxPendingBytes(), "bytes of this partition");
     }
@@ -78,16 +77,16 @@ final class InFlightProposals {
     if (entries + PartitionSettings.MIN_PENDING_ENTRIES > settings.maxPendingEntries()) {
       return throttled(entries, settings.maxPendingEntries(), "entries of this partition");
     }
-    PartitionError full = batchBytes == 0 ? null : checkSpace(batchBytes);
-    if (full != null) {
-      return full;
+    Status space = batchBytes == 0 ? Status.OK : checkSpace(batchBytes);
+    if (!space.isOk()) {
+      return space;
     }
     return budget.tryAcquire(batchBytes)
-        ? null
+        ? Status.OK
         : throttled(budget.used(), budget.limit(), "bytes of this broker");
   }
 
-  private PartitionError checkSpace(int batchBytes) {
+  private Status checkSpace(int batchBytes) {
     if (maxPartitionBytes > 0) {
       // A batch that is written but not applied counts twice, which errs on the safe side.
       long size = storedBytes.getAsLong() + bytes;
@@ -119,7 +118,7 @@ final class InFlightProposals {
           diskSpace.limits().lowBytes(),
           DISK_REMEDY);
     }
-    return null;
+    return Status.OK;
   }
 
   private PartitionError throttled(long used, long limit, String unit) {

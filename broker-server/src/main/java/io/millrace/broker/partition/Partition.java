@@ -2,35 +2,26 @@ package io.millrace.broker.partition;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
-import io.millrace.broker.common.EventLog;
 import io.millrace.broker.log.FsyncPolicy;
-import io.millrace.broker.log.LogPrefix.SegmentStats;
-import io.millrace.broker.log.OffsetAndTimestamp;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.partition.growth.BarrierHolds;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.ReplicaStateMachine;
-import io.millrace.broker.state.Barriers;
 import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.ControlEntry;
 import io.millrace.broker.state.PartitionState;
 import io.millrace.broker.state.ProducerTable;
-import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
-import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * One replica of a partition. It is the state machine of the partition's Raft group and the entry
@@ -51,29 +42,14 @@ import org.slf4j.LoggerFactory;
  * 12  a new log start offset, 50               105   offsets below 50 are unreadable
  * </pre>
  *
+ * <p>A first reader can skip the parts around that path: {@link #rules}, {@link #holds}, {@link
+ * #maintenance} and {@link #offsets}.
+ *
  * <p>Raft calls the {@link ReplicaStateMachine} methods on its apply thread. All other methods are
  * thread-safe and do not block unless documented. Callbacks run exactly once, on any thread,
  * possibly before the method returns. All state is rebuilt from the checkpoint and the log.
  */
 public final class Partition implements ReplicaStateMachine {
-
-  private static final Logger LOG = LoggerFactory.getLogger(Partition.class);
-
-  /**
-   * The result of an offset lookup.
-   *
-   * @param error null on success
-   * @param timestampMillis the timestamp of a record found by time, otherwise -1
-   */
-  public record OffsetResult(PartitionError error, long offset, long timestampMillis) {
-
-    private static OffsetResult of(PartitionError error, long offset) {
-      return new OffsetResult(error, error == null ? offset : -1, -1);
-    }
-  }
-
-  /** A clean point, and an entry at which it was in effect. */
-  private record CleanPointAt(CleanPoint point, long index, long term) {}
 
   private final PartitionId id;
   private final PartitionEnvironment environment;
@@ -82,10 +58,11 @@ public final class Partition implements ReplicaStateMachine {
   private final PartitionState<Proposal.OfRecords> state;
   private final Sequencer sequencer;
   private final GroupOffsetManager groups;
+  private final AppendRules rules;
+  private final BarrierHolds holds;
+  private final PartitionMaintenance maintenance;
   private final PartitionExtension extension;
   private final Set<FetchWaiter> waiters = ConcurrentHashMap.newKeySet();
-  private final Set<BarrierHold> holdsToCheck = ConcurrentHashMap.newKeySet();
-  private final AtomicBoolean retentionInFlight = new AtomicBoolean();
   private volatile PartitionError stopReason;
 
   // Written by the apply thread and read by all threads.
@@ -94,8 +71,6 @@ public final class Partition implements ReplicaStateMachine {
   private volatile long logTime;
   private volatile long appliedBytes;
   private volatile long leaderTerm;
-  private volatile CleanPointAt cleanPoint =
-      new CleanPointAt(CleanPoint.getDefaultInstance(), 0, 0);
 
   // Used only by the apply thread.
   private long appliedTerm;
@@ -116,10 +91,14 @@ public final class Partition implements ReplicaStateMachine {
         new PartitionState<>(
             new ProducerTable<>(environment.producerMemory().open(id.topicName())),
             new ConsumerGroupTable(environment.offsetMemory()));
+    this.rules =
+        new AppendRules(id, environment.clock(), settings.maxRecordBytes(), state::barriers);
+    this.holds = new BarrierHolds(state::barriers, this::highWatermark, this::wakeFetches);
     this.sequencer =
         new Sequencer(
-            id, settings, environment, raft, state.producers(), log.prefix()::recordBytes);
+            id, settings, environment, raft, rules, state.producers(), log.prefix()::recordBytes);
     this.groups = new GroupOffsetManager(this, state.groups(), sequencer, environment);
+    this.maintenance = new PartitionMaintenance(this, sequencer, raft, environment);
     this.extension = environment.extensions().apply(this);
     log.onAppend(this::logAppended);
   }
@@ -146,134 +125,10 @@ public final class Partition implements ReplicaStateMachine {
    * Replicates an entry for {@link PartitionExtension#apply}, if this replica leads in the given
    * term.
    *
-   * @param done receives null after the entry is applied, or else the error
+   * @param done receives OK after the entry is applied, or else the error
    */
-  public void appendExtensionEntry(MessageLite entry, long term, Consumer<PartitionError> done) {
+  public void appendExtensionEntry(MessageLite entry, long term, Consumer<Status> done) {
     sequencer.appendInTerm(ControlBatch.encode(ControlType.QUEUE, entry), term, done);
-  }
-
-  /**
-   * Deletes the records below an offset on all replicas.
-   *
-   * @param done receives null on success
-   */
-  public void deleteRecords(long beforeOffset, Consumer<PartitionError> done) {
-    PartitionError error = checkLeader();
-    long end = highWatermark;
-    if (error == null && beforeOffset < 0) {
-      error = id.error(ErrorCode.MALFORMED_REQUEST, "offset %s is negative", beforeOffset);
-    } else if (error == null && beforeOffset > end) {
-      latestOffset()
-          .thenAccept(
-              latest -> {
-                if (latest.error() != null) {
-                  Callbacks.run(done, latest.error());
-                } else if (beforeOffset > latest.offset()) {
-                  Callbacks.run(done, aboveHighWatermark(beforeOffset, latest.offset()));
-                } else {
-                  deleteRecords(beforeOffset, done); // The high watermark has just advanced.
-                }
-              });
-      return;
-    }
-    if (error != null || beforeOffset <= logStartOffset) {
-      Callbacks.run(done, error);
-    } else {
-      sequencer.moveLogStart(
-          beforeOffset,
-          failure -> {
-            if (failure == null) {
-              environment
-                  .events()
-                  .add(
-                      EventLog.Kind.ADMIN,
-                      "Deleted the records of %s before offset %s",
-                      id,
-                      beforeOffset);
-            }
-            done.accept(failure);
-          });
-    }
-  }
-
-  /** On the leader, advances the log start offset past the records that the policy has expired. */
-  public void applyRetention(RetentionPolicy policy) {
-    // Without quorum contact, the other brokers cannot reveal that the local clock is wrong.
-    if (policy.isUnlimited() || leaderTerm == 0 || !raft.hasQuorumContact()) {
-      return;
-    }
-    // Read in this order, so that the log time covers every committed record in the segments.
-    List<SegmentStats> segments = log.prefix().segments();
-    long end = highWatermark;
-    long newestTime = logTime;
-    long from = logStartOffset();
-    long now = environment.clock().millisForAge(policy.millis());
-    long to =
-        policy.logStartOffset(
-            segments, from, Math.min(end, extension.retainFrom()), newestTime, now);
-    if (to > from && retentionInFlight.compareAndSet(false, true)) {
-      sequencer.moveLogStart(
-          to,
-          error -> {
-            retentionInFlight.set(false);
-            logIfFailed(error);
-          });
-    }
-  }
-
-  /**
-   * Forgets the producers that have been idle for the given time, on all replicas. A retry of a
-   * forgotten producer is no longer recognized; see docs/decisions/0011-producer-expiry.md.
-   *
-   * @param done receives null on success
-   */
-  public void expireProducers(long idleMillis, Consumer<PartitionError> done) {
-    if (idleMillis < 0) {
-      String message = "the idle time of %s ms is negative";
-      Callbacks.run(done, id.error(ErrorCode.MALFORMED_REQUEST, message, idleMillis));
-    } else {
-      sequencer.expireProducers(idleMillis, done);
-    }
-  }
-
-  /** On the leader, expires idle producers if memory is scarce. Call it periodically. */
-  public void reclaimProducerMemory() {
-    if (leaderTerm != 0) {
-      sequencer.reclaimProducerMemory();
-    }
-  }
-
-  /** On the leader, appends a barrier. The caller repeats this until {@link #barriers} has it. */
-  public void appendBarrier(int partitionCount) {
-    sequencer.appendBarrier(partitionCount, this::logIfFailed);
-  }
-
-  /** On the leader, appends an entry that has no effect. */
-  public void appendNoOp() {
-    sequencer.moveLogStart(logStartOffset, this::logIfFailed);
-  }
-
-  /**
-   * On the leader, advances the replicated log start offset to the first offset in the local log.
-   */
-  public void replicateLocalLogStart() {
-    sequencer.moveLogStart(log.firstStoredOffset(), this::logIfFailed);
-  }
-
-  /** On the leader, tells all replicas to compact up to a point at or below the high watermark. */
-  public void proposeCleanPoint(CleanPoint point) {
-    sequencer.proposeCleanPoint(point, this::logIfFailed);
-  }
-
-  /** Sets whether records without a key are rejected, as they are on a compacted topic. */
-  public void requireKeys(boolean required) {
-    sequencer.requireKeys(required);
-  }
-
-  private void logIfFailed(PartitionError error) {
-    if (error != null) {
-      LOG.debug("Did not append a control entry to {}", error.message());
-    }
   }
 
   /** Sets the size in bytes above which appends are rejected. 0 means unlimited. */
@@ -281,65 +136,7 @@ public final class Partition implements ReplicaStateMachine {
     sequencer.setMaxPartitionBytes(maxBytes);
   }
 
-  /** Sets the size limit for new records. Stored ones stay readable, whatever their size. */
-  public void setMaxRecordBytes(int maxBytes) {
-    sequencer.setMaxRecordBytes(maxBytes);
-  }
-
   // Reads
-
-  /** Returns the log start offset, or an error if this replica is not the leader. */
-  public OffsetResult earliestOffset() {
-    return OffsetResult.of(checkLeader(), logStartOffset());
-  }
-
-  /**
-   * Returns the high watermark, once {@link #confirmLeader} has succeeded. It is above every record
-   * acknowledged before this call.
-   */
-  public CompletableFuture<OffsetResult> latestOffset() {
-    return confirmLeader().thenApply(error -> OffsetResult.of(error, highWatermark));
-  }
-
-  /** Returns the offset after the last committed record of a term or any earlier one. */
-  public CompletableFuture<OffsetResult> endOffsetOfTerm(long term) {
-    return latestOffset()
-        .thenApply(
-            latest ->
-                OffsetResult.of(
-                    latest.error(), Math.min(latest.offset(), log.endOffsetOfTerm(term))));
-  }
-
-  /**
-   * Returns the first record with a timestamp at or after the given one, or the latest offset if
-   * there is none. Reads files before it returns, so it must not run on an event loop.
-   */
-  public CompletableFuture<OffsetResult> offsetForTimestamp(long timestampMillis) {
-    long term = leaderTerm;
-    long end = highWatermark;
-    OffsetResult result = search(timestampMillis);
-    // Records that arrive during the confirmation were not searched, so they must not be skipped.
-    return result != null
-        ? CompletableFuture.completedFuture(result)
-        : confirmLeader(term).thenApply(error -> OffsetResult.of(error, end));
-  }
-
-  /** Returns null if no record has a timestamp at or after the given one. */
-  private OffsetResult search(long timestampMillis) {
-    PartitionError error = checkLeader();
-    if (error != null) {
-      return OffsetResult.of(error, -1);
-    }
-    try {
-      OffsetAndTimestamp found =
-          log.offsetForTimestamp(timestampMillis, logStartOffset(), readableEnd());
-      return found == null ? null : new OffsetResult(null, found.offset(), found.timestampMillis());
-    } catch (IOException e) {
-      return OffsetResult.of(id.error(ErrorCode.STORAGE_ERROR, "cannot search the log: %s", e), -1);
-    } catch (CorruptLogException e) {
-      return OffsetResult.of(readFailed(logStartOffset(), e), -1);
-    }
-  }
 
   /**
    * Checks a fetch position. The term of the client's last batch reveals truncation, as the leader
@@ -351,8 +148,7 @@ public final class Partition implements ReplicaStateMachine {
    *     retriable, because {@code OFFSET_OUT_OF_RANGE} would make a consumer reset its position.
    */
   ReadCheck checkRead(long position, long lastFetchedTerm, boolean confirmed) {
-    PartitionError error = checkLeader();
-    if (error != null) {
+    if (checkLeader() instanceof PartitionError error) {
       return new ReadCheck.Failed(error);
     }
     long term = leaderTerm;
@@ -384,7 +180,7 @@ public final class Partition implements ReplicaStateMachine {
     return position < readableEnd ? new ReadCheck.Ready(readableEnd) : new ReadCheck.Wait();
   }
 
-  private PartitionError aboveHighWatermark(long offset, long end) {
+  PartitionError aboveHighWatermark(long offset, long end) {
     String message = "offset %s is above the high watermark %s";
     return id.error(ErrorCode.OFFSET_OUT_OF_RANGE, message, offset, end);
   }
@@ -397,20 +193,20 @@ public final class Partition implements ReplicaStateMachine {
     return id.error(ErrorCode.STORAGE_ERROR, "cannot read offset %s: %s", offset, cause);
   }
 
-  /** Returns null if this replica considers itself the leader, or else the error for clients. */
-  public PartitionError checkLeader() {
+  /** Checks that this replica considers itself the leader. */
+  public Status checkLeader() {
     if (stopReason != null) {
       return stopReason;
     }
     // Ask Raft too, because the apply thread may be blocked on the disk and miss a step-down.
-    return leaderTerm == 0 || !raft.isLeader() ? PartitionError.notLeader(id, raft) : null;
+    return leaderTerm == 0 || !raft.isLeader() ? PartitionError.notLeader(id, raft) : Status.OK;
   }
 
   /**
    * Like {@link #checkLeader}, but also fails while a majority appears to be down. It suits
    * statistics and requests that take effect through the log, but does not rule out stale reads.
    */
-  public PartitionError checkQuorumContact() {
+  public Status checkQuorumContact() {
     return raft.hasQuorumContact() ? checkLeader() : unconfirmed();
   }
 
@@ -425,23 +221,23 @@ public final class Partition implements ReplicaStateMachine {
    * broker 1   reports 10 as the latest offset, so a reader that stops there misses the record
    * </pre>
    *
-   * @return null on success, or else the error for clients. Dependent actions must not block.
+   * @return a future whose dependent actions must not block
    */
-  public CompletableFuture<PartitionError> confirmLeader() {
+  public CompletableFuture<Status> confirmLeader() {
     return confirmLeader(leaderTerm);
   }
 
-  private CompletableFuture<PartitionError> confirmLeader(long term) {
-    PartitionError error = checkLeader();
-    return error != null
-        ? CompletableFuture.completedFuture(error)
-        : raft.confirmLeadership()
-            .thenApply(confirmed -> confirmed != 0 && confirmed == term ? null : unconfirmed());
+  /** Confirms that this replica still leads in the term in which the caller has read some state. */
+  CompletableFuture<Status> confirmLeader(long term) {
+    if (checkLeader() instanceof PartitionError error) {
+      return CompletableFuture.completedFuture(error);
+    }
+    return raft.confirmLeadership()
+        .thenApply(confirmed -> confirmed != 0 && confirmed == term ? Status.OK : unconfirmed());
   }
 
   private PartitionError unconfirmed() {
-    PartitionError error = checkLeader();
-    if (error != null) {
+    if (checkLeader() instanceof PartitionError error) {
       return error;
     }
     return id.error(
@@ -503,10 +299,9 @@ public final class Partition implements ReplicaStateMachine {
       logStartOffset = state.logStartOffset();
     } else if (entry instanceof ControlEntry.Barrier barrier) {
       state.addBarrier(barrier.partitionCount());
-      sequencer.barrierApplied(barriers().newest());
     } else if (entry instanceof ControlEntry.Clean clean) {
       state.advanceCleanPoint(clean.point());
-      cleanPoint = new CleanPointAt(state.cleanPoint(), index, appliedTerm);
+      maintenance.cleanPointApplied(state.cleanPoint(), index, appliedTerm);
     } else if (entry instanceof ControlEntry.ProducerExpire expire) {
       sequencer.expireApplied(expire.idleSinceBeforeMillis());
     }
@@ -591,8 +386,7 @@ public final class Partition implements ReplicaStateMachine {
       throw new IllegalStateException(id + ": cannot restore after entries were applied");
     }
     extension.restore(state.restore(image));
-    cleanPoint = new CleanPointAt(state.cleanPoint(), index, term);
-    sequencer.barrierApplied(barriers().newest());
+    maintenance.cleanPointApplied(state.cleanPoint(), index, term);
     appliedTerm = term;
     highWatermark = state.nextOffset();
     notifiedHighWatermark = highWatermark;
@@ -652,13 +446,20 @@ public final class Partition implements ReplicaStateMachine {
     return id;
   }
 
-  public Barriers barriers() {
-    return state.barriers();
+  public OffsetLookup offsets() {
+    return new OffsetLookup(this);
   }
 
-  /** Returns the live set of holds that await a check. The checker removes them. */
-  public Set<BarrierHold> holdsToCheck() {
-    return holdsToCheck;
+  public AppendRules rules() {
+    return rules;
+  }
+
+  public BarrierHolds holds() {
+    return holds;
+  }
+
+  public PartitionMaintenance maintenance() {
+    return maintenance;
   }
 
   public PartitionExtension extension() {
@@ -678,7 +479,10 @@ public final class Partition implements ReplicaStateMachine {
     return log.config().fsync();
   }
 
-  /** Returns the policy to report for a stored record, which may be older than the current one. */
+  /**
+   * Returns the fsync policy that is certain for a stored record. A record from before a change to
+   * a stronger policy may have skipped its fsync, so the ack of its retry must not promise one.
+   */
   public FsyncPolicy fsyncPolicyAt(long offset) {
     return log.fsyncPolicyAt(offset);
   }
@@ -688,18 +492,14 @@ public final class Partition implements ReplicaStateMachine {
     return leaderTerm != 0 && sequencer.inFlightEntries() > 0 && !raft.votersLowOnSpace().isEmpty();
   }
 
-  /**
-   * Returns the latest clean point, or null until its entry is written locally. Until then, the
-   * local log may still hold uncommitted records below the point.
-   */
-  public CleanPoint cleanPoint() {
-    CleanPointAt at = cleanPoint;
-    return at.index < log.firstIndex() || log.termAt(at.index) == at.term ? at.point : null;
-  }
-
   /** Returns the first readable offset. */
   public long logStartOffset() {
     return Math.max(logStartOffset, log.firstStoredOffset());
+  }
+
+  /** Returns the log start offset that the replicas have agreed on. */
+  long replicatedLogStartOffset() {
+    return logStartOffset;
   }
 
   /** Returns the offset after the last committed record that this replica has applied. */

@@ -11,7 +11,8 @@ import io.millrace.common.ErrorCode;
  * @param leaderId with {@code NOT_LEADER}, the current leader, or 0 if it is unknown
  * @param leaderTerm the term that {@code leaderId} refers to, or 0 if there is no leader hint
  */
-public record PartitionError(ErrorCode code, String message, int leaderId, long leaderTerm) {
+public record PartitionError(ErrorCode code, String message, int leaderId, long leaderTerm)
+    implements Status {
 
   public PartitionError(ErrorCode code, String message) {
     this(code, message, 0, 0);

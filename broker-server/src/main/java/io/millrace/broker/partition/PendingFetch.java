@@ -5,6 +5,7 @@ import io.millrace.broker.common.Scheduler;
 import io.millrace.common.ErrorCode;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -89,7 +90,7 @@ final class PendingFetch implements FetchWaiter {
   }
 
   private CompletableFuture<Boolean> confirm(Partition partition) {
-    return partition.confirmLeader().thenApply(error -> error == null && confirmed.add(partition));
+    return partition.confirmLeader().thenApply(status -> status.isOk() && confirmed.add(partition));
   }
 
   private void firstAttempt() {
@@ -129,7 +130,7 @@ final class PendingFetch implements FetchWaiter {
     try {
       coordinator.readers.execute(this::handleWakeups);
     } catch (RejectedExecutionException e) {
-      complete(coordinator.shuttingDown());
+      complete(coordinator.rejected(FetchCoordinator.SHUTTING_DOWN));
     }
   }
 
@@ -142,7 +143,9 @@ final class PendingFetch implements FetchWaiter {
       }
     } catch (RuntimeException e) {
       LOG.error("Failed to serve a fetch", e);
-      complete(coordinator.rejected(ErrorCode.SERVER_ERROR, "the fetch failed: " + e));
+      complete(
+          coordinator.rejected(
+              new PartitionError(ErrorCode.SERVER_ERROR, "the fetch failed: " + e)));
     }
   }
 
@@ -151,12 +154,12 @@ final class PendingFetch implements FetchWaiter {
     // Read before the attempt, so that bytes arriving during it count as new.
     long bytesBefore = appliedBytes();
     FetchAttempt attempt = new FetchAttempt(coordinator, params, confirmed);
-    FetchedData data = attempt.read(waitIsOver);
-    if (data != null) {
+    Optional<FetchedData> data = attempt.read(waitIsOver);
+    if (data.isPresent()) {
       if (waitIsOver && parked) {
         coordinator.metrics.fetchesExpired.increment();
       }
-      complete(data);
+      complete(data.get());
       return;
     }
     wakeAtBytes = bytesBefore + params.minBytes() - attempt.bytesFound();
@@ -170,9 +173,8 @@ final class PendingFetch implements FetchWaiter {
 
   private void park() {
     parked = true;
-    FetchedData rejection = coordinator.addWaiting(this);
-    if (rejection != null) {
-      complete(rejection);
+    if (coordinator.addWaiting(this) instanceof PartitionError error) {
+      complete(coordinator.rejected(error));
       return;
     }
     coordinator.metrics.fetchesParked.increment();

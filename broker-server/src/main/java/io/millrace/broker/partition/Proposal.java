@@ -48,18 +48,18 @@ abstract sealed class Proposal implements ProposalCallback {
   /** A control entry for which a request waits. */
   static final class OfCommand extends Proposal {
 
-    /** Receives the outcomes of the entry's group commands before {@link #done}, or is null. */
+    /** Receives the outcomes of the entry's group commands before {@link #done}. */
     final Consumer<List<GroupOutcome>> outcomes;
 
-    /** Receives null when the entry is applied, or else the error. */
-    final Consumer<PartitionError> done;
+    /** Receives OK when the entry is applied, or else the error. */
+    final Consumer<Status> done;
 
     OfCommand(
         Sequencer sequencer,
         ByteBuffer batch,
         long term,
         Consumer<List<GroupOutcome>> outcomes,
-        Consumer<PartitionError> done) {
+        Consumer<Status> done) {
       super(sequencer, batch, term);
       this.outcomes = outcomes;
       this.done = done;

@@ -8,15 +8,8 @@ import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.Decision;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.ProducerTable;
-import io.millrace.broker.state.message.BarrierEntry;
-import io.millrace.broker.state.message.CleanPoint;
-import io.millrace.broker.state.message.LogStartEntry;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
-import io.millrace.protocol.batch.BatchValidator;
-import io.millrace.protocol.batch.ControlBatch;
-import io.millrace.protocol.batch.ControlType;
-import io.millrace.protocol.batch.InvalidBatchException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
@@ -60,11 +53,14 @@ final class Sequencer {
     STOPPED
   }
 
+  private static final long ANY_TERM = 0;
+
   private final PartitionId id;
   private final PartitionSettings settings;
   private final PartitionEnvironment environment;
   private final PartitionMetrics metrics;
   private final RaftGroup raft;
+  private final AppendRules rules;
   private final ProducerTable<Proposal.OfRecords> producers;
 
   private final ReentrantLock orderLock = new ReentrantLock();
@@ -76,27 +72,23 @@ final class Sequencer {
   private final LogClock logClock;
   private final InFlightProposals inFlight;
   private long leaderTerm;
-  private int proposedBarrier;
-  private int appliedBarrier;
   private PartitionError stopReason;
   private CompletableFuture<Void> drained;
 
   /** Written under the state lock. Read without it to reject batches early. */
   private volatile State state = State.NOT_LEADING;
 
-  private volatile boolean keysRequired;
-  private volatile int maxRecordBytes;
-
   Sequencer(
       PartitionId id,
       PartitionSettings settings,
       PartitionEnvironment environment,
       RaftGroup raft,
+      AppendRules rules,
       ProducerTable<Proposal.OfRecords> producers,
       LongSupplier storedBytes) {
     this.id = id;
     this.settings = settings;
-    this.maxRecordBytes = settings.maxRecordBytes();
+    this.rules = rules;
     this.environment = environment;
     this.metrics = environment.metrics();
     metrics.topic(id.topicName()); // Lets the counters start at zero.
@@ -109,11 +101,8 @@ final class Sequencer {
   /** Implements {@link Partition#append}. */
   void append(ByteBuffer batch, AppendOptions options, Consumer<AppendResult> done) {
     // Validation reads the whole batch, so it runs outside the locks and only on the leader.
-    PartitionError error = state == State.TRANSFERRING ? null : checkState(0);
-    if (error == null) {
-      error = validate(batch);
-    }
-    if (error != null) {
+    Status leading = state == State.TRANSFERRING ? Status.OK : checkState(ANY_TERM);
+    if (leading.andThen(() -> rules.checkRecords(batch)) instanceof PartitionError error) {
       Callbacks.run(done, rejected(error));
     } else {
       appendValid(batch, options, done);
@@ -124,88 +113,59 @@ final class Sequencer {
     proposeInOrder(proposals -> admit(batch, options, done, proposals), done);
   }
 
-  private PartitionError validate(ByteBuffer batch) {
-    // The later clock wins, so that one slow clock cannot cause valid timestamps to be rejected.
-    long now = Math.max(environment.clock().ownMillis(), environment.clock().millis());
-    try {
-      BatchValidator.validate(
-          batch,
-          maxRecordBytes + BatchValidator.OVERHEAD_BYTES,
-          BatchValidator.Limits.at(now).requireKeys(keysRequired));
-      return null;
-    } catch (InvalidBatchException e) {
-      return id.error(e.code(), "%s", e.getMessage());
-    }
-  }
-
   /**
-   * Proposes a new log start offset. A TIME entry precedes it if one is due, so that log time
-   * advances with retention even when the partition is idle.
+   * Appends a control entry, such as a new log start offset.
    *
-   * @param logStartOffset at most the high watermark; a larger value would stop all replicas
-   * @param done receives null when the entry is applied, or else the error
+   * @param done receives OK when the entry is applied, or else the error
    */
-  void moveLogStart(long logStartOffset, Consumer<PartitionError> done) {
-    ByteBuffer entry =
-        ControlBatch.encode(
-            ControlType.LOG_START,
-            LogStartEntry.newBuilder().setLogStartOffset(logStartOffset).build());
-    command(entry, true, null, done);
-  }
-
-  void proposeCleanPoint(CleanPoint point, Consumer<PartitionError> done) {
-    command(ControlBatch.encode(ControlType.CLEAN_POINT, point), false, null, done);
+  void appendControl(ByteBuffer entry, Consumer<Status> done) {
+    appendGroupCommands(entry, outcomes -> {}, done);
   }
 
   /**
-   * Appends a batch of consumer-group commands (claims and offset commits) to the Raft log.
+   * Like {@link #appendControl}, but a TIME entry comes first if one is due. That keeps log time
+   * advancing in a partition that gets no records.
+   */
+  void appendWithTime(ByteBuffer entry, Consumer<Status> done) {
+    command(
+        ANY_TERM,
+        done,
+        proposals -> {
+          addControlEntries(proposals);
+          proposals.add(new Proposal.OfCommand(this, entry, leaderTerm, outcomes -> {}, done));
+        });
+  }
+
+  /** Like {@link #appendControl}, for an entry that is valid only in the term that decided it. */
+  void appendInTerm(ByteBuffer entry, long term, Consumer<Status> done) {
+    var proposal = new Proposal.OfCommand(this, entry, term, outcomes -> {}, done);
+    command(term, done, proposals -> proposals.add(proposal));
+  }
+
+  /**
+   * Like {@link #appendControl}, for a batch of consumer-group commands (claims and offset
+   * commits).
    *
    * @param outcomes receives each command's outcome before {@code done} is called
-   * @param done receives null when the entry is applied, or else the error
    */
   void appendGroupCommands(
-      ByteBuffer entry, Consumer<List<GroupOutcome>> outcomes, Consumer<PartitionError> done) {
-    command(entry, false, outcomes, done);
+      ByteBuffer entry, Consumer<List<GroupOutcome>> outcomes, Consumer<Status> done) {
+    command(
+        ANY_TERM,
+        done,
+        proposals ->
+            proposals.add(new Proposal.OfCommand(this, entry, leaderTerm, outcomes, done)));
   }
 
-  /** Proposes a barrier. From now on, no batch with a lower partition count is accepted. */
-  void appendBarrier(int partitionCount, Consumer<PartitionError> done) {
-    synchronized (stateLock) {
-      proposedBarrier = Math.max(proposedBarrier, partitionCount);
-    }
-    BarrierEntry barrier = BarrierEntry.newBuilder().setPartitionCount(partitionCount).build();
-    command(ControlBatch.encode(ControlType.BARRIER, barrier), false, null, done);
-  }
-
-  /** Appends a control entry whose content is valid only in the term in which it was decided. */
-  void appendInTerm(ByteBuffer entry, long term, Consumer<PartitionError> done) {
+  /** Proposes control entries if this replica leads in the term and has room for them. */
+  private void command(long term, Consumer<Status> done, Consumer<List<Proposal>> addEntries) {
     proposeInOrder(
         proposals -> {
-          PartitionError error =
-              state == State.OPEN && term == leaderTerm ? inFlight.admit(0) : checkState(term);
-          if (error == null) {
-            proposals.add(new Proposal.OfCommand(this, entry, term, null, done));
+          if (checkState(term).andThen(() -> inFlight.admit(0)) instanceof PartitionError error) {
+            return new Admission.Decided<>(error);
           }
-          return error;
-        },
-        done);
-  }
-
-  private void command(
-      ByteBuffer entry,
-      boolean advanceLogTime,
-      Consumer<List<GroupOutcome>> outcomes,
-      Consumer<PartitionError> done) {
-    proposeInOrder(
-        proposals -> {
-          PartitionError error = state == State.OPEN ? inFlight.admit(0) : checkState(0);
-          if (error == null) {
-            if (advanceLogTime) {
-              addControlEntries(proposals);
-            }
-            proposals.add(new Proposal.OfCommand(this, entry, leaderTerm, outcomes, done));
-          }
-          return error;
+          addEntries.accept(proposals);
+          return new Admission.Proposed<>();
         },
         done);
   }
@@ -213,19 +173,20 @@ final class Sequencer {
   /**
    * Makes a decision and proposes its entries before any other decision can be made.
    *
-   * @param decision runs under both locks and adds the entries to propose. It returns the result
-   *     for {@code done}, or null if a proposal will deliver the result later.
+   * @param decision runs under both locks and adds the entries to propose
+   * @param done receives the result here if it is decided, and otherwise from the proposal
    */
-  private <T> void proposeInOrder(Function<List<Proposal>, T> decision, Consumer<T> done) {
+  private <T> void proposeInOrder(
+      Function<List<Proposal>, Admission<T>> decision, Consumer<T> done) {
     List<Proposal> proposals = new ArrayList<>(1);
     Callbacks callbacks = new Callbacks();
     orderLock.lock();
     try {
       synchronized (stateLock) {
-        T result = decision.apply(proposals);
+        Admission<T> admission = decision.apply(proposals);
         inFlight.add(proposals);
-        if (result != null) {
-          callbacks.add(done, result);
+        if (admission instanceof Admission.Decided<T> decided) {
+          callbacks.add(done, decided.result());
         }
       }
       failedWhileProposing = callbacks;
@@ -245,42 +206,35 @@ final class Sequencer {
    * Checks leadership, the producer's sequence and capacity. Runs under both locks.
    *
    * @param proposals receives the entries to propose, in order
-   * @return the result, or null if {@code done} will receive it later
    */
-  private AppendResult admit(
+  private Admission<AppendResult> admit(
       ByteBuffer batch,
       AppendOptions options,
       Consumer<AppendResult> done,
       List<Proposal> proposals) {
     BatchId batchId = BatchId.of(batch, batch.position());
-    PartitionError error = checkState(options.expectedTerm());
-    if (error == null && batchId != null) {
+    if (checkState(options.expectedTerm()) instanceof PartitionError error) {
+      return reject(batchId, error);
+    }
+    if (batchId != null) {
       Decision<Proposal.OfRecords> decision =
           producers.decide(
               batchId, options.resume(), options.maybeStoredSince(environment.clock().millis()));
       if (decision instanceof Decision.Duplicate<Proposal.OfRecords> stored) {
         metrics.duplicates.increment();
-        return AppendResult.ack(stored.baseOffset(), stored.term(), true);
+        return new Admission.Decided<>(AppendResult.ack(stored.baseOffset(), stored.term(), true));
       }
       if (decision instanceof Decision.DuplicatePending<Proposal.OfRecords> pending) {
         return park(pending.original(), done);
       }
-      if (decision instanceof Decision.Reject<Proposal.OfRecords> reject) {
-        error = id.error(reject.code(), "%s", reject.text());
+      if (decision instanceof Decision.Reject<Proposal.OfRecords> rejection) {
         expireIdleProducers(proposals);
+        return reject(batchId, id.error(rejection.code(), "%s", rejection.text()));
       }
     }
-    if (error == null && options.partitionCount() != 0) {
-      error = checkPartitionCount(options.partitionCount());
-    }
-    if (error == null) {
-      error = inFlight.admit(batch.remaining());
-    }
-    if (error != null) {
-      if (batchId != null && state != State.NOT_LEADING) {
-        producers.rejected(batchId);
-      }
-      return rejected(error);
+    Status fits = rules.checkRouting(options).andThen(() -> inFlight.admit(batch.remaining()));
+    if (fits instanceof PartitionError error) {
+      return reject(batchId, error);
     }
     addControlEntries(proposals);
     Proposal.OfRecords proposal = new Proposal.OfRecords(this, batch, leaderTerm, batchId, done);
@@ -288,48 +242,43 @@ final class Sequencer {
     if (batchId != null) {
       producers.accepted(batchId, proposal);
     }
-    return null;
+    return new Admission.Proposed<>();
   }
 
-  /**
-   * STALE_PARTITION_COUNT lets the producer send the records elsewhere, so it must prove that no
-   * attempt has stored the batch or ever will. That takes a sequence check and a committed barrier.
-   */
-  private PartitionError checkPartitionCount(int count) {
-    if (count < appliedBarrier) {
-      String message = "the topic is growing or has grown from %s to %s partitions";
-      return id.error(ErrorCode.STALE_PARTITION_COUNT, message, count, appliedBarrier);
+  /** Also tells the producer table, so that it accepts no later batch ahead of this one. */
+  private Admission<AppendResult> reject(BatchId batchId, PartitionError error) {
+    if (batchId != null && state != State.NOT_LEADING) {
+      producers.rejected(batchId);
     }
-    return count < proposedBarrier ? id.error(ErrorCode.NOT_READY, "the topic is growing") : null;
+    return new Admission.Decided<>(rejected(error));
   }
 
-  private PartitionError checkState(long expectedTerm) {
+  private Status checkState(long expectedTerm) {
     return switch (state) {
       case NOT_LEADING -> PartitionError.notLeader(id, raft);
       case STOPPED -> stopReason;
       case TRANSFERRING -> id.error(ErrorCode.NOT_READY, "leadership is being transferred");
       case OPEN ->
-          expectedTerm == 0 || expectedTerm == leaderTerm
-              ? null
+          expectedTerm == ANY_TERM || expectedTerm == leaderTerm
+              ? Status.OK
               : id.error(ErrorCode.STALE_TERM, "the term is %s, not %s", leaderTerm, expectedTerm);
     };
   }
 
-  private AppendResult park(Proposal.OfRecords original, Consumer<AppendResult> done) {
+  private Admission<AppendResult> park(Proposal.OfRecords original, Consumer<AppendResult> done) {
     if (original.park(done)) {
       metrics.duplicates.increment();
-      return null;
+      return new Admission.Parked<>();
     }
-    return rejected(
-        PartitionError.outcomeUnknown(
-            id,
-            Proposal.OfRecords.MAX_PARKED + " retries of " + original.id + " are already waiting"));
+    String reason =
+        Proposal.OfRecords.MAX_PARKED + " retries of " + original.id + " are already waiting";
+    return new Admission.Decided<>(rejected(PartitionError.outcomeUnknown(id, reason)));
   }
 
-  /** Implements {@link Partition#expireProducers}. */
-  void expireProducers(long idleMillis, Consumer<PartitionError> done) {
+  /** Implements {@link PartitionMaintenance#expireProducers}. */
+  void expireProducers(long idleMillis, Consumer<Status> done) {
     long cutoff = environment.clock().millisForAge(idleMillis) - idleMillis;
-    command(logClock.expiryEntry(cutoff), false, null, done);
+    appendControl(logClock.expiryEntry(cutoff), done);
   }
 
   /**
@@ -343,15 +292,15 @@ final class Sequencer {
             producers.forgetRejections();
             expireIdleProducers(proposals);
           }
-          return null;
+          return new Admission.Proposed<Status>();
         },
-        nothing -> {});
+        status -> {});
   }
 
   /** Proposes an expiry if one is due, without a batch to accompany. */
   private void expireIdleProducers(List<Proposal> proposals) {
     boolean due = logClock.expiryDue(expiryCutoff(), producers.oldestLogTime());
-    if (due && inFlight.admit(0) == null) {
+    if (due && inFlight.admit(0).isOk()) {
       addControlEntries(proposals);
     }
   }
@@ -435,7 +384,7 @@ final class Sequencer {
       Callbacks callbacks = new Callbacks();
       synchronized (stateLock) {
         if (inFlight.applied(own, index) && own instanceof Proposal.OfCommand command) {
-          callbacks.add(command.done, null);
+          callbacks.add(command.done, Status.OK);
         }
         checkDrained(callbacks);
       }
@@ -446,12 +395,6 @@ final class Sequencer {
   void timeApplied(long logTime) {
     synchronized (stateLock) {
       logClock.timeApplied(logTime);
-    }
-  }
-
-  void barrierApplied(int partitionCount) {
-    synchronized (stateLock) {
-      appliedBarrier = partitionCount;
     }
   }
 
@@ -610,14 +553,6 @@ final class Sequencer {
       callbacks.<Void>add(drained::complete, null);
       drained = null;
     }
-  }
-
-  void requireKeys(boolean required) {
-    keysRequired = required;
-  }
-
-  void setMaxRecordBytes(int maxBytes) {
-    maxRecordBytes = maxBytes;
   }
 
   void setMaxPartitionBytes(long maxBytes) {

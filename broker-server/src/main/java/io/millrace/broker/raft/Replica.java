@@ -6,18 +6,14 @@ import com.alipay.sofa.jraft.core.State;
 import com.alipay.sofa.jraft.entity.Task;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import io.millrace.broker.log.FsyncPolicy;
-import io.millrace.broker.log.LogFailedException;
 import io.millrace.broker.log.PartitionLog;
-import io.millrace.broker.log.repair.LogSalvage;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.ConfigurationAt;
-import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.CheckpointSnapshotStorage;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.storage.HardStateMetaStorage;
-import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.storage.SegmentLogStorage;
 import io.millrace.broker.raft.transport.AppendEntriesGuard;
 import io.millrace.broker.raft.transport.GroupNodeOptions;
@@ -28,13 +24,9 @@ import io.millrace.jraft.RaftPools;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -59,40 +51,31 @@ import org.slf4j.LoggerFactory;
  * <p>An I/O error, a diverged log or a state machine exception fails the replica. The first failure
  * is reported to the owner, which stops the replica and then restarts or repairs it.
  *
- * <p>Threading: thread-safe. Starting, stopping and the retention methods block on disk I/O.
+ * <p>Threading: thread-safe. Starting and stopping block on disk I/O.
  */
 public final class Replica implements RaftGroup {
 
   private static final Logger LOG = LoggerFactory.getLogger(Replica.class);
 
-  /** A disk operation that takes longer than this counts as hung. */
-  private static final long DISK_HUNG_NANOS = TimeUnit.SECONDS.toNanos(5);
-
-  /** Shorter than the retry delay of a repair, so that a failing one cannot block compaction. */
-  private static final long COPY_IDLE_NANOS = TimeUnit.SECONDS.toNanos(2);
-
   private final RaftContext context;
   private final ReplicaSpec spec;
   private final PartitionLog log;
-  private final Consumer<String> onFailure;
-  private final AtomicBoolean failed = new AtomicBoolean();
+  private final ReplicaFailure failure;
   private final ConfigurationHistory configurations = new ConfigurationHistory();
-  private final Map<Integer, CatchUpThrottle> throttlesByBroker = new ConcurrentHashMap<>();
   private final HardStateMetaStorage metaStorage;
   private final NodeImpl node;
   private final ReplicaMembers members;
+  private final FollowerThrottles throttles;
   private final LeaderPatience patience;
   private final QuorumRounds rounds;
   private final StateMachineFactory factory;
-  private final long lastIndexAtStart;
   private ReplicaStateMachine stateMachine;
   private StateMachineBridge bridge;
-  private PrefixTruncator truncator;
+  private ReplicaRetention retention;
   private volatile int leader;
   private volatile long leaderTerm;
   private volatile boolean hasLed;
   private volatile boolean stopping;
-  private volatile long copiedUntilNanos = System.nanoTime();
 
   private Replica(
       RaftContext context,
@@ -104,8 +87,15 @@ public final class Replica implements RaftGroup {
     this.spec = spec;
     this.log = log;
     this.factory = factory;
-    this.lastIndexAtStart = log.lastIndex();
-    this.onFailure = onFailure;
+    this.failure =
+        new ReplicaFailure(
+            spec,
+            context.hardState(),
+            reason -> {
+              stateMachine.failed(reason);
+              factory.leaderStopped();
+              onFailure.accept(reason);
+            });
     this.metaStorage = new HardStateMetaStorage(context.hardState(), spec.groupId());
     this.node = new NodeImpl(spec.groupId(), spec.self());
     this.members =
@@ -116,6 +106,8 @@ public final class Replica implements RaftGroup {
             configurations,
             context.network(),
             context.settings().electionTimeoutMillis());
+    this.throttles =
+        new FollowerThrottles(context, members, () -> nodeState() == State.STATE_TRANSFERRING);
     this.patience = new LeaderPatience(context.network().detector(), brokerId());
     this.rounds =
         new QuorumRounds(
@@ -173,9 +165,10 @@ public final class Replica implements RaftGroup {
             () -> stateMachine.logWritten(log.lastIndex()),
             this::storageFailed);
     CheckpointSnapshotStorage snapshots = new CheckpointSnapshotStorage(checkpoint);
-    truncator =
+    PrefixTruncator truncator =
         new PrefixTruncator(
             spec.displayName(), log, storage, snapshots, checkpoints, checkpointer, configurations);
+    retention = new ReplicaRetention(this, node, truncator, stateMachine, context.disk());
     bridge = new StateMachineBridge(this, stateMachine, factory, checkpointer, truncator);
     storage.load();
     if (checkpoint != null) {
@@ -186,7 +179,7 @@ public final class Replica implements RaftGroup {
       node.shutdown();
       throw new IOException("JRaft failed to start; set MILLRACE_RAFT_LOG_LEVEL=INFO for details");
     }
-    AppendEntriesGuard guard = new AppendEntriesGuard(new GuardView(), this::diverged);
+    AppendEntriesGuard guard = new AppendEntriesGuard(new GuardView(), failure::diverged);
     context
         .requests()
         .add(
@@ -254,15 +247,7 @@ public final class Replica implements RaftGroup {
   }
 
   private Executor appendResponseExecutor(int follower, AppendEntriesRequest request) {
-    long lastIndex = log.lastIndex();
-    Executor throttled =
-        throttlesByBroker
-            .computeIfAbsent(
-                follower,
-                id ->
-                    new CatchUpThrottle(
-                        context.catchUpRate(), context.scheduler(), RaftPools.catchUp()))
-            .responseExecutor(request, () -> isAwaited(follower, lastIndex) || isDown(follower));
+    Executor throttled = throttles.responseExecutor(follower, request, log.lastIndex());
     return handler ->
         throttled.execute(
             () -> {
@@ -270,20 +255,6 @@ public final class Replica implements RaftGroup {
               // A heartbeat commits only the entries that its recipient has acknowledged.
               announceCommitIndex();
             });
-  }
-
-  /**
-   * Returns whether requests to a follower fail without being sent. If they counted towards the
-   * catch-up limit, the follower would have to wait for those bytes when it returns.
-   */
-  private boolean isDown(int follower) {
-    return context.network().detector().isDown(follower);
-  }
-
-  /** Returns whether writes may be waiting for this follower to catch up. */
-  private boolean isAwaited(int follower, long lastIndex) {
-    return nodeState() == State.STATE_TRANSFERRING
-        || members.isNeededForQuorum(follower, lastIndex);
   }
 
   /** See {@link ReplicaStateMachine#isReadOnFollowers}. */
@@ -302,8 +273,7 @@ public final class Replica implements RaftGroup {
 
     @Override
     public void tooFarBehind(String reason) {
-      // The log is intact, but the leader has deleted the entries that follow it.
-      stopWith(reason, StoredHealth.STORED_SUSPECT);
+      failure.tooFarBehind(reason);
     }
 
     @Override
@@ -334,19 +304,7 @@ public final class Replica implements RaftGroup {
 
   /** Fails the replica after a log error. Corruption also marks it for repair. */
   public void storageFailed(Exception cause) {
-    if (cause instanceof CorruptLogException corruption) {
-      String reason = "corrupt log: " + cause.getMessage();
-      fail(
-          reason,
-          cause,
-          store -> store.saveCorruption(spec.groupId(), corruption.firstIndex(), reason));
-    } else {
-      fail(Objects.requireNonNullElse(cause.getMessage(), cause.toString()), cause, store -> {});
-    }
-  }
-
-  private void diverged(String reason) {
-    stopWith(reason, StoredHealth.STORED_NO_VOTE);
+    failure.storageFailed(cause);
   }
 
   /** Stops the broker. JRaft's shared threads would otherwise swallow the error. */
@@ -354,96 +312,9 @@ public final class Replica implements RaftGroup {
     context.executors().fatalErrorHandler().uncaughtException(Thread.currentThread(), error);
   }
 
-  private void stopWith(String reason, StoredHealth health) {
-    fail(reason, null, store -> store.saveHealth(spec.groupId(), health, reason));
-  }
-
-  private interface HealthChange {
-    void saveTo(HardStateStore store) throws IOException;
-  }
-
-  private void fail(String reason, Exception cause, HealthChange health) {
-    if (!failed.compareAndSet(false, true)) {
-      return;
-    }
-    LOG.error("{}: stopping the replica: {}", name(), reason, cause);
-    try {
-      health.saveTo(context.hardState());
-    } catch (IOException e) {
-      LOG.error("{}: failed to persist the replica's health", name(), e);
-    }
-    stateMachine.failed(reason);
-    factory.leaderStopped();
-    onFailure.accept(reason);
-  }
-
   /** Restarts this replica so that another one is elected. Committed entries are unaffected. */
   public void stepDownAndRestart(String reason) {
-    fail(reason, null, store -> {});
-  }
-
-  /**
-   * Deletes segments below an offset, as far as currently possible. See {@link PrefixTruncator}.
-   *
-   * @param onProgress called on any thread when another call can make progress
-   * @return milliseconds until the next file deletion is due, or {@code Long.MAX_VALUE} if none is
-   */
-  public long deleteBelow(long logStartOffset, DeleteDelay delay, Runnable onProgress)
-      throws IOException {
-    // Until a record has expired, also keep segments that contain only control batches.
-    return truncatePrefix(
-        logStartOffset, logStartOffset == 0 ? 0 : Long.MAX_VALUE, delay, onProgress);
-  }
-
-  /**
-   * Like {@link #deleteBelow}, for a log that contains only control batches.
-   *
-   * @param newestBytes how much of the log to keep for lagging followers
-   */
-  public void retainNewest(long newestBytes, DeleteDelay delay, Runnable onProgress)
-      throws IOException {
-    truncatePrefix(0, log.prefix().lastIndexBefore(newestBytes), delay, onProgress);
-  }
-
-  private long truncatePrefix(
-      long logStartOffset, long maxIndexToDrop, DeleteDelay delay, Runnable onProgress)
-      throws IOException {
-    try {
-      return truncator.advance(
-          node, logStartOffset, maxIndexToDrop, jraftAppliedIndex(), delay, onProgress);
-    } catch (LogFailedException | CorruptLogException e) {
-      storageFailed(e);
-      throw e;
-    }
-  }
-
-  /**
-   * Checks the local log start offset against the replicated one. Without this check, lost segment
-   * files would look like retention. If records are missing, the replica stops for repair.
-   *
-   * @return false if an operator has accepted their loss and the replicated log start offset must
-   *     still be advanced
-   */
-  public boolean verifyLogStart() throws IOException {
-    return jraftAppliedIndex() < lastIndexAtStart || compareLogStart();
-  }
-
-  private boolean compareLogStart() throws IOException {
-    // Read the local offset first, because retention advances the replicated one before it.
-    long offset = log.firstStoredOffset();
-    long first = log.firstIndex();
-    if (stateMachine.isValidLogStart(offset)) {
-      return true;
-    }
-    if (LogSalvage.isLossAcceptedBefore(context.disk(), spec.directory(), first)) {
-      return false;
-    }
-    reportCorruption(
-        new CorruptLogException(
-            spec.directory(),
-            first - 1,
-            "the log starts at offset " + offset + ", but earlier records should still exist"));
-    return true;
+    failure.restart(reason);
   }
 
   /** Returns the index of the last applied entry, including configuration entries. */
@@ -464,7 +335,7 @@ public final class Replica implements RaftGroup {
     }
     node.shutdown();
     joinNode();
-    truncator.stop();
+    retention.stop();
     closeLog();
   }
 
@@ -501,12 +372,12 @@ public final class Replica implements RaftGroup {
    */
   boolean onLeaderStart(long term) {
     try {
-      compareLogStart();
+      retention.compareLogStart();
     } catch (IOException e) {
       storageFailed(e);
     }
     hasLed = true;
-    leaderTerm = failed.get() ? 0 : term;
+    leaderTerm = failure.hasOccurred() ? 0 : term;
     return leaderTerm != 0;
   }
 
@@ -604,6 +475,10 @@ public final class Replica implements RaftGroup {
     return members;
   }
 
+  public ReplicaRetention retention() {
+    return retention;
+  }
+
   /** Returns the group's configuration, or null if this replica is not the leader. */
   public GroupMembers groupMembers() {
     return members.leaderView(leaderTerm, jraftAppliedIndex());
@@ -613,7 +488,7 @@ public final class Replica implements RaftGroup {
    * Calls {@link ReplicaMembers#becomeOnlyMember} unless this replica is the leader or has failed.
    */
   public void becomeOnlyMember() {
-    if (!isLeader() && !failed.get()) {
+    if (!isLeader() && !failure.hasOccurred()) {
       members.becomeOnlyMember();
     }
   }
@@ -652,21 +527,6 @@ public final class Replica implements RaftGroup {
   public void setReplicationWindow(ReplicationWindow window) {
     node.getRaftOptions().setMaxReplicatorInflightMsgs(window.messages());
     node.getRaftOptions().setMaxBodySize(window.bodyBytes());
-  }
-
-  /** Returns whether a disk operation of this replica has been blocked for several seconds. */
-  public boolean isDiskHung() {
-    return log.pendingIo().longestNanos() > DISK_HUNG_NANOS;
-  }
-
-  /** Records that another broker has fetched data for a repair. */
-  public void markCopied() {
-    copiedUntilNanos = System.nanoTime() + COPY_IDLE_NANOS;
-  }
-
-  /** Returns whether a repair on another broker is copying from this replica. */
-  public boolean isBeingCopied() {
-    return System.nanoTime() - copiedUntilNanos < 0;
   }
 
   boolean isLeaderless() {

@@ -243,8 +243,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
 
   /** Applies the settings that decide which records a partition accepts. */
   static void applyLimits(Partition partition, TopicSettings settings) {
-    partition.requireKeys(TopicSetting.isCompacted(settings));
-    partition.setMaxRecordBytes(settings.getMaxRecordBytes());
+    partition.rules().requireKeys(TopicSetting.isCompacted(settings));
+    partition.rules().setMaxRecordBytes(settings.getMaxRecordBytes());
     partition.setMaxBytes(settings.getMaxPartitionBytes());
   }
 

@@ -76,6 +76,9 @@ public final class ReplicaManager implements AutoCloseable {
   private static final long REPAIR_RETRY_MILLIS = 3000;
   private static final long SCRUB_CHECK_MILLIS = 10_000;
 
+  /** A disk operation that takes longer than this counts as hung. */
+  private static final long DISK_HUNG_NANOS = TimeUnit.SECONDS.toNanos(5);
+
   private final RaftContext context;
   private final HardStateStore hardState;
   private final RepairContext repairContext;
@@ -540,7 +543,8 @@ public final class ReplicaManager implements AutoCloseable {
 
   /** Returns whether any replica has been blocked on the disk for several seconds. */
   public boolean isDiskHung() {
-    return allRunning().stream().anyMatch(Replica::isDiskHung);
+    return allRunning().stream()
+        .anyMatch(replica -> replica.log().pendingIo().longestNanos() > DISK_HUNG_NANOS);
   }
 
   /** Counts the replicas that are not running, for example because they are being repaired. */

@@ -191,10 +191,12 @@ public final class RetentionManager implements AutoCloseable {
   /** Trims the metadata log, whose entire state is also in its checkpoints. */
   private void checkMetadata(Replica replica) throws IOException {
     boolean hasSpace = diskLevel.get() == DiskSpace.Level.NORMAL;
-    replica.retainNewest(
-        hasSpace ? METADATA_BYTES : METADATA_BYTES_WHEN_LOW,
-        new DeleteDelay(deleteDelayMillis, hasSpace ? METADATA_BYTES / 4 : 0),
-        () -> wake(MetadataGroup.NAME));
+    replica
+        .retention()
+        .retainNewest(
+            hasSpace ? METADATA_BYTES : METADATA_BYTES_WHEN_LOW,
+            new DeleteDelay(deleteDelayMillis, hasSpace ? METADATA_BYTES / 4 : 0),
+            () -> wake(MetadataGroup.NAME));
   }
 
   /** Schedules an immediate check of one Raft group. */
@@ -228,24 +230,28 @@ public final class RetentionManager implements AutoCloseable {
           "a majority of the replicas has no disk space for the uncommitted records");
       return;
     }
-    if (!replica.verifyLogStart()) {
-      partition.replicateLocalLogStart();
+    if (!replica.retention().verifyLogStart()) {
+      partition.maintenance().replicateLocalLogStart();
     }
     TopicSettings settings = topic.settings();
     setSegmentLimits(replica.log(), settings);
     LocalPartitions.applyLimits(partition, settings);
-    partition.reclaimProducerMemory();
+    partition.maintenance().reclaimProducerMemory();
     boolean settingsAreCurrent = caughtUp.test(state);
     if (settingsAreCurrent) {
-      partition.applyRetention(
-          new RetentionPolicy(settings.getRetentionMillis(), settings.getRetentionBytes()));
+      partition
+          .maintenance()
+          .applyRetention(
+              new RetentionPolicy(settings.getRetentionMillis(), settings.getRetentionBytes()));
     }
     long compactedOffset = compaction.check(replica, partition, settings, settingsAreCurrent);
     long dueMillis =
-        replica.deleteBelow(
-            Math.max(partition.logStartOffset(), compactedOffset),
-            delayFor(settings, deleteDelayMillis, diskLevel.get()),
-            () -> wake(group));
+        replica
+            .retention()
+            .deleteBelow(
+                Math.max(partition.logStartOffset(), compactedOffset),
+                delayFor(settings, deleteDelayMillis, diskLevel.get()),
+                () -> wake(group));
     if (dueMillis < checkMillis) {
       scheduleCheck(due, group, dueMillis);
     }

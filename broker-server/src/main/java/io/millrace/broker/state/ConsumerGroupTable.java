@@ -157,19 +157,58 @@ public final class ConsumerGroupTable {
   }
 
   private static GroupOutcome commit(Context context, CommitCommand commit) {
-    GroupOffsets current = context.current;
     String problem = ProcessedOffsets.validate(commit.getOffset(), commit.getRangesList());
     if (problem != null) {
       return context.rejected(ErrorCode.MALFORMED_REQUEST, problem);
     }
     ProcessedOffsets requested = ProcessedOffsets.of(commit.getOffset(), commit.getRangesList());
-    GroupOutcome earlyOutcome =
-        commit.getClaimEpoch() == 0
-            ? checkAdminCommit(context, commit)
-            : checkMemberCommit(context, commit, requested);
-    if (earlyOutcome != null) {
-      return earlyOutcome;
+    return commit.getClaimEpoch() == 0
+        ? adminCommit(context, commit, requested)
+        : memberCommit(context, commit, requested);
+  }
+
+  private static GroupOutcome memberCommit(
+      Context context, CommitCommand commit, ProcessedOffsets requested) {
+    GroupOffsets current = context.current;
+    long epoch = commit.getClaimEpoch();
+    if (epoch < current.fenceEpoch()) {
+      return context.fenced(epoch);
     }
+    if (epoch > current.fenceEpoch()) {
+      return context.rejected(ErrorCode.NOT_CLAIMED, current.describeNotClaimed(epoch));
+    }
+    if (current.held()) {
+      return store(context, commit, requested);
+    }
+    boolean addsNothing =
+        current.processed() != null
+            && current.processed().union(requested).equals(current.processed());
+    return addsNothing && !commit.getRewind()
+        ? context.accepted(current, false)
+        : context.rejected(ErrorCode.NOT_CLAIMED, current.describeNotClaimed(epoch));
+  }
+
+  private static GroupOutcome adminCommit(
+      Context context, CommitCommand commit, ProcessedOffsets requested) {
+    GroupOffsets current = context.current;
+    long fence = commit.getFenceEpoch();
+    if (fence != 0 && fence < current.fenceEpoch()) {
+      return context.fenced(fence);
+    }
+    boolean raisesFence = fence > current.fenceEpoch();
+    return current.held() && !raisesFence
+        ? context.rejected(
+            ErrorCode.GROUP_ACTIVE,
+            "member "
+                + current.member()
+                + " holds the partition with claim "
+                + current.fenceEpoch())
+        : store(context, commit, requested);
+  }
+
+  private static GroupOutcome store(
+      Context context, CommitCommand commit, ProcessedOffsets requested) {
+    GroupOffsets current = context.current;
     if (requested.end() > context.nextOffset) {
       return context.rejected(
           ErrorCode.OFFSET_OUT_OF_RANGE,
@@ -185,44 +224,6 @@ public final class ConsumerGroupTable {
         fenced.committed(
             updated, commit.getRelease(), commit.getMetadata(), commit.getTimeMillis()),
         false);
-  }
-
-  private static GroupOutcome checkMemberCommit(
-      Context context, CommitCommand commit, ProcessedOffsets requested) {
-    GroupOffsets current = context.current;
-    long epoch = commit.getClaimEpoch();
-    if (epoch < current.fenceEpoch()) {
-      return context.fenced(epoch);
-    }
-    if (epoch > current.fenceEpoch()) {
-      return context.rejected(ErrorCode.NOT_CLAIMED, current.describeNotClaimed(epoch));
-    }
-    if (current.held()) {
-      return null;
-    }
-    boolean addsNothing =
-        current.processed() != null
-            && current.processed().union(requested).equals(current.processed());
-    return addsNothing && !commit.getRewind()
-        ? context.accepted(current, false)
-        : context.rejected(ErrorCode.NOT_CLAIMED, current.describeNotClaimed(epoch));
-  }
-
-  private static GroupOutcome checkAdminCommit(Context context, CommitCommand commit) {
-    GroupOffsets current = context.current;
-    long fence = commit.getFenceEpoch();
-    if (fence != 0 && fence < current.fenceEpoch()) {
-      return context.fenced(fence);
-    }
-    boolean raisesFence = fence > current.fenceEpoch();
-    return current.held() && !raisesFence
-        ? context.rejected(
-            ErrorCode.GROUP_ACTIVE,
-            "member "
-                + current.member()
-                + " holds the partition with claim "
-                + current.fenceEpoch())
-        : null;
   }
 
   private static GroupOutcome erase(Context context, EraseCommand erase) {

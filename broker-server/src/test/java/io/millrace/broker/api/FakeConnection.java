@@ -8,7 +8,7 @@ import java.util.List;
 import java.util.Set;
 
 /** Records the calls that handlers make. */
-final class FakeConnection implements Connection {
+public final class FakeConnection implements Connection {
 
   final List<Runnable> closeActions = new ArrayList<>();
   Role role = Role.NEW;

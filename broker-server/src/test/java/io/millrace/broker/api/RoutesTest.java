@@ -17,7 +17,7 @@ import io.millrace.broker.cluster.message.ProducerIdBlock;
 import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.message.ReplicaReport;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
-import io.millrace.broker.cluster.metadata.Uuids;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.raft.transport.RaftTransport;

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.cluster.metadata.Uuids;
+import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.BrokerInfo;

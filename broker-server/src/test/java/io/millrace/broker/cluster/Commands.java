@@ -7,7 +7,7 @@ import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
-import io.millrace.broker.cluster.metadata.Uuids;
+import io.millrace.broker.common.Uuids;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.List;

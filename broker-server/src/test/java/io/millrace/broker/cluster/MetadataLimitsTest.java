@@ -11,7 +11,6 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.List;
@@ -77,16 +76,6 @@ class MetadataLimitsTest {
   }
 
   @Test
-  void queuesAndGrowthTogetherStayWithinTheLimit() {
-    commit(create("a", 4, 3));
-
-    assertThat(code(commit(queue("q1")))).isEqualTo(ErrorCode.NONE);
-    assertThat(code(commit(queue("q2")))).isEqualTo(ErrorCode.NONE);
-    assertThat(code(commit(queue("q3")))).isEqualTo(ErrorCode.LIMIT_EXCEEDED);
-    assertThat(commit(grow("a", 6)).getErrorText()).contains("12 replicas", "each queue");
-  }
-
-  @Test
   void stateAboveALoweredLimitCanBeChangedAndDeleted() {
     commit(create("a", 10, 3));
     setLimit(2, 5);
@@ -146,11 +135,6 @@ class MetadataLimitsTest {
   private static MetadataCommand grow(String name, int partitions) {
     var changes = TopicChanges.newBuilder().setPartitions(partitions).build();
     return Commands.alter(name, id(name), changes);
-  }
-
-  private static MetadataCommand queue(String name) {
-    var queue = QueueInfo.newBuilder().setName(name).setTopic("a");
-    return MetadataCommand.newBuilder().setCreateQueue(queue).build();
   }
 
   private static UUID id(String name) {

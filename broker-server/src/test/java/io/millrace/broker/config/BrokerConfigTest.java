@@ -7,6 +7,7 @@ import io.millrace.broker.raft.RaftSettings;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import org.junit.jupiter.api.Test;
@@ -33,7 +34,7 @@ class BrokerConfigTest {
   private static BrokerConfig with(String key, String value) {
     Properties properties = valid();
     properties.setProperty(key, value);
-    return BrokerConfig.of(properties, HEAP);
+    return BrokerConfig.of(properties, HEAP, List.of());
   }
 
   @Test
@@ -66,7 +67,7 @@ class BrokerConfigTest {
         max.frame.bytes = 32 MiB
         """
             .formatted(dir.resolve("data"), dir.resolve("secret")));
-    BrokerConfig config = BrokerConfig.load(file);
+    BrokerConfig config = BrokerConfig.load(file, List.of());
     assertThat(config.get(BrokerConfig.BROKER_ID)).isEqualTo(2);
     assertThat(config.get(BrokerConfig.CLUSTER_ID)).isEqualTo("shop");
     assertThat(config.get(BrokerConfig.LISTEN)).isEqualTo(new HostPort("0.0.0.0", 7171));
@@ -85,19 +86,19 @@ class BrokerConfigTest {
         .isEqualTo(new RaftSettings(2_000, 64L << 20, 60_000, 100L << 20, 4L << 20, 21_600_000));
     assertThat(config.describe())
         .contains("max.frame.bytes = 32 MiB (file)")
-        .hasLineCount(BrokerConfig.keys().size());
+        .hasLineCount(BrokerConfig.of(valid(), HEAP, List.of()).keys().size());
     assertThat(config.describe())
         .contains("broker.id = 2 (file)", "raft.election.timeout.millis = 2000 (default)");
   }
 
   @Test
   void budgetsFollowTheHeapAndAlwaysHoldTwoFrames() {
-    BrokerConfig small = BrokerConfig.of(valid(), 64L << 20);
+    BrokerConfig small = BrokerConfig.of(valid(), 64L << 20, List.of());
     assertThat(small.get(BrokerConfig.NETWORK_IN_BYTES)).isEqualTo(40L << 20);
     assertThat(small.get(BrokerConfig.NETWORK_OUT_BYTES)).isEqualTo(16L << 20);
     assertThat(small.get(BrokerConfig.APPEND_INFLIGHT_BYTES)).isEqualTo(40L << 20);
     assertThat(small.get(BrokerConfig.FETCH_RESPONSE_BYTES)).isEqualTo(64L << 20);
-    BrokerConfig large = BrokerConfig.of(valid(), 4L << 30);
+    BrokerConfig large = BrokerConfig.of(valid(), 4L << 30, List.of());
     assertThat(large.get(BrokerConfig.NETWORK_IN_BYTES)).isEqualTo(512L << 20);
     assertThat(large.get(BrokerConfig.NETWORK_OUT_BYTES)).isEqualTo(512L << 20);
     assertThat(large.get(BrokerConfig.APPEND_INFLIGHT_BYTES)).isEqualTo(512L << 20);
@@ -106,7 +107,8 @@ class BrokerConfigTest {
 
   @Test
   void faultsAreForbiddenUnlessAllowed() {
-    assertThat(BrokerConfig.of(valid(), HEAP).get(BrokerConfig.FAULTS_ALLOWED)).isFalse();
+    assertThat(BrokerConfig.of(valid(), HEAP, List.of()).get(BrokerConfig.FAULTS_ALLOWED))
+        .isFalse();
     assertThat(with("faults.allowed", "false").get(BrokerConfig.FAULTS_ALLOWED)).isFalse();
     assertThat(with("faults.allowed", "true").get(BrokerConfig.FAULTS_ALLOWED)).isTrue();
     assertThatThrownBy(() -> with("faults.allowed", "yes"))
@@ -116,7 +118,7 @@ class BrokerConfigTest {
 
   @Test
   void advertisedDefaultsToListen() {
-    BrokerConfig config = BrokerConfig.of(valid(), HEAP);
+    BrokerConfig config = BrokerConfig.of(valid(), HEAP, List.of());
     assertThat(config.get(BrokerConfig.ADVERTISED)).isEqualTo(config.get(BrokerConfig.LISTEN));
     assertThat(config.get(BrokerConfig.CLUSTER_ID)).isEmpty();
     assertThat(config.get(BrokerConfig.CLUSTER_SECRET_FILE)).isNull();
@@ -128,7 +130,8 @@ class BrokerConfigTest {
     Properties properties = valid();
     properties.setProperty("listen", "127.0.0.1:0");
     properties.setProperty("cluster.brokers", "2@127.0.0.1:7172");
-    assertThat(BrokerConfig.of(properties, HEAP).get(BrokerConfig.ADVERTISED).port()).isZero();
+    assertThat(BrokerConfig.of(properties, HEAP, List.of()).get(BrokerConfig.ADVERTISED).port())
+        .isZero();
   }
 
   @Test
@@ -192,7 +195,7 @@ class BrokerConfigTest {
   void reportsMissingRequiredKey(String key) {
     Properties properties = valid();
     properties.remove(key);
-    assertThatThrownBy(() -> BrokerConfig.of(properties, HEAP))
+    assertThatThrownBy(() -> BrokerConfig.of(properties, HEAP, List.of()))
         .isInstanceOf(ConfigException.class)
         .hasMessageStartingWith(key + " is missing. ");
   }
@@ -205,15 +208,15 @@ class BrokerConfigTest {
   @Test
   void fileErrorsNameTheFile() throws IOException {
     Path missing = dir.resolve("none.properties");
-    assertThatThrownBy(() -> BrokerConfig.load(missing))
+    assertThatThrownBy(() -> BrokerConfig.load(missing, List.of()))
         .hasMessage("Configuration file " + missing + " does not exist");
     Path broken = dir.resolve("broken.properties");
     Files.writeString(broken, "broker.id = \\u00zz");
-    assertThatThrownBy(() -> BrokerConfig.load(broken))
+    assertThatThrownBy(() -> BrokerConfig.load(broken, List.of()))
         .hasMessageStartingWith("Cannot read " + broken);
     Path typo = dir.resolve("typo.properties");
     Files.writeString(typo, "brokerid = 1");
-    assertThatThrownBy(() -> BrokerConfig.load(typo))
+    assertThatThrownBy(() -> BrokerConfig.load(typo, List.of()))
         .hasMessage(typo + ": Unknown key brokerid. Did you mean broker.id?");
   }
 

@@ -1,5 +1,6 @@
 package io.millrace.broker.config;
 
+import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 
@@ -11,6 +12,6 @@ public final class TestConfigs {
   public static BrokerConfig defaults() {
     Properties properties = new Properties();
     properties.putAll(Map.of("broker.id", "1", "listen", "127.0.0.1:0", "data.dir", "unused"));
-    return BrokerConfig.of(properties, 256 << 20);
+    return BrokerConfig.of(properties, 256 << 20, List.of());
   }
 }

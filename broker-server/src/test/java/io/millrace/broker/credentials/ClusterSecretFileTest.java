@@ -89,7 +89,7 @@ class ClusterSecretFileTest {
     if (secretOrNull != null) {
       properties.setProperty("cluster.secret.file", secretOrNull.toString());
     }
-    return BrokerConfig.of(properties, 256L << 20);
+    return BrokerConfig.of(properties, 256L << 20, List.of());
   }
 
   private void rejected(BrokerConfig config, String message) {

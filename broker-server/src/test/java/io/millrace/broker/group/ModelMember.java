@@ -2,7 +2,7 @@ package io.millrace.broker.group;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.metadata.GroupPartition;
-import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.client.internal.group.RealMembership;
 import io.millrace.common.ErrorCode;
@@ -173,7 +173,7 @@ final class ModelMember {
   }
 
   private static GroupPartition partition(HeldPartition claim) {
-    return new GroupPartition(PartitionId.fromBytes(claim.getTopicId()), claim.getPartition());
+    return new GroupPartition(Uuids.orNull(claim.getTopicId()), claim.getPartition());
   }
 
   /** Performs one step of work, or returns false if there is none. */

@@ -95,7 +95,7 @@ class GarbageTest {
             outBudget,
             peerLoops,
             new NetworkFaults(),
-            new Admission(config, metrics));
+            new ConnectionAdmission(config, metrics));
     server.addHandlers(channel, connection);
     // Deliver the bytes in fragments.
     for (int i = 0; i < bytes.length && channel.isOpen(); i += 7) {

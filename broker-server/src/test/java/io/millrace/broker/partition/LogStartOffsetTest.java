@@ -67,10 +67,10 @@ class LogStartOffsetTest {
   }
 
   private long offset(OffsetKind kind) {
-    Partition.OffsetResult result =
+    OffsetLookup.Result result =
         kind == OffsetKind.OFFSET_EARLIEST
-            ? fixture.partition.earliestOffset()
-            : fixture.partition.latestOffset().join();
+            ? fixture.partition.offsets().earliest()
+            : fixture.partition.offsets().latest().join();
     assertThat(PartitionFixture.code(result)).isEqualTo(ErrorCode.NONE);
     return result.offset();
   }
@@ -189,12 +189,12 @@ class LogStartOffsetTest {
     fixture.store(10);
     RetentionPolicy retention = new RetentionPolicy(10_000, 0);
     fixture.clock.millis += 10_999;
-    fixture.partition.applyRetention(retention);
+    fixture.partition.maintenance().applyRetention(retention);
     assertThat(fixture.raft.inFlight()).isZero();
 
     fixture.clock.millis += 1;
-    fixture.partition.applyRetention(retention);
-    fixture.partition.applyRetention(retention);
+    fixture.partition.maintenance().applyRetention(retention);
+    fixture.partition.maintenance().applyRetention(retention);
     assertThat(fixture.raft.inFlight()).as("one move at a time").isEqualTo(2);
     fixture.raft.commitAll();
     assertThat(controls())
@@ -202,7 +202,7 @@ class LogStartOffsetTest {
     assertThat(fixture.partition.logStartOffset()).isEqualTo(10);
 
     fixture.clock.millis += 100_000;
-    fixture.partition.applyRetention(retention);
+    fixture.partition.maintenance().applyRetention(retention);
     assertThat(fixture.raft.inFlight()).as("an empty topic needs nothing").isZero();
   }
 
@@ -211,13 +211,13 @@ class LogStartOffsetTest {
     fixture.store(10);
     fixture.clock.millis += 60_000;
     RetentionPolicy retention = new RetentionPolicy(10_000, 0);
-    fixture.partition.applyRetention(retention);
+    fixture.partition.maintenance().applyRetention(retention);
     fixture.raft.failInFlight(1, false);
     fixture.raft.commitAll();
     assertThat(fixture.partition.logStartOffset()).isZero();
     // Log time has advanced, and this log does not roll segments by age.
     fixture.clock.millis += 11_000;
-    fixture.partition.applyRetention(retention);
+    fixture.partition.maintenance().applyRetention(retention);
     fixture.raft.commitAll();
     assertThat(fixture.partition.logStartOffset()).isEqualTo(10);
   }
@@ -227,7 +227,7 @@ class LogStartOffsetTest {
     fixture.store(10);
     fixture.raft.stepDown(2, 0);
     fixture.clock.millis += 60_000;
-    fixture.partition.applyRetention(new RetentionPolicy(10_000, 0));
+    fixture.partition.maintenance().applyRetention(new RetentionPolicy(10_000, 0));
     assertThat(fixture.raft.inFlight()).isZero();
   }
 
@@ -236,7 +236,7 @@ class LogStartOffsetTest {
     fixture.clock.millis += 100_000;
     fixture.store(10);
     fixture.clock.millis += -90_000;
-    fixture.partition.applyRetention(new RetentionPolicy(1000, 0));
+    fixture.partition.maintenance().applyRetention(new RetentionPolicy(1000, 0));
     assertThat(fixture.raft.inFlight()).isZero();
   }
 
@@ -245,15 +245,15 @@ class LogStartOffsetTest {
     fixture.store(10);
     RetentionPolicy retention = new RetentionPolicy(100_000, 0);
     fixture.clock.step(Duration.ofDays(365).toMillis());
-    fixture.partition.applyRetention(retention);
+    fixture.partition.maintenance().applyRetention(retention);
     assertThat(fixture.raft.inFlight()).isZero();
 
     fixture.store(5);
     fixture.clock.millis += 99_999;
-    fixture.partition.applyRetention(retention);
+    fixture.partition.maintenance().applyRetention(retention);
     assertThat(fixture.raft.inFlight()).isZero();
     fixture.clock.millis += 1001;
-    fixture.partition.applyRetention(retention);
+    fixture.partition.maintenance().applyRetention(retention);
     fixture.raft.commitAll();
     assertThat(fixture.partition.logStartOffset()).isEqualTo(15);
   }
@@ -263,7 +263,7 @@ class LogStartOffsetTest {
     fixture.store(10);
     fixture.clock.millis += 60_000;
     fixture.raft.quorumContact = false;
-    fixture.partition.applyRetention(new RetentionPolicy(10_000, 0));
+    fixture.partition.maintenance().applyRetention(new RetentionPolicy(10_000, 0));
     assertThat(fixture.raft.inFlight()).isZero();
   }
 
@@ -275,7 +275,7 @@ class LogStartOffsetTest {
     List<SegmentStats> segments = fixture.log.prefix().segments();
     assertThat(segments).hasSizeGreaterThan(5);
     long limit = 4_000_000;
-    fixture.partition.applyRetention(new RetentionPolicy(0, limit));
+    fixture.partition.maintenance().applyRetention(new RetentionPolicy(0, limit));
     fixture.raft.commitAll();
 
     long start = fixture.partition.logStartOffset();

@@ -102,8 +102,8 @@ final class PartitionFixture implements AutoCloseable {
         .setPosition(position);
   }
 
-  static ErrorCode code(Partition.OffsetResult result) {
-    return result.error() == null ? ErrorCode.NONE : result.error().code();
+  static ErrorCode code(OffsetLookup.Result result) {
+    return result.status() instanceof PartitionError error ? error.code() : ErrorCode.NONE;
   }
 
   @Override

@@ -150,7 +150,7 @@ class PartitionTest {
     assertThat(fixture.partition.logStartOffset()).isEqualTo(4);
     fixture.raft.commitForeign(logStartOffset(2));
     assertThat(fixture.partition.logStartOffset()).isEqualTo(4);
-    assertThat(fixture.partition.earliestOffset().offset()).isEqualTo(4);
+    assertThat(fixture.partition.offsets().earliest().offset()).isEqualTo(4);
     assertThatThrownBy(() -> fixture.partition.apply(9, 1, logStartOffset(11), null))
         .hasMessageContaining("exceed the high watermark 10");
   }
@@ -224,7 +224,7 @@ class PartitionTest {
   void committedBarrierRejectsOldRoutingButAcknowledgesDuplicates() {
     fixture.raft.lead(1);
     appendRouted(fixture.partition, 0, 6);
-    fixture.partition.appendBarrier(9);
+    fixture.partition.maintenance().appendBarrier(9);
     assertThat(appendRouted(fixture.partition, 1, 6).getNow(null).error().code())
         .as("the barrier may still be lost")
         .isEqualTo(ErrorCode.NOT_READY);
@@ -239,10 +239,10 @@ class PartitionTest {
         .isEqualTo(ErrorCode.STALE_PARTITION_COUNT);
     appendRouted(restored, 1, 9);
     appendRouted(restored, 2, 0);
-    restored.appendBarrier(9);
+    restored.maintenance().appendBarrier(9);
     fixture.raft.commitAll();
     assertThat(restored.highWatermark()).isEqualTo(3);
-    assertThat(restored.barriers()).isEqualTo(Barriers.NONE.with(9, 1));
+    assertThat(restored.holds().barriers()).isEqualTo(Barriers.NONE.with(9, 1));
   }
 
   private static CompletableFuture<AppendResult> appendRouted(
@@ -273,9 +273,9 @@ class PartitionTest {
     fixture.raft.lead(3);
     fixture.raft.writeBeforeApply = false;
     fixture.store(4);
-    assertThat(fixture.partition.latestOffset().join().offset()).isEqualTo(4);
+    assertThat(fixture.partition.offsets().latest().join().offset()).isEqualTo(4);
     assertThat(fixture.partition.leaderTerm()).isEqualTo(3);
-    assertThat(fixture.partition.earliestOffset().offset()).isZero();
+    assertThat(fixture.partition.offsets().earliest().offset()).isZero();
     fixture.raft.writeLog();
   }
 
@@ -284,18 +284,18 @@ class PartitionTest {
     fixture.raft.lead(1);
     fixture.store(4);
     fixture.raft.quorumContact = false;
-    assertThat(code(fixture.partition.latestOffset().join())).isEqualTo(ErrorCode.NOT_READY);
-    assertThat(code(fixture.partition.offsetForTimestamp(Long.MAX_VALUE).join()))
+    assertThat(code(fixture.partition.offsets().latest().join())).isEqualTo(ErrorCode.NOT_READY);
+    assertThat(code(fixture.partition.offsets().atTimestamp(Long.MAX_VALUE).join()))
         .isEqualTo(ErrorCode.NOT_READY);
-    assertThat(fixture.partition.earliestOffset().offset()).isZero();
+    assertThat(fixture.partition.offsets().earliest().offset()).isZero();
     fixture.raft.quorumContact = true;
     fixture.raft.stepDown(2, 0);
-    assertThat(code(fixture.partition.latestOffset().join())).isEqualTo(ErrorCode.NOT_LEADER);
-    assertThat(code(fixture.partition.earliestOffset())).isEqualTo(ErrorCode.NOT_LEADER);
+    assertThat(code(fixture.partition.offsets().latest().join())).isEqualTo(ErrorCode.NOT_LEADER);
+    assertThat(code(fixture.partition.offsets().earliest())).isEqualTo(ErrorCode.NOT_LEADER);
     fixture.raft.elect(5);
-    assertThat(code(fixture.partition.latestOffset().join())).isEqualTo(ErrorCode.NOT_READY);
+    assertThat(code(fixture.partition.offsets().latest().join())).isEqualTo(ErrorCode.NOT_READY);
     fixture.raft.lead(5);
-    assertThat(fixture.partition.latestOffset().join().offset()).isEqualTo(4);
+    assertThat(fixture.partition.offsets().latest().join().offset()).isEqualTo(4);
   }
 
   @Test
@@ -303,8 +303,8 @@ class PartitionTest {
     fixture.raft.lead(1);
     fixture.store(4);
     fixture.raft.round = new CompletableFuture<>();
-    var latest = fixture.partition.latestOffset();
-    var endOfTerm = fixture.partition.endOffsetOfTerm(1);
+    var latest = fixture.partition.offsets().latest();
+    var endOfTerm = fixture.partition.offsets().endOfTerm(1);
     assertThat(latest).isNotDone();
     fixture.raft.round.complete(0L);
     assertThat(code(latest.join())).isEqualTo(ErrorCode.NOT_READY);
@@ -316,7 +316,7 @@ class PartitionTest {
     fixture.raft.lead(1);
     fixture.store(4);
     fixture.raft.round = new CompletableFuture<>();
-    var found = fixture.partition.offsetForTimestamp(Long.MAX_VALUE);
+    var found = fixture.partition.offsets().atTimestamp(Long.MAX_VALUE);
     fixture.store(2);
     fixture.raft.round.complete(1L);
     assertThat(found.join().offset()).isEqualTo(4);
@@ -329,19 +329,20 @@ class PartitionTest {
     fixture.store(4);
     fixture.raft.deposed(2);
     assertThat(fixture.partition.checkRead(4, 1, true)).isInstanceOf(ReadCheck.Failed.class);
-    assertThat(code(fixture.partition.earliestOffset())).isEqualTo(ErrorCode.NOT_LEADER);
+    assertThat(code(fixture.partition.offsets().earliest())).isEqualTo(ErrorCode.NOT_LEADER);
   }
 
   @Test
   void anOffsetIsFoundByTime() {
     fixture.raft.lead(1);
     fixture.store(4);
-    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP).join().offset()).isZero();
-    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP).join().timestampMillis())
+    assertThat(fixture.partition.offsets().atTimestamp(Batches.TIMESTAMP).join().offset()).isZero();
+    assertThat(fixture.partition.offsets().atTimestamp(Batches.TIMESTAMP).join().timestampMillis())
         .isEqualTo(Batches.TIMESTAMP);
-    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP + 1).join().offset())
+    assertThat(fixture.partition.offsets().atTimestamp(Batches.TIMESTAMP + 1).join().offset())
         .isEqualTo(4);
-    assertThat(fixture.partition.offsetForTimestamp(Batches.TIMESTAMP + 1).join().timestampMillis())
+    assertThat(
+            fixture.partition.offsets().atTimestamp(Batches.TIMESTAMP + 1).join().timestampMillis())
         .isEqualTo(-1);
   }
 
@@ -354,6 +355,6 @@ class PartitionTest {
     AppendResult rejected = fixture.produce(Batches.plain(1, 1)).join();
     assertThat(rejected.error().code()).isEqualTo(ErrorCode.STORAGE_ERROR);
     assertThat(rejected.error().message()).contains("disk is gone");
-    assertThat(code(fixture.partition.earliestOffset())).isEqualTo(ErrorCode.STORAGE_ERROR);
+    assertThat(code(fixture.partition.offsets().earliest())).isEqualTo(ErrorCode.STORAGE_ERROR);
   }
 }

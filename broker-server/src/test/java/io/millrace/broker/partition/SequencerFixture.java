@@ -59,6 +59,7 @@ final class SequencerFixture {
             settings,
             TestEnvironments.of(clock.cluster, budget, metrics, faults::add),
             raft,
+            new AppendRules(ID, clock.cluster, settings.maxRecordBytes(), state::barriers),
             state.producers(),
             () -> heldBytes);
     raft.attach(new CountingMachine(state, sequencer));

@@ -120,6 +120,7 @@ class SequencerRaceTest {
               new PartitionMetrics(new SimpleMeterRegistry()),
               faults::add),
           raft,
+          new AppendRules(SequencerFixture.ID, new TestClock().cluster, 1 << 20, state::barriers),
           state.producers(),
           () -> 0);
 

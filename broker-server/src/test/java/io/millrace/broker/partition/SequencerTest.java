@@ -5,6 +5,7 @@ import static io.millrace.broker.partition.SequencerFixture.code;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.state.BatchId;
+import io.millrace.broker.state.message.LogStartEntry;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.BatchHeader;
@@ -329,10 +330,10 @@ class SequencerTest {
     fixture.heldBytes = 5000 + 2L * size;
     assertThat(code(fixture.send(Batches.plain(1, 100)))).isEqualTo(ErrorCode.PARTITION_FULL);
 
-    CompletableFuture<PartitionError> moved = new CompletableFuture<>();
-    fixture.sequencer.moveLogStart(1, moved::complete);
+    CompletableFuture<Status> moved = new CompletableFuture<>();
+    fixture.sequencer.appendWithTime(logStart(1), moved::complete);
     fixture.raft.commitAll();
-    assertThat(moved.join()).as("deleting records still works").isNull();
+    assertThat(moved.join()).as("deleting records still works").isEqualTo(Status.OK);
     fixture.heldBytes = 0;
     assertThat(fixture.send(Batches.plain(1, 100))).as("accepted again").isNotDone();
     fixture.sequencer.setMaxPartitionBytes(0);
@@ -349,10 +350,10 @@ class SequencerTest {
     assertThat(code(rejected)).isEqualTo(ErrorCode.DISK_FULL);
     assertThat(ErrorCode.DISK_FULL.outcome()).isEqualTo(Outcome.NOT_DONE);
     assertThat(rejected.join().error().message()).contains("brokers [2, 3] are nearly full");
-    CompletableFuture<PartitionError> moved = new CompletableFuture<>();
-    fixture.sequencer.moveLogStart(1, moved::complete);
+    CompletableFuture<Status> moved = new CompletableFuture<>();
+    fixture.sequencer.appendWithTime(logStart(1), moved::complete);
     fixture.raft.commitAll();
-    assertThat(moved.join()).as("deleting records still works").isNull();
+    assertThat(moved.join()).as("deleting records still works").isEqualTo(Status.OK);
     fixture.raft.lowOnSpace = List.of();
     assertThat(fixture.send(Batches.plain(1, 100))).as("accepted again").isNotDone();
   }
@@ -608,5 +609,10 @@ class SequencerTest {
     assertThat(code(late)).isEqualTo(ErrorCode.NONE);
     assertThat(code(next)).isEqualTo(ErrorCode.NONE);
     assertThat(fixture.state.producers().size()).isEqualTo(1);
+  }
+
+  private static ByteBuffer logStart(long offset) {
+    return ControlBatch.encode(
+        ControlType.LOG_START, LogStartEntry.newBuilder().setLogStartOffset(offset).build());
   }
 }

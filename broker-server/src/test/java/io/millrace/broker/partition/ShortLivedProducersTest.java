@@ -122,7 +122,7 @@ class ShortLivedProducersTest {
     fixture.clock.millis += 60_000;
     assertThat(code(append(LIVE_PRODUCER, 1, false, null))).isEqualTo(ErrorCode.NONE);
 
-    fixture.sequencer.expireProducers(30_000, error -> assertThat(error).isNull());
+    fixture.sequencer.expireProducers(30_000, status -> assertThat(status).isEqualTo(Status.OK));
     fixture.raft.commitAll();
 
     assertThat(fixture.state.producers().size()).isEqualTo(1);

@@ -3,6 +3,7 @@ package io.millrace.broker.replica;
 import static org.awaitility.Awaitility.await;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import io.millrace.broker.admin.LocalRaftGroups;
 import io.millrace.broker.api.SoloRaft;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.metadata.RaftGroupId;

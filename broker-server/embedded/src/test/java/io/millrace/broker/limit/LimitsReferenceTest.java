@@ -6,6 +6,8 @@ import io.millrace.broker.config.BrokerConfig;
 import java.lang.reflect.Field;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Locale;
 import java.util.Properties;
 import java.util.regex.Pattern;
@@ -34,9 +36,22 @@ class LimitsReferenceTest {
     assertThat(PAGE).content().isEqualTo(page);
   }
 
-  private static String rows() {
+  private static List<Limit> limits() throws ReflectiveOperationException {
+    List<Limit> limits = new ArrayList<>();
+    for (String owner : List.of("broker.limit.Limit", "queue.Queues", "auth.Users")) {
+      for (Field field : Class.forName("io.millrace." + owner).getDeclaredFields()) {
+        if (field.getType() == Limit.class) {
+          field.setAccessible(true);
+          limits.add((Limit) field.get(null));
+        }
+      }
+    }
+    return limits;
+  }
+
+  private static String rows() throws ReflectiveOperationException {
     StringBuilder rows = new StringBuilder();
-    for (Limit limit : Limit.values()) {
+    for (Limit limit : limits()) {
       String subject = limit.subject();
       rows.append(
           "| %s%s | %s | %s | %s. |\n"
@@ -55,7 +70,7 @@ class LimitsReferenceTest {
     settings.setProperty("broker.id", "1");
     settings.setProperty("listen", "127.0.0.1:0");
     settings.setProperty("data.dir", "data");
-    return BrokerConfig.of(settings, mebibytes << 20);
+    return BrokerConfig.of(settings, mebibytes << 20, List.of());
   }
 
   private static long constant(String className, String name) {

@@ -10,7 +10,7 @@ import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.ProposalOutcome;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
-import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.peer.PeerRequestException;
 import io.millrace.common.ErrorCode;
@@ -128,7 +128,7 @@ record ClusterGroupStorage(
       OffsetAndMetadata offset = offsets.get(partition).orElseThrow();
       request
           .addPartitionsBuilder()
-          .setTopicId(PartitionId.toBytes(partition.topicId()))
+          .setTopicId(Uuids.toBytes(partition.topicId()))
           .setPartition(partition.partition())
           .setOffset(offset.offset())
           .setMetadata(offset.metadata())
@@ -286,7 +286,7 @@ record ClusterGroupStorage(
         .map(
             each ->
                 OffsetFetchPartition.newBuilder()
-                    .setTopicId(PartitionId.toBytes(each.topicId()))
+                    .setTopicId(Uuids.toBytes(each.topicId()))
                     .setPartition(each.partition())
                     .build())
         .toList();

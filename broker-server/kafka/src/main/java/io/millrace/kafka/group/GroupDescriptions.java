@@ -5,7 +5,7 @@ import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.common.Uuids;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.GroupDescribeResponse;
 import io.millrace.protocol.message.GroupPhase;
@@ -96,7 +96,7 @@ final class GroupDescriptions {
         subscribed.stream().map(metadata::topic).filter(Objects::nonNull).toList()) {
       result
           .addTopicsBuilder()
-          .setTopicId(PartitionId.toBytes(topic.id()))
+          .setTopicId(Uuids.toBytes(topic.id()))
           .setTopic(topic.name())
           .setPartitions(topic.settings().getPartitions());
     }
@@ -112,7 +112,7 @@ final class GroupDescriptions {
       if (topic != null) {
         assigned.add(
             AssignedPartition.newBuilder()
-                .setTopicId(PartitionId.toBytes(topic.id()))
+                .setTopicId(Uuids.toBytes(topic.id()))
                 .setTopic(topic.name())
                 .setPartition(partition.partition())
                 .build());

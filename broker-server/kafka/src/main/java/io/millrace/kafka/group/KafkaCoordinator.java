@@ -5,6 +5,7 @@ import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataPart;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.common.Account;
@@ -195,8 +196,10 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     if (problem != null) {
       throw Errors.INVALID_GROUP_ID.exception(problem);
     }
-    if (state().queues().containsKey(name)) {
-      throw Errors.INVALID_GROUP_ID.exception(name + " is a queue. Choose another group.id");
+    Optional<MetadataPart.Group> other = state().parts().group(name);
+    if (other.isPresent()) {
+      throw Errors.INVALID_GROUP_ID.exception(
+          "%s is a %s. Choose another group.id".formatted(name, other.get().type()));
     }
   }
 

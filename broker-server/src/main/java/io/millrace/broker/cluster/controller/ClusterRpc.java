@@ -7,7 +7,7 @@ import io.millrace.broker.cluster.LeaderAnnouncer;
 import io.millrace.broker.cluster.MetadataForwarder;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.peer.PeerRequestException;
@@ -105,7 +105,7 @@ public final class ClusterRpc implements MetadataForwarder, LeaderAnnouncer.Send
     }
     TransferLeaderRequest header =
         TransferLeaderRequest.newBuilder()
-            .setTopicId(PartitionId.toBytes(move.key().topicId()))
+            .setTopicId(Uuids.toBytes(move.key().topicId()))
             .setPartition(move.key().partition())
             .setToBroker(move.to())
             .build();

@@ -5,6 +5,7 @@ import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.message.SetDraining;
 import io.millrace.broker.cluster.metadata.MetadataState.Draft;
 import io.millrace.broker.cluster.metadata.ReplicaEntry.Role;
+import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.Comparator;

@@ -7,7 +7,7 @@ import io.millrace.broker.cluster.metadata.message.GroupTopicImage;
 import io.millrace.broker.cluster.metadata.message.MemberImage;
 import io.millrace.broker.cluster.metadata.message.SubscriptionImage;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
-import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.common.Uuids;
 import java.util.Collections;
 import java.util.List;
 import java.util.NavigableMap;
@@ -134,7 +134,7 @@ public record ConsumerGroupEntry(
         (id, partitions) ->
             image.addTopics(
                 GroupTopicImage.newBuilder()
-                    .setTopicId(PartitionId.toBytes(id))
+                    .setTopicId(Uuids.toBytes(id))
                     .setPartitions(partitions)));
     subscriptions.forEach(subscription -> image.addSubscriptions(subscription.toImage()));
     if (classic != null) {
@@ -151,7 +151,7 @@ public record ConsumerGroupEntry(
     }
     NavigableMap<UUID, Integer> topics = new TreeMap<>();
     for (GroupTopicImage topic : image.getTopicsList()) {
-      UUID id = PartitionId.fromBytes(topic.getTopicId());
+      UUID id = Uuids.orNull(topic.getTopicId());
       if (id == null) {
         throw new IllegalArgumentException(
             "Group " + image.getGroup() + " has an invalid topic id");

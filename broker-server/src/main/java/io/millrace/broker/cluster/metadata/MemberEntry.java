@@ -2,7 +2,7 @@ package io.millrace.broker.cluster.metadata;
 
 import io.millrace.broker.cluster.metadata.message.MemberImage;
 import io.millrace.broker.cluster.metadata.message.OwnedTopicImage;
-import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.common.Uuids;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -95,7 +95,7 @@ public record MemberEntry(
           images.add(topic.build());
         }
         topicId = each.getKey().topicId();
-        topic = OwnedTopicImage.newBuilder().setTopicId(PartitionId.toBytes(topicId));
+        topic = OwnedTopicImage.newBuilder().setTopicId(Uuids.toBytes(topicId));
       }
       topic.addPartitions(each.getKey().partition()).addEpochs(each.getValue());
     }
@@ -108,7 +108,7 @@ public record MemberEntry(
   private static NavigableMap<GroupPartition, Long> of(List<OwnedTopicImage> images) {
     NavigableMap<GroupPartition, Long> partitions = new TreeMap<>();
     for (OwnedTopicImage topic : images) {
-      UUID topicId = PartitionId.fromBytes(topic.getTopicId());
+      UUID topicId = Uuids.orNull(topic.getTopicId());
       if (topicId == null || topic.getPartitionsCount() != topic.getEpochsCount()) {
         throw new IllegalArgumentException("Invalid stored group assignment: " + topic);
       }

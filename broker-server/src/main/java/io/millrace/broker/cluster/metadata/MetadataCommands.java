@@ -1,6 +1,9 @@
 package io.millrace.broker.cluster.metadata;
 
 import com.google.protobuf.ByteString;
+import com.google.protobuf.InvalidProtocolBufferException;
+import com.google.protobuf.Message;
+import com.google.protobuf.Parser;
 import io.millrace.broker.cluster.message.AllocateProducerIds;
 import io.millrace.broker.cluster.message.AlterTopic;
 import io.millrace.broker.cluster.message.AssignedReplica;
@@ -20,6 +23,7 @@ import io.millrace.broker.cluster.message.ReplicasLeft;
 import io.millrace.broker.cluster.message.SetDraining;
 import io.millrace.broker.cluster.message.SetFeatureLevel;
 import io.millrace.broker.cluster.message.SetTargets;
+import io.millrace.broker.common.Uuids;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.TopicChanges;
@@ -40,6 +44,24 @@ public final class MetadataCommands {
   /** Encodes a command as a log entry. */
   static ByteBuffer toBatch(MetadataCommand command) {
     return ControlBatch.encode(ControlType.METADATA, command);
+  }
+
+  /** Wraps the command of a module's {@link MetadataPart}. */
+  public static MetadataCommand ofPart(Message command) {
+    return MetadataCommand.newBuilder().setUnknownFields(MetadataParts.asFields(command)).build();
+  }
+
+  /**
+   * Unwraps a module's command. No field of the result is set if the command is not the module's.
+   *
+   * @throws CommandRejectedException if the command is malformed
+   */
+  public static <M extends Message> M toPart(MetadataCommand command, Parser<M> parser) {
+    try {
+      return parser.parseFrom(command.getUnknownFields().toByteString());
+    } catch (InvalidProtocolBufferException e) {
+      throw new CommandRejectedException("the command is malformed: %s", e.getMessage());
+    }
   }
 
   public static MetadataCommand registerBroker(BrokerEntry broker) {

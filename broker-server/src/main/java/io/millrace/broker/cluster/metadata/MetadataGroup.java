@@ -18,6 +18,8 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.IntConsumer;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -48,6 +50,8 @@ public final class MetadataGroup implements ReplicaStateMachine {
   private final List<Listener> listeners = new CopyOnWriteArrayList<>();
   private final Object proposeLock = new Object();
   private volatile RaftGroup raft;
+  private volatile MetadataState initial = MetadataState.EMPTY;
+  private volatile IntConsumer onUnknownField = field -> {};
   // Written by the apply thread, and reset when the replica restarts.
   private volatile MetadataState applied = MetadataState.EMPTY;
   // The published state. It is ahead of the applied state while a restarted replica replays.
@@ -75,13 +79,36 @@ public final class MetadataGroup implements ReplicaStateMachine {
     startedTerm = 0;
     leader = 0;
     failure = null;
-    applied = MetadataState.EMPTY;
+    applied = initial;
     notifyListeners();
   }
 
   /** Sets the Raft group used for proposals. */
   public void attach(RaftGroup group) {
     raft = group;
+  }
+
+  /** Adds a module's initial part to the metadata. Call this before the replica starts. */
+  public void addPart(MetadataPart part) {
+    initial = initial.with(part);
+    applied = initial;
+    state = initial;
+  }
+
+  /**
+   * Sets who receives the number of a stored field that no part knows, before the replica stops.
+   */
+  public void onUnknownField(IntConsumer listener) {
+    onUnknownField = listener;
+  }
+
+  private <T> T reportingUnknownField(Supplier<T> read) {
+    try {
+      return read.get();
+    } catch (MetadataParts.UnknownFieldException e) {
+      onUnknownField.accept(e.field);
+      throw e;
+    }
   }
 
   public void addListener(Listener listener) {
@@ -177,7 +204,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
       return;
     }
     MetadataState before = state;
-    MetadataState.Step step = applied.apply(index, command);
+    MetadataState.Step step = reportingUnknownField(() -> applied.apply(index, command));
     applied = step.state();
     publish();
     changed = true;
@@ -259,7 +286,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
 
   @Override
   public void restore(ByteString image, long index, long term) {
-    MetadataState restored = MetadataState.ofImage(image);
+    MetadataState restored = reportingUnknownField(() -> initial.restore(image));
     long last = restored.index() - restored.skipped();
     if (last > index) {
       throw new IllegalStateException(

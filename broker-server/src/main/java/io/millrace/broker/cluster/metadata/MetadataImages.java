@@ -1,6 +1,5 @@
 package io.millrace.broker.cluster.metadata;
 
-import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.cluster.message.BrokerImage;
 import io.millrace.broker.cluster.message.DeletedTopicImage;
@@ -11,12 +10,10 @@ import io.millrace.broker.cluster.message.ReplicaImage;
 import io.millrace.broker.cluster.message.ReplicaName;
 import io.millrace.broker.cluster.message.TargetRole;
 import io.millrace.broker.cluster.message.TopicImage;
-import io.millrace.broker.cluster.message.UserImage;
 import io.millrace.broker.cluster.metadata.ReplicaEntry.Role;
+import io.millrace.broker.common.Uuids;
 import java.util.List;
 import java.util.Objects;
-import java.util.SortedMap;
-import java.util.TreeMap;
 
 /** Converts a {@link MetadataState} to and from its checkpoint image. Lists are sorted by key. */
 final class MetadataImages {
@@ -34,8 +31,7 @@ final class MetadataImages {
     state.topics().forEach(topic -> image.addTopics(toImage(topic)));
     state.deleted().forEach(topic -> image.addDeleted(toImage(topic)));
     state.groups().values().forEach(group -> image.addGroups(group.toImage()));
-    image.addAllQueues(state.queues().values());
-    image.addAllUsers(state.users().byName().values()).addAllUserNonces(state.users().nonces());
+    state.parts().addTo(image);
     if (state.metadataGroup() != null) {
       image.setMetadataGroup(toImage(state.metadataGroup()));
     }
@@ -45,14 +41,8 @@ final class MetadataImages {
     return image.build();
   }
 
-  static MetadataState parse(ByteString bytes) {
-    MetadataImage image;
-    try {
-      image = MetadataImage.parseFrom(bytes);
-    } catch (InvalidProtocolBufferException e) {
-      throw new IllegalArgumentException(
-          "metadata image of " + bytes.size() + " bytes is not readable", e);
-    }
+  static MetadataState toState(MetadataImage image, MetadataParts parts)
+      throws InvalidProtocolBufferException {
     MetadataState.Draft draft = new MetadataState.Draft();
     draft.index = image.getIndex();
     draft.skipped = image.getSkipped();
@@ -62,10 +52,7 @@ final class MetadataImages {
     image.getTopicsList().forEach(t -> draft.putTopic(of(t)));
     image.getDeletedList().forEach(d -> draft.deleted.put(Uuids.of(d.getId()), of(d)));
     image.getGroupsList().forEach(g -> draft.groups.put(g.getGroup(), ConsumerGroupEntry.of(g)));
-    image.getQueuesList().forEach(queue -> draft.queues.put(queue.getName(), queue));
-    SortedMap<String, UserImage> users = new TreeMap<>();
-    image.getUsersList().forEach(user -> users.put(user.getName(), user));
-    draft.users = new Users(users, image.getUserNoncesList());
+    draft.parts = parts.restore(image);
     if (image.hasMetadataGroup()) {
       draft.metadataGroup = of(image.getMetadataGroup());
     }

@@ -1,30 +1,25 @@
 package io.millrace.broker.cluster.metadata;
 
-import io.millrace.broker.cluster.message.AlterUser;
 import io.millrace.broker.cluster.message.MetadataCommand;
-import io.millrace.broker.cluster.message.UserImage;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.LimitExceededException;
-import io.millrace.protocol.message.QueueInfo;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.IdentityHashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Supplier;
-import java.util.stream.Stream;
 
 /**
- * Rejects the metadata commands that would exceed a {@link Limit} on partitions, queues or users.
- * Consumer groups are limited by their coordinator.
+ * Rejects the metadata commands that would exceed a {@link Limit} on partitions or on the part of a
+ * module. Consumer groups are limited by their coordinator.
  *
  * <p>Applying a command has no side effects, so this class tries it on the committed state and
  * measures the result. The growth stays reserved until the command is committed or has failed.
  * Thread-safe.
  */
 public final class MetadataLimits {
-
-  /** The heap usage of a user or an ACL, in addition to its serialized size. */
-  private static final int OBJECT_BYTES = 100;
 
   /** A limited quantity of one broker, or of the cluster if the broker id is 0. */
   private record Counter(Limit limit, int broker) {}
@@ -45,11 +40,11 @@ public final class MetadataLimits {
     if (command.getSetDraining().getDraining()) {
       checkRoomToDrain(command);
     }
-    if (!isLimited(command)) {
-      return;
-    }
     // Read under the lock: a command is released after it is applied, so it cannot be missed.
     MetadataState state = committed.get();
+    if (!isLimited(state, command)) {
+      return;
+    }
     Map<Counter, Long> before = usage(state);
     Map<Counter, Long> after = usage(state.apply(state.index() + 1, command).state());
     Map<Counter, Long> growth = new HashMap<>();
@@ -88,29 +83,24 @@ public final class MetadataLimits {
       return;
     }
     long room = others.stream().mapToLong(BrokerEntry::maxPartitions).sum();
-    for (Limit limit : List.of(Limit.PARTITIONS, Limit.QUEUE_PARTITIONS)) {
-      Stream<TopicEntry> topics =
-          limit == Limit.PARTITIONS
-              ? state.topics().stream()
-              : state.queues().values().stream().map(queue -> state.topic(queue.getTopic()));
+    for (var counted : replicaUsage(state).entrySet()) {
       long replicas =
-          topics
+          counted.getValue().stream()
               .mapToLong(topic -> (long) topic.partitions().size() * topic.settings().getReplicas())
               .sum();
       if (replicas > room) {
         long perBroker = (replicas + others.size() - 1) / others.size();
-        limit.check(perBroker, room / others.size(), " of the remaining brokers");
+        counted.getKey().check(perBroker, room / others.size(), " of the remaining brokers");
       }
     }
   }
 
-  /** Deletions, replica repairs and the recovery of the administrator must work at any size. */
-  private static boolean isLimited(MetadataCommand command) {
+  /** Deletions and replica repairs must work at any size. */
+  private static boolean isLimited(MetadataState state, MetadataCommand command) {
     return switch (command.getCommandCase()) {
-      case CREATE_TOPIC, ALTER_TOPIC, CREATE_QUEUE -> true;
+      case CREATE_TOPIC, ALTER_TOPIC -> true;
       case SET_TARGETS -> !command.getSetTargets().getCancel();
-      case ALTER_USER -> command.getAlterUser().getOrigin() == AlterUser.Origin.CLIENT;
-      default -> false;
+      default -> state.parts().all().stream().anyMatch(part -> part.isLimited(command));
     };
   }
 
@@ -131,20 +121,22 @@ public final class MetadataLimits {
 
   private static Map<Counter, Long> usage(MetadataState state) {
     Map<Counter, Long> usage = new HashMap<>();
-    for (TopicEntry topic : state.topics()) {
-      countReplicas(usage, Limit.PARTITIONS, topic.partitions());
-    }
-    for (QueueInfo queue : state.queues().values()) {
-      countReplicas(usage, Limit.QUEUE_PARTITIONS, state.topic(queue.getTopic()).partitions());
-      usage.merge(new Counter(Limit.QUEUES, 0), 1L, Long::sum);
-      long bytes = queue.getSerializedSize();
-      usage.merge(new Counter(Limit.QUEUE_DEFINITION_BYTES, 0), bytes, Long::sum);
-    }
-    for (UserImage user : state.users().byName().values()) {
-      long bytes = user.getSerializedSize() + OBJECT_BYTES * (1L + user.getAclsCount());
-      usage.merge(new Counter(Limit.USER_BYTES, 0), bytes, Long::sum);
+    replicaUsage(state)
+        .forEach(
+            (limit, topics) ->
+                topics.forEach(topic -> countReplicas(usage, limit, topic.partitions())));
+    for (MetadataPart part : state.parts().all()) {
+      part.usage().forEach((limit, used) -> usage.put(new Counter(limit, 0), used));
     }
     return usage;
+  }
+
+  /** Returns the topics whose replicas count against each limit of a broker. */
+  private static Map<Limit, Collection<TopicEntry>> replicaUsage(MetadataState state) {
+    Map<Limit, Collection<TopicEntry>> topics = new LinkedHashMap<>();
+    topics.put(Limit.PARTITIONS, state.topics());
+    state.parts().all().forEach(part -> topics.putAll(part.replicaUsage(state)));
+    return topics;
   }
 
   private static void countReplicas(

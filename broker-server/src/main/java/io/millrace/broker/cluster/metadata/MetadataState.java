@@ -1,10 +1,12 @@
 package io.millrace.broker.cluster.metadata;
 
 import com.google.protobuf.ByteString;
+import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.QueueInfo;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -19,7 +21,7 @@ import java.util.function.Predicate;
 
 /**
  * An immutable snapshot of the cluster metadata: brokers, topics, replica assignments, tombstones,
- * producer ids, consumer groups, users and the feature level.
+ * producer ids, consumer groups, the feature level and the parts of modules.
  *
  * <p>{@link #apply} is deterministic. It uses no clock, configuration or randomness, so all
  * replicas reach the same state.
@@ -50,8 +52,7 @@ public final class MetadataState {
   private final Map<UUID, String> namesById;
   private final NavigableMap<UUID, DeletedTopic> deleted;
   private final NavigableMap<String, ConsumerGroupEntry> groups;
-  private final NavigableMap<String, QueueInfo> queues;
-  private final Users users;
+  private final MetadataParts parts;
   private final PartitionEntry metadataGroup;
   private final List<AcceptedLoss> losses;
 
@@ -69,8 +70,7 @@ public final class MetadataState {
     Map<UUID, String> namesById = new HashMap<>();
     NavigableMap<UUID, DeletedTopic> deleted = new TreeMap<>();
     NavigableMap<String, ConsumerGroupEntry> groups = new TreeMap<>();
-    NavigableMap<String, QueueInfo> queues = new TreeMap<>();
-    Users users = Users.NONE;
+    MetadataParts parts = MetadataParts.NONE;
     PartitionEntry metadataGroup;
     List<AcceptedLoss> losses = new ArrayList<>();
 
@@ -82,7 +82,6 @@ public final class MetadataState {
     void removeTopic(TopicEntry topic) {
       topics.remove(topic.name());
       namesById.remove(topic.id());
-      queues.values().removeIf(queue -> queue.getTopic().equals(topic.name()));
     }
 
     void putGroup(RaftGroupId key, PartitionEntry group) {
@@ -118,8 +117,7 @@ public final class MetadataState {
     namesById = Collections.unmodifiableMap(draft.namesById);
     deleted = Collections.unmodifiableNavigableMap(draft.deleted);
     groups = Collections.unmodifiableNavigableMap(draft.groups);
-    queues = Collections.unmodifiableNavigableMap(draft.queues);
-    users = draft.users;
+    parts = draft.parts;
     metadataGroup = draft.metadataGroup;
     losses = List.copyOf(draft.losses);
   }
@@ -139,6 +137,7 @@ public final class MetadataState {
     try {
       Draft draft = draft(next);
       MetadataResult.Builder result = MetadataTransitions.apply(this, draft, command);
+      draft.parts = parts.apply(command, draft.build(), result);
       return new Step(draft.build(), result.setIndex(draft.index).build());
     } catch (CommandRejectedException e) {
       return new Step(draft(next).build(), MetadataResults.error(next, e.code(), e.getMessage()));
@@ -157,8 +156,7 @@ public final class MetadataState {
     draft.namesById = new HashMap<>(namesById);
     draft.deleted = new TreeMap<>(deleted);
     draft.groups = new TreeMap<>(groups);
-    draft.queues = new TreeMap<>(queues);
-    draft.users = users;
+    draft.parts = parts;
     draft.metadataGroup = metadataGroup;
     draft.losses = new ArrayList<>(losses);
     return draft;
@@ -183,8 +181,16 @@ public final class MetadataState {
     return featureLevel;
   }
 
-  public Users users() {
-    return users;
+  /** Returns the parts that modules keep in the metadata. */
+  public MetadataParts parts() {
+    return parts;
+  }
+
+  /** Returns this state with the initial part of another module. */
+  public MetadataState with(MetadataPart part) {
+    Draft draft = draft(index);
+    draft.parts = parts.with(part);
+    return draft.build();
   }
 
   public long nextProducerId() {
@@ -230,16 +236,6 @@ public final class MetadataState {
   /** Returns the consumer groups by name. Their offsets are stored in the partitions. */
   public NavigableMap<String, ConsumerGroupEntry> groups() {
     return groups;
-  }
-
-  /** Returns the queue groups by name. Their state is stored in the partitions. */
-  public NavigableMap<String, QueueInfo> queues() {
-    return queues;
-  }
-
-  public List<QueueInfo> queuesOf(UUID topicId) {
-    String topic = namesById.get(topicId);
-    return queues.values().stream().filter(queue -> queue.getTopic().equals(topic)).toList();
   }
 
   /**
@@ -321,12 +317,17 @@ public final class MetadataState {
   }
 
   /**
-   * Parses the output of {@link #image}.
+   * Parses the output of {@link #image}, using the modules whose parts this state has.
    *
-   * @throws IllegalArgumentException if the image is malformed
+   * @throws IllegalArgumentException if the image is malformed or needs another module
    */
-  public static MetadataState ofImage(ByteString image) {
-    return MetadataImages.parse(image);
+  public MetadataState restore(ByteString image) {
+    try {
+      return MetadataImages.toState(MetadataImage.parseFrom(image), parts);
+    } catch (InvalidProtocolBufferException e) {
+      throw new IllegalArgumentException(
+          "metadata image of " + image.size() + " bytes is not readable", e);
+    }
   }
 
   @Override
@@ -340,8 +341,7 @@ public final class MetadataState {
         && topics.equals(that.topics)
         && deleted.equals(that.deleted)
         && groups.equals(that.groups)
-        && queues.equals(that.queues)
-        && users.equals(that.users)
+        && parts.equals(that.parts)
         && Objects.equals(metadataGroup, that.metadataGroup)
         && losses.equals(that.losses);
   }

@@ -14,8 +14,8 @@ import io.millrace.broker.cluster.message.PublishPartitions;
 import io.millrace.broker.cluster.metadata.MetadataState.Draft;
 import io.millrace.broker.cluster.metadata.message.RemoveGroup;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
+import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.TopicSetting;
 import java.util.ArrayList;
@@ -45,10 +45,6 @@ final class MetadataTransitions {
       case SET_FEATURE_LEVEL -> setFeatureLevel(draft, command.getSetFeatureLevel().getLevel());
       case UPDATE_GROUP -> updateConsumerGroup(draft, command.getUpdateGroup());
       case REMOVE_GROUP -> removeConsumerGroup(draft, command.getRemoveGroup());
-      case CREATE_QUEUE -> result.setQueue(createQueue(state, draft, command.getCreateQueue()));
-      case DELETE_QUEUE ->
-          draft.queues.values().removeIf(queue -> queue.getId() == command.getDeleteQueue());
-      case ALTER_USER -> draft.users = state.users().apply(command.getAlterUser());
       case REGISTER_BROKER ->
           result.setMetadataIdx(
               BrokerTransitions.register(state, draft, command.getRegisterBroker()));
@@ -66,9 +62,7 @@ final class MetadataTransitions {
           ReassignmentTransitions.replicasLeft(state, draft, command.getReplicasLeft());
       case LOSS_ACCEPTED ->
           ReassignmentTransitions.lossAccepted(state, draft, command.getLossAccepted());
-      default ->
-          throw new IllegalArgumentException(
-              "metadata entry " + draft.index + " was written by a newer broker; upgrade this one");
+      case COMMAND_NOT_SET -> state.parts().requireKnown(command); // A module applies it.
     }
     return result;
   }
@@ -160,9 +154,6 @@ final class MetadataTransitions {
           topic.name());
     }
     draft.putTopic(topic.with(settings));
-    for (QueueInfo queue : state.queuesOf(topic.id())) {
-      QueueRules.checkNotCompacted(draft.topics.get(topic.name()), queue.getName());
-    }
     return command.getId();
   }
 
@@ -242,19 +233,6 @@ final class MetadataTransitions {
       BrokerTransitions.requireFeatureLevel(broker, level, ErrorCode.REJECTED);
     }
     draft.featureLevel = level;
-  }
-
-  private static QueueInfo createQueue(MetadataState state, Draft draft, QueueInfo command) {
-    QueueRules.checkConflicts(state, command.getName(), command.getTopic());
-    TopicEntry topic = state.topic(command.getTopic());
-    QueueInfo queue =
-        command.toBuilder()
-            .setId(draft.index)
-            .setTopicId(Uuids.toBytes(topic.id()))
-            .setInitialPartitions(topic.settings().getPartitions())
-            .build();
-    draft.queues.put(queue.getName(), queue);
-    return queue;
   }
 
   private static void updateConsumerGroup(Draft draft, UpdateGroup command) {

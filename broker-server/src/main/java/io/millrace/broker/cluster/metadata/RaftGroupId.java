@@ -1,6 +1,7 @@
 package io.millrace.broker.cluster.metadata;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.common.Uuids;
 import java.util.UUID;
 
 /** Identifies a Raft group: either a partition or the metadata group. */

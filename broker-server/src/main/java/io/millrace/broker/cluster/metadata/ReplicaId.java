@@ -1,6 +1,7 @@
 package io.millrace.broker.cluster.metadata;
 
 import io.millrace.broker.cluster.message.ReplicaKey;
+import io.millrace.broker.common.Uuids;
 import java.util.Comparator;
 import java.util.UUID;
 

@@ -2,6 +2,7 @@ package io.millrace.broker.cluster.metadata;
 
 import io.millrace.broker.cluster.message.ReplicaReport;
 import io.millrace.broker.cluster.metadata.MetadataState.Draft;
+import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.List;

@@ -14,6 +14,7 @@ import java.nio.ByteBuffer;
 import java.nio.channels.ClosedChannelException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -35,6 +36,9 @@ public final class CompactedPrefix {
   /** Bytes written between fsyncs, so that one long fsync does not stall appends. */
   private static final int SYNC_BYTES = 16 << 20;
 
+  /** Shorter than the retry delay of a repair, so that a failing one cannot block compaction. */
+  private static final long COPY_IDLE_NANOS = TimeUnit.SECONDS.toNanos(2);
+
   /** An operation on the current file. */
   public interface Read<T> {
     T from(CompactedFile file) throws IOException;
@@ -55,6 +59,7 @@ public final class CompactedPrefix {
   private final Owner owner;
   private final ReentrantLock writeLock = new ReentrantLock();
   private volatile CompactedFile current;
+  private volatile long copiedUntilNanos = System.nanoTime();
   private boolean closed;
   private CorruptLogException corruption;
 
@@ -102,6 +107,19 @@ public final class CompactedPrefix {
   public List<Chunk> chunks() {
     CompactedFile file = current;
     return file == null ? List.of() : file.chunks();
+  }
+
+  /** Records that another broker has fetched data for a repair. */
+  public void markCopied() {
+    copiedUntilNanos = System.nanoTime() + COPY_IDLE_NANOS;
+  }
+
+  /**
+   * Returns whether a repair on another broker is copying from this log. A new file would make it
+   * start over.
+   */
+  public boolean isBeingCopied() {
+    return System.nanoTime() - copiedUntilNanos < 0;
   }
 
   /**

@@ -108,9 +108,11 @@ public final class CompactionManager implements AutoCloseable {
       Replica replica, Partition partition, TopicSettings settings, boolean settingsAreCurrent) {
     boolean enabled = TopicSetting.isCompacted(settings);
     boolean diskLow = diskSpace.level() != DiskSpace.Level.NORMAL;
-    CleanPoint point = partition.cleanPoint();
+    CleanPoint point = partition.maintenance().cleanPoint();
     // A resync could never finish if its source kept replacing the file and deleting segments.
-    if (!settings.getEverCompacted() || point == null || (replica.isBeingCopied() && !diskLow)) {
+    if (!settings.getEverCompacted()
+        || point == null
+        || (replica.log().compacted().isBeingCopied() && !diskLow)) {
       return 0;
     }
     Progress progress = replicas.computeIfAbsent(replica, key -> new Progress());
@@ -135,7 +137,7 @@ public final class CompactionManager implements AutoCloseable {
     if (maxAge > 0
         && active.nextOffset() > active.baseOffset()
         && clock.millis() - active.firstLogTime() >= maxAge) {
-      partition.appendNoOp();
+      partition.maintenance().appendNoOp();
     }
   }
 
@@ -155,7 +157,7 @@ public final class CompactionManager implements AutoCloseable {
             .setEndOffset(endOffset)
             .build();
     if (!next.equals(point)) {
-      partition.proposeCleanPoint(next);
+      partition.maintenance().proposeCleanPoint(next);
     }
   }
 
@@ -182,7 +184,7 @@ public final class CompactionManager implements AutoCloseable {
 
   private void compact(Replica replica, Partition partition, TopicSettings settings)
       throws IOException {
-    CleanPoint point = partition.cleanPoint();
+    CleanPoint point = partition.maintenance().cleanPoint();
     long logStartOffset = partition.logStartOffset();
     // An invalid log start offset means that records are missing and await repair.
     if (point == null || !partition.isValidLogStart(logStartOffset)) {

@@ -37,7 +37,7 @@ final class EntryDigests {
     if (request.hasCompactedOffset()) {
       long next =
           log instanceof PartitionLog open
-              ? open.verifyCompacted(request.getCompactedOffset(), MAX_COMPACTED_BYTES)
+              ? open.compactedReader().verify(request.getCompactedOffset(), MAX_COMPACTED_BYTES)
               : -1;
       return PartitionDigestsResponse.newBuilder().setNextCompactedOffset(next).build();
     }

@@ -92,7 +92,7 @@ public final class ReplicaSource {
           leaderTerm,
           leaderTerm == 0 ? replica.log().lastIndex() : replica.lastProposedIndex(),
           replica::storageFailed,
-          replica::markCopied);
+          replica.log().compacted()::markCopied);
     }
 
     /** Describes a replica that is being repaired. */

@@ -125,10 +125,10 @@ public final class Scrubber {
     PartitionLog log = target.log();
     try {
       long bytes = log.compacted().info().getBytes();
-      long offset = log.verifyCompacted(0, COMPACTED_STEP_BYTES);
+      long offset = log.compactedReader().verify(0, COMPACTED_STEP_BYTES);
       while (offset >= 0) {
         throttle(Math.min(bytes, COMPACTED_STEP_BYTES));
-        offset = log.verifyCompacted(offset, COMPACTED_STEP_BYTES);
+        offset = log.compactedReader().verify(offset, COMPACTED_STEP_BYTES);
       }
       checkedBytes.add(bytes);
       return true;

@@ -105,7 +105,7 @@ class MetadataStateProperties {
     MetadataState restored = MetadataState.EMPTY;
     for (int i = 0; i < all.size(); i++) {
       if (i == at) {
-        restored = MetadataState.ofImage(replayed.image());
+        restored = MetadataState.EMPTY.restore(replayed.image());
         assertThat(restored).isEqualTo(replayed);
         assertThat(restored.image()).isEqualTo(replayed.image());
       }

@@ -8,6 +8,7 @@ import io.millrace.broker.cluster.Commands;
 import io.millrace.broker.cluster.FakeCluster;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
@@ -184,7 +185,7 @@ class MetadataStateTest {
                 .setSegmentMillis(6000)
                 .build());
     assertThat(after.partitions()).isEqualTo(before.partitions());
-    assertThat(MetadataState.ofImage(state.image())).isEqualTo(state);
+    assertThat(MetadataState.EMPTY.restore(state.image())).isEqualTo(state);
 
     assertRejected(
         apply(Commands.alter("orders", SECOND, changes)), ErrorCode.UNKNOWN_TOPIC, "orders");
@@ -294,7 +295,7 @@ class MetadataStateTest {
 
   @Test
   void anUnreadableImageIsRejected() {
-    assertThatThrownBy(() -> MetadataState.ofImage(ByteString.copyFromUtf8("\u0007nonsense")))
+    assertThatThrownBy(() -> MetadataState.EMPTY.restore(ByteString.copyFromUtf8("\u0007nonsense")))
         .isInstanceOf(IllegalArgumentException.class)
         .hasMessageContaining("not readable");
   }

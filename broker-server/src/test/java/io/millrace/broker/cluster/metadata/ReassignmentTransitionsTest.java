@@ -44,7 +44,7 @@ class ReassignmentTransitionsTest {
     MetadataResult result = metadata.commit(command);
     assertThat(MetadataResults.isDone(result)).as(result.getErrorText()).isTrue();
     // The state must survive a checkpoint.
-    assertThat(MetadataState.ofImage(metadata.truth().image())).isEqualTo(metadata.truth());
+    assertThat(MetadataState.EMPTY.restore(metadata.truth().image())).isEqualTo(metadata.truth());
   }
 
   private String rejection(MetadataCommand command, ErrorCode code) {

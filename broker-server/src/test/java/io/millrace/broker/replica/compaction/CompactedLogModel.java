@@ -182,7 +182,7 @@ final class CompactedLogModel implements KillPoints.Scenario {
     long position = from;
     while (position < log.logEndOffset()) {
       FetchSlice slice =
-          log.sliceCompacted(position, 1 + random.nextInt(30), 1 + random.nextInt(2000));
+          log.compactedReader().slice(position, 1 + random.nextInt(30), 1 + random.nextInt(2000));
       if (slice == null) {
         slice = log.slice(position, Long.MAX_VALUE, 2000);
       }

@@ -132,7 +132,7 @@ class CompactorProperties {
     model.disk.flip(CompactedLogModel.FILE, 70, 0);
 
     assertThatThrownBy(() -> model.compact(61, 0)).isInstanceOf(CorruptLogException.class);
-    assertThatThrownBy(() -> model.log.sliceCompacted(59, 1, 1))
+    assertThatThrownBy(() -> model.log.compactedReader().slice(59, 1, 1))
         .isInstanceOf(CorruptLogException.class);
     assertThat(model.log.firstStoredOffset()).isZero();
     assertThat(model.disk.exists(CompactedLogModel.FILE)).isFalse();
@@ -142,7 +142,7 @@ class CompactorProperties {
   void aSliceOutlivesItsFile() throws Exception {
     var model = withBatches(1, 20);
     model.compact(30, 0);
-    FetchSlice slice = model.log.sliceCompacted(0, 100, 1 << 20);
+    FetchSlice slice = model.log.compactedReader().slice(0, 100, 1 << 20);
     ByteBuffer before = TestBatches.bytesOf(slice);
     model.compact(60, 0);
     model.log.close();
@@ -156,7 +156,7 @@ class CompactorProperties {
     model.compact(model.log.logEndOffset(), 0);
     model.log.truncateSuffix(2);
 
-    assertThat(model.log.sliceCompacted(0, 1, 1)).isNull();
+    assertThat(model.log.compactedReader().slice(0, 1, 1)).isNull();
     assertThat(model.disk.exists(CompactedLogModel.FILE)).isFalse();
   }
 
@@ -197,7 +197,8 @@ class CompactorProperties {
     }
 
     List<RecordView> read = new ArrayList<>();
-    for (ByteBuffer each : BatchReader.split(TestBatches.bytesOf(log.sliceCompacted(0, 1, 1)))) {
+    for (ByteBuffer each :
+        BatchReader.split(TestBatches.bytesOf(log.compactedReader().slice(0, 1, 1)))) {
       read.addAll(BatchReader.records(each, 1000));
     }
     assertThat(read).extracting(RecordView::offset).containsExactly(offset);

@@ -2,6 +2,7 @@ package io.millrace.tools.local;
 
 import io.millrace.auth.AdminFile;
 import io.millrace.broker.BrokerMain;
+import io.millrace.broker.Extensions;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.broker.datadir.DataDirectory;
@@ -49,7 +50,7 @@ public final class BrokerCommand extends BaseCommand {
       })
   void start(@Mixin ConfigFile file) throws Exception {
     // Validate here, so that configuration errors are reported like those of other commands.
-    BrokerConfig.load(file.path);
+    BrokerConfig.load(file.path, Extensions.settings());
     BrokerMain.main(new String[] {"--config", file.path.toString()});
   }
 
@@ -63,7 +64,7 @@ public final class BrokerCommand extends BaseCommand {
       @Mixin ConfigFile file,
       @Parameters(paramLabel = "USER", description = "User name.") String user)
       throws IOException {
-    Path data = BrokerConfig.load(file.path).get(BrokerConfig.DATA_DIR);
+    Path data = BrokerConfig.load(file.path, Extensions.settings()).get(BrokerConfig.DATA_DIR);
     var disk = new LocalDisk();
     if (!DataDirectory.isFormatted(disk, data)) {
       throw new CommandException("%s is not formatted; use broker format --admin", data);
@@ -116,7 +117,7 @@ public final class BrokerCommand extends BaseCommand {
         throw new UsageException(
             "invalid --cluster-id '%s'; use 1 to 64 letters, digits, '.', '_' or '-'", id);
       }
-      BrokerConfig config = BrokerConfig.load(file.path);
+      BrokerConfig config = BrokerConfig.load(file.path, Extensions.settings());
       var disk = new LocalDisk();
       validate(config, disk);
       char[] password = admin == null ? null : readAdminPassword();

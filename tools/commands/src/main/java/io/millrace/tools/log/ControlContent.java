@@ -3,7 +3,8 @@ package io.millrace.tools.log;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
-import io.millrace.broker.cluster.message.AlterUser;
+import io.millrace.auth.message.AlterUser;
+import io.millrace.auth.message.UserCommand;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.log.inspect.SegmentReader;
 import io.millrace.broker.log.segment.SegmentFooter;
@@ -18,6 +19,7 @@ import io.millrace.broker.state.message.TimeEntry;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlRecord;
 import io.millrace.protocol.message.UserCredentials;
+import io.millrace.queue.message.QueueCommand;
 import io.millrace.queue.message.QueueEntry;
 import java.nio.ByteBuffer;
 import java.util.LinkedHashMap;
@@ -48,11 +50,20 @@ record ControlContent(String type, Map<String, Object> fields) {
           case QUEUE -> fields(QueueEntry.parseFrom(value));
           case LOG_START -> fields(LogStartEntry.parseFrom(value));
           case PRODUCER_EXPIRE -> fields(ProducerExpireEntry.parseFrom(value));
-          case METADATA -> fields(MetadataCommand.parseFrom(value));
+          case METADATA -> metadataFields(value);
           case CLAIM, COMMIT, GROUP_DELETE -> fields(GroupCommandsEntry.parseFrom(value));
           case CLEAN_POINT -> fields(CleanPoint.parseFrom(value));
           case NO_OP -> Map.of();
         });
+  }
+
+  /** The core and its modules use different field numbers, so at most one of them finds a field. */
+  private static Map<String, Object> metadataFields(ByteString command)
+      throws InvalidProtocolBufferException {
+    Map<String, Object> fields = fields(MetadataCommand.parseFrom(command));
+    fields.putAll(fields(QueueCommand.parseFrom(command)));
+    fields.putAll(fields(UserCommand.parseFrom(command)));
+    return fields;
   }
 
   private static Map<String, Object> fields(SegmentHeader header) {

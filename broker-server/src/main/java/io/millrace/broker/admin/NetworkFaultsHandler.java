@@ -1,5 +1,10 @@
-package io.millrace.broker.api;
+package io.millrace.broker.admin;
 
+import io.millrace.broker.api.RequestContext;
+import io.millrace.broker.api.RequestHandler;
+import io.millrace.broker.api.RequestLimits;
+import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.api.Responder;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.broker.peer.NetworkFaults.Link;

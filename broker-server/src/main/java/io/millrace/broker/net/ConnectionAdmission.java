@@ -17,7 +17,7 @@ import java.util.List;
  *
  * <p>Thread-safe.
  */
-final class Admission {
+final class ConnectionAdmission {
 
   /** Enough for several commands and consoles at once. */
   static final int RESERVED_CONNECTIONS = 32;
@@ -32,7 +32,7 @@ final class Admission {
   /** Connections that may still be in their handshake, oldest first. Guarded by this. */
   private final List<NettyConnection> pending = new ArrayList<>();
 
-  Admission(NetworkConfig config, NetworkMetrics metrics) {
+  ConnectionAdmission(NetworkConfig config, NetworkMetrics metrics) {
     this.requests = new SharedBudget(config.requestBytes(), config.requestBytes() / 8);
     this.clients = new SharedBudget(config.maxConnections(), RESERVED_CONNECTIONS);
     this.maxPending = config.maxPendingConnections();

@@ -1,5 +1,9 @@
-package io.millrace.broker.api;
+package io.millrace.broker.admin;
 
+import io.millrace.broker.api.RequestContext;
+import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.api.Responder;
+import io.millrace.broker.api.Routes;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.common.ErrorCode;

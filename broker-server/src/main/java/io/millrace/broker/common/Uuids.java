@@ -1,4 +1,4 @@
-package io.millrace.broker.cluster.metadata;
+package io.millrace.broker.common;
 
 import com.google.protobuf.ByteString;
 import java.nio.ByteBuffer;
@@ -28,6 +28,11 @@ public final class Uuids {
     }
     ByteBuffer buffer = bytes.asReadOnlyByteBuffer();
     return new UUID(buffer.getLong(), buffer.getLong());
+  }
+
+  /** Decodes a UUID from a request, or returns null if the length is not 16 bytes. */
+  public static UUID orNull(ByteString bytes) {
+    return isUuid(bytes) ? of(bytes) : null;
   }
 
   public static boolean isUuid(ByteString bytes) {

@@ -1,7 +1,8 @@
-package io.millrace.broker.api;
+package io.millrace.broker.admin;
 
-import io.millrace.broker.admin.ReplicaAdmin;
-import io.millrace.broker.admin.StatusReport;
+import io.millrace.broker.api.RequestContext;
+import io.millrace.broker.api.Responder;
+import io.millrace.broker.api.Routes;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.protocol.frame.ApiKind;

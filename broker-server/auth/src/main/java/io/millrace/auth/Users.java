@@ -1,8 +1,19 @@
-package io.millrace.broker.cluster.metadata;
+package io.millrace.auth;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.cluster.message.AlterUser;
-import io.millrace.broker.cluster.message.UserImage;
+import com.google.protobuf.Descriptors.Descriptor;
+import com.google.protobuf.InvalidProtocolBufferException;
+import io.millrace.auth.message.AlterUser;
+import io.millrace.auth.message.UserCommand;
+import io.millrace.auth.message.UserImage;
+import io.millrace.auth.message.UsersImage;
+import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.CommandRejectedException;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataPart;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.limit.Limit;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.AclEntry;
 import io.millrace.protocol.message.AclOperation;
@@ -13,18 +24,27 @@ import java.util.Collections;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
- * The users of a cluster, with their credentials and ACLs. Immutable.
+ * The users of a cluster, with their credentials and ACLs. They are this module's part of the
+ * cluster metadata. Immutable.
  *
  * @param nonces the nonce of the first change, followed by those of all administrator resets
  */
-public record Users(SortedMap<String, UserImage> byName, List<ByteString> nonces) {
+public record Users(SortedMap<String, UserImage> byName, List<ByteString> nonces)
+    implements MetadataPart {
 
   public static final Users NONE = new Users(new TreeMap<>(), List.of());
+
+  static final Limit BYTES =
+      new Limit("bytes of users and ACLs", 8 << 20, "Delete users, or grant access by prefix");
+
+  /** The heap usage of a user or an ACL, in addition to its serialized size. */
+  private static final int OBJECT_BYTES = 100;
 
   private static final AclEntry CLUSTER_ADMIN =
       AclEntry.newBuilder()
@@ -35,6 +55,31 @@ public record Users(SortedMap<String, UserImage> byName, List<ByteString> nonces
   public Users {
     byName = Collections.unmodifiableSortedMap(byName);
     nonces = List.copyOf(nonces);
+  }
+
+  public static Users of(MetadataState state) {
+    return state.parts().get(Users.class);
+  }
+
+  static MetadataCommand toCommand(AlterUser change) {
+    return MetadataCommands.ofPart(UserCommand.newBuilder().setAlterUser(change).build());
+  }
+
+  /** Returns the change in a metadata command, unless it is a command of another kind. */
+  static Optional<AlterUser> changeIn(MetadataCommand command) {
+    return Optional.of(MetadataCommands.toPart(command, UserCommand.parser()))
+        .filter(UserCommand::hasAlterUser)
+        .map(UserCommand::getAlterUser);
+  }
+
+  @Override
+  public Descriptor commandType() {
+    return UserCommand.getDescriptor();
+  }
+
+  @Override
+  public Users apply(MetadataCommand command, MetadataState next, MetadataResult.Builder result) {
+    return changeIn(command).map(this::apply).orElse(this);
   }
 
   /** Returns whether the command comes from an administrator file and must have no more effect. */
@@ -103,6 +148,36 @@ public record Users(SortedMap<String, UserImage> byName, List<ByteString> nonces
       case CHANGE_NOT_SET -> throw new CommandRejectedException("the change is empty");
     }
     return next.clearAcls().addAllAcls(acls).build();
+  }
+
+  @Override
+  public UsersImage toImage() {
+    return UsersImage.newBuilder().addAllUsers(byName.values()).addAllNonces(nonces).build();
+  }
+
+  @Override
+  public Users restore(ByteString fields) throws InvalidProtocolBufferException {
+    UsersImage image = UsersImage.parseFrom(fields);
+    SortedMap<String, UserImage> users = new TreeMap<>();
+    image.getUsersList().forEach(user -> users.put(user.getName(), user));
+    return new Users(users, image.getNoncesList());
+  }
+
+  /** The recovery of the administrator must work at any size. */
+  @Override
+  public boolean isLimited(MetadataCommand command) {
+    return changeIn(command)
+        .filter(each -> each.getOrigin() == AlterUser.Origin.CLIENT)
+        .isPresent();
+  }
+
+  @Override
+  public Map<Limit, Long> usage() {
+    return Map.of(
+        BYTES,
+        byName.values().stream()
+            .mapToLong(user -> user.getSerializedSize() + OBJECT_BYTES * (1L + user.getAclsCount()))
+            .sum());
   }
 
   /** Omits the credentials. */

@@ -1,4 +1,4 @@
-package io.millrace.broker.partition;
+package io.millrace.broker.partition.growth;
 
 import java.util.Set;
 
@@ -17,22 +17,16 @@ public final class BarrierHold {
    * @param openCount barriers up to this partition count may be passed
    * @param awaited the partitions that keep the next barrier closed
    */
-  public record Status(int openCount, Set<Integer> awaited) {}
+  public record Check(int openCount, Set<Integer> awaited) {}
 
-  private final Partition partition;
+  private final BarrierHolds holds;
   private final String group;
   private final long queueId;
   private final Runnable onChecked;
-  private volatile Status status = new Status(0, Set.of());
+  private volatile Check lastCheck = new Check(0, Set.of());
 
-  /**
-   * Creates a hold.
-   *
-   * @param queueId 0 for a consumer group
-   * @param onChecked wakes the waiting requests, which call {@link #limit} again; must not block
-   */
-  public BarrierHold(Partition partition, String group, long queueId, Runnable onChecked) {
-    this.partition = partition;
+  BarrierHold(BarrierHolds holds, String group, long queueId, Runnable onChecked) {
+    this.holds = holds;
     this.group = group;
     this.queueId = queueId;
     this.onChecked = onChecked;
@@ -45,25 +39,25 @@ public final class BarrierHold {
    * @param end at most the high watermark, so that all barriers below it are known
    */
   public long limit(long end) {
-    long barrier = partition.barriers().nextOffset(status.openCount());
+    long barrier = holds.barriers().nextOffset(lastCheck.openCount());
     if (barrier != Long.MAX_VALUE) {
-      partition.holdsToCheck().add(this);
+      holds.requestCheck(this);
     }
     return Math.min(end, barrier);
   }
 
   /** Records the result of a check. An open barrier stays open. Called by one thread at a time. */
-  public void checked(Status result) {
-    if (result.openCount() >= status.openCount()) {
-      status = result;
+  public void checked(Check result) {
+    if (result.openCount() >= lastCheck.openCount()) {
+      lastCheck = result;
     }
     onChecked.run();
   }
 
   /** Explains why records are withheld, or returns an empty string if none are. */
   public String describe() {
-    Set<Integer> awaited = status.awaited();
-    long end = partition.highWatermark();
+    Set<Integer> awaited = lastCheck.awaited();
+    long end = holds.highWatermark();
     long barrier = limit(end);
     if (awaited.isEmpty() || barrier == end) {
       return "";

@@ -1,10 +1,15 @@
-package io.millrace.broker.config;
+package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.Extensions;
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.config.ConfigKey;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Map;
+import java.util.Properties;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -13,7 +18,8 @@ import org.junit.jupiter.api.Test;
  */
 class ConfigReferenceTest {
 
-  private static final Path PAGE = Path.of("..", "docs", "reference", "broker-configuration.md");
+  private static final Path PAGE =
+      Path.of("..", "..", "docs", "reference", "broker-configuration.md");
 
   private static String page() {
     StringBuilder page =
@@ -28,7 +34,7 @@ class ConfigReferenceTest {
             | Key | Required | Description |
             |---|---|---|
             """);
-    for (ConfigKey<?> key : BrokerConfig.keys()) {
+    for (ConfigKey<?> key : BrokerConfig.of(required(), 1 << 30, Extensions.settings()).keys()) {
       page.append("| `")
           .append(key.name())
           .append("` | ")
@@ -38,6 +44,12 @@ class ConfigReferenceTest {
           .append(" |\n");
     }
     return page.toString();
+  }
+
+  private static Properties required() {
+    var settings = new Properties();
+    settings.putAll(Map.of("broker.id", "1", "listen", "127.0.0.1:0", "data.dir", "data"));
+    return settings;
   }
 
   @Test

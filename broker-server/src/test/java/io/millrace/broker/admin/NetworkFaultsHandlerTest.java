@@ -1,8 +1,12 @@
-package io.millrace.broker.api;
+package io.millrace.broker.admin;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.broker.api.FakeConnection;
+import io.millrace.broker.api.RecordingResponder;
+import io.millrace.broker.api.RequestContext;
+import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.broker.peer.NetworkFaults.Link;

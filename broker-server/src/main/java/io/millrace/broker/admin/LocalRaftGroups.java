@@ -1,4 +1,4 @@
-package io.millrace.broker.replica;
+package io.millrace.broker.admin;
 
 import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
@@ -12,6 +12,7 @@ import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.raft.GroupMembers;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.repair.NetworkRepairPeers;
 import io.millrace.protocol.message.ReplicaStateResponse;
 import java.util.Collection;
@@ -145,7 +146,7 @@ public final class LocalRaftGroups implements LedRaftGroups {
   public void appendNoOp(RaftGroupId key) {
     Partition partition = partitions.find(key.topicId(), key.partition());
     if (partition != null) {
-      partition.appendNoOp();
+      partition.maintenance().appendNoOp();
     }
   }
 

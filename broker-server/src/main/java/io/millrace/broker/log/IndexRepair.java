@@ -1,0 +1,79 @@
+package io.millrace.broker.log;
+
+import io.millrace.broker.log.segment.CorruptIndexException;
+import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.log.segment.IndexEntry;
+import io.millrace.broker.log.segment.LogSegment;
+import io.millrace.broker.log.segment.SegmentName;
+import java.io.IOException;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * Runs the lookups of a {@link PartitionLog}, and rebuilds a corrupt index file on the way. An
+ * index is derived from its segment, so its corruption loses no data and need not fail a read.
+ * Thread-safe.
+ */
+record IndexRepair(LogState state, LogSyncer syncer) {
+
+  /**
+   * Runs a lookup, rebuilding each corrupt index once. Returns null if the log is closed.
+   *
+   * @throws CorruptLogException if a rebuilt index fails again, or a segment file is missing
+   */
+  <T> T lookUp(LogState.Read<T> read) throws IOException {
+    List<LogSegment> rebuilt = new ArrayList<>();
+    try {
+      while (true) {
+        try {
+          return state.read(read);
+        } catch (CorruptIndexException e) {
+          if (rebuilt.contains(e.segment())) {
+            throw new CorruptLogException(
+                state.directory, e.segment().name().firstIndex(), e.getMessage());
+          }
+          rebuilt.add(e.segment());
+          rebuild(e.segment());
+        }
+      }
+    } catch (NoSuchFileException e) {
+      CorruptLogException corruption = corruptionIfMissing(Path.of(e.getFile()));
+      if (corruption != null) {
+        throw corruption;
+      }
+      throw e;
+    }
+  }
+
+  void rebuild(LogSegment segment) throws IOException {
+    synchronized (state.appendLock) {
+      LogView view = state.view;
+      if (state.closed || !view.segments().contains(segment)) {
+        return;
+      }
+      IndexEntry end = view.endOf(segment);
+      state.excludingReaders(() -> segment.rebuildIndex(end, view.termBefore(segment)));
+      RecoveryPoint point = syncer.recoveryPoint();
+      if (point.segmentFirstIndex() == segment.name().firstIndex()
+          && point.position() == end.position()) {
+        segment.index().writeRecoveryPoint(end);
+      }
+    }
+  }
+
+  /** Returns an exception if a segment of this log has lost its file, otherwise null. */
+  CorruptLogException corruptionIfMissing(Path segmentFile) {
+    if (!state.view.files().contains(segmentFile)
+        || state.disk.exists(segmentFile)
+        || state.closed) {
+      return null;
+    }
+    long firstIndex = SegmentName.parse(segmentFile).firstIndex();
+    // An empty segment has no file for a moment during a reset.
+    return firstIndex > state.view.lastIndex()
+        ? null
+        : new CorruptLogException(segmentFile, firstIndex, "the file is missing");
+  }
+}

@@ -1,0 +1,83 @@
+package io.millrace.broker.partition;
+
+import io.millrace.broker.peer.ClusterClock;
+import io.millrace.broker.state.Barriers;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.batch.BatchValidator;
+import io.millrace.protocol.batch.InvalidBatchException;
+import java.nio.ByteBuffer;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
+
+/**
+ * The conditions that a topic puts on new batches: the size of a record, the keys that compaction
+ * needs, and the partition count while the topic grows. Thread-safe.
+ */
+public final class AppendRules {
+
+  private final PartitionId id;
+  private final ClusterClock clock;
+  private final Supplier<Barriers> barriers;
+  private final AtomicInteger proposedBarrier = new AtomicInteger();
+  private volatile boolean keysRequired;
+  private volatile int maxRecordBytes;
+
+  AppendRules(PartitionId id, ClusterClock clock, int maxRecordBytes, Supplier<Barriers> barriers) {
+    this.id = id;
+    this.clock = clock;
+    this.maxRecordBytes = maxRecordBytes;
+    this.barriers = barriers;
+  }
+
+  /** Sets whether records without a key are rejected, as they are on a compacted topic. */
+  public void requireKeys(boolean required) {
+    keysRequired = required;
+  }
+
+  /** Sets the size limit for new records. Stored ones stay readable, whatever their size. */
+  public void setMaxRecordBytes(int maxBytes) {
+    maxRecordBytes = maxBytes;
+  }
+
+  /** Checks the format and every record of a batch. Reads the whole batch, so hold no lock. */
+  Status checkRecords(ByteBuffer batch) {
+    // The later clock wins, so that one slow clock cannot cause valid timestamps to be rejected.
+    long now = Math.max(clock.ownMillis(), clock.millis());
+    try {
+      BatchValidator.validate(
+          batch,
+          maxRecordBytes + BatchValidator.OVERHEAD_BYTES,
+          BatchValidator.Limits.at(now).requireKeys(keysRequired));
+      return Status.OK;
+    } catch (InvalidBatchException e) {
+      return id.error(e.code(), "%s", e.getMessage());
+    }
+  }
+
+  /** Rejects the batches that were routed with fewer partitions. Call it before the proposal. */
+  void barrierProposed(int partitionCount) {
+    proposedBarrier.accumulateAndGet(partitionCount, Math::max);
+  }
+
+  /**
+   * Checks that the producer has routed its keys with the current partition count.
+   *
+   * <p>STALE_PARTITION_COUNT lets the producer send the records elsewhere, so it must prove that no
+   * attempt has stored the batch or ever will. That takes a committed barrier, and a sequence check
+   * under the same lock as this call.
+   */
+  Status checkRouting(AppendOptions options) {
+    int count = options.partitionCount();
+    if (count == 0) {
+      return Status.OK;
+    }
+    int committed = barriers.get().newest();
+    if (count < committed) {
+      String message = "the topic is growing or has grown from %s to %s partitions";
+      return id.error(ErrorCode.STALE_PARTITION_COUNT, message, count, committed);
+    }
+    return count < proposedBarrier.get()
+        ? id.error(ErrorCode.NOT_READY, "the topic is growing")
+        : Status.OK;
+  }
+}
