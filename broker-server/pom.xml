@@ -9,7 +9,15 @@
   <artifactId>millrace-broker</artifactId>
   <description>The core of the broker, which runs without its optional modules.</description>
 
+  <properties>
+    <nullaway.level>ERROR</nullaway.level>
+  </properties>
+
   <dependencies>
+    <dependency>
+      <groupId>org.jspecify</groupId>
+      <artifactId>jspecify</artifactId>
+    </dependency>
     <dependency>
       <groupId>io.millrace</groupId>
       <artifactId>millrace-protocol</artifactId>

@@ -9,7 +9,16 @@
   <artifactId>millrace-protocol</artifactId>
   <description>Wire frames, messages, error codes and the record batch format.</description>
 
+  <properties>
+    <nullaway.level>ERROR</nullaway.level>
+  </properties>
+
   <dependencies>
+    <dependency>
+      <groupId>org.jspecify</groupId>
+      <artifactId>jspecify</artifactId>
+      <optional>true</optional>
+    </dependency>
     <dependency>
       <groupId>io.netty</groupId>
       <artifactId>netty-codec-base</artifactId>

@@ -36,6 +36,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -65,8 +66,11 @@ public final class Broker implements AutoCloseable {
   private final MonitorLayer monitor;
   final Extensions extensions;
   final Map<ConfigKey<HostPort>, InetSocketAddress> listenerAddresses = new ConcurrentHashMap<>();
-  volatile HostPort kafkaAddress;
+  volatile @Nullable HostPort kafkaAddress;
+
+  @SuppressWarnings("NullAway.Init") // Set by startLayers.
   private volatile InetSocketAddress advertised;
+
   private volatile boolean stopped;
 
   /**
@@ -214,12 +218,12 @@ public final class Broker implements AutoCloseable {
   }
 
   /** Returns the bound address of an optional listener, or null if it is disabled. */
-  public InetSocketAddress address(ConfigKey<HostPort> setting) {
+  public @Nullable InetSocketAddress address(ConfigKey<HostPort> setting) {
     return listenerAddresses.get(setting);
   }
 
   /** Returns the address advertised to Kafka clients, or null without a Kafka listener. */
-  public HostPort kafkaAddress() {
+  public @Nullable HostPort kafkaAddress() {
     return kafkaAddress;
   }
 

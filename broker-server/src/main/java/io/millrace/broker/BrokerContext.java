@@ -15,6 +15,7 @@ import io.millrace.broker.io.DiskSpace;
 import io.netty.util.HashedWheelTimer;
 import java.io.IOException;
 import java.util.concurrent.ExecutorService;
+import org.jspecify.annotations.Nullable;
 
 /** The configuration, storage and threads that all layers of a broker share. */
 final class BrokerContext {
@@ -30,7 +31,7 @@ final class BrokerContext {
   final PeerCredentials credentials;
 
   /** Null unless clients use TLS. */
-  final ServerTls tls;
+  final @Nullable ServerTls tls;
 
   final Disk disk;
   final DataDirectory directory;

@@ -12,6 +12,7 @@ import java.io.UncheckedIOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -80,7 +81,7 @@ public final class BrokerMain {
   }
 
   /** Exits without running the shutdown hook, which would checkpoint possibly invalid state. */
-  private static void halt(String reason, int status) {
+  private static void halt(@Nullable String reason, int status) {
     try {
       System.err.println("millrace broker: " + reason);
     } finally {

@@ -33,6 +33,7 @@ import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** The parts of a broker that an {@link Extension} may use. Thread-safe. */
 public final class BrokerServices {
@@ -117,12 +118,12 @@ public final class BrokerServices {
   }
 
   /** Returns the advertised address of the native listener, or null during installation. */
-  public InetSocketAddress address() {
+  public @Nullable InetSocketAddress address() {
     return broker.address();
   }
 
   /** Returns the TLS that clients must use, or null for plaintext. */
-  public ServerTls tls() {
+  public @Nullable ServerTls tls() {
     return context.tls;
   }
 

@@ -30,6 +30,7 @@ import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.RetentionManager;
 import io.millrace.broker.replica.compaction.CompactionManager;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** Wires the local partitions and the background tasks that keep them in line with the metadata. */
 final class PartitionLayer {
@@ -43,7 +44,7 @@ final class PartitionLayer {
   final BarrierProgress barriers;
 
   /** Null unless a module sets it, which happens before the first replica opens. */
-  volatile Function<Partition, PartitionExtension> extension;
+  volatile @Nullable Function<Partition, PartitionExtension> extension;
 
   private final ControlLoop reconcilerLoop;
   private final ControlLoop growthLoop;

@@ -1,5 +1,7 @@
 package io.millrace.broker;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.ClusterPeers;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
@@ -57,7 +59,7 @@ final class RaftLayer {
     try {
       hardState = HardStateStore.open(context.disk, directory.raft(), context.executors);
     } catch (HardStateLostException e) {
-      throw directory.reformatRequired(e.getMessage());
+      throw directory.reformatRequired(requireNonNull(e.getMessage()));
     }
     var configured = config.get(BrokerConfig.CLUSTER_BROKERS);
     BrokerAddresses addresses = new BrokerAddresses(configured);

@@ -1,6 +1,7 @@
 package io.millrace.common;
 
 import java.util.Locale;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The compression codec of a record batch. Ids and formats are the same as in Kafka.
@@ -29,7 +30,7 @@ public enum Compression {
   }
 
   /** Returns the codec with this id, or null if there is none. */
-  public static Compression of(int id) {
+  public static @Nullable Compression of(int id) {
     return id >= 0 && id < BY_ID.length ? BY_ID[id] : null;
   }
 

@@ -2,6 +2,7 @@ package io.millrace.common;
 
 import java.util.Arrays;
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A key-value pair attached to a record. A record may have several headers with the same key.
@@ -9,14 +10,14 @@ import java.util.Objects;
  * @param key not null; encoded as UTF-8
  * @param value may be null; the array is not copied
  */
-public record Header(String key, byte[] value) {
+public record Header(String key, byte @Nullable [] value) {
 
   public Header {
     Objects.requireNonNull(key, "header key");
   }
 
   @Override
-  public boolean equals(Object other) {
+  public boolean equals(@Nullable Object other) {
     return other instanceof Header that && key.equals(that.key) && Arrays.equals(value, that.value);
   }
 

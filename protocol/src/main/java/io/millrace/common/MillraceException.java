@@ -1,6 +1,7 @@
 package io.millrace.common;
 
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The base class of Millrace errors. The message starts with the name of the {@link ErrorCode}.
@@ -12,11 +13,11 @@ public class MillraceException extends RuntimeException {
 
   private final ErrorCode code;
 
-  public MillraceException(ErrorCode code, String text) {
+  public MillraceException(ErrorCode code, @Nullable String text) {
     this(code, text, null);
   }
 
-  public MillraceException(ErrorCode code, String text, Throwable cause) {
+  public MillraceException(ErrorCode code, @Nullable String text, @Nullable Throwable cause) {
     super(message(code, text), cause);
     this.code = code;
   }
@@ -35,7 +36,7 @@ public class MillraceException extends RuntimeException {
     return code.retriable();
   }
 
-  private static String message(ErrorCode code, String text) {
+  private static String message(ErrorCode code, @Nullable String text) {
     Objects.requireNonNull(code, "code");
     return code + ": " + (text == null || text.isBlank() ? code.advice() : text);
   }

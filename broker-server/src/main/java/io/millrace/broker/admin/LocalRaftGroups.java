@@ -23,6 +23,7 @@ import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.IntPredicate;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /** Gives the membership driver access to the Raft groups on this broker. Thread-safe. */
 public final class LocalRaftGroups implements LedRaftGroups {
@@ -63,14 +64,14 @@ public final class LocalRaftGroups implements LedRaftGroups {
   }
 
   @Override
-  public LeaderState leaderState(RaftGroupId key) {
+  public @Nullable LeaderState leaderState(RaftGroupId key) {
     if (key.isMetadata() && metadataMembersFrozen) {
       return null;
     }
     Replica replica = replicas.running(key.groupName());
     GroupMembers members = replica == null ? null : replica.groupMembers();
     // A leader without quorum contact may have been deposed.
-    if (members == null || members.settled() && !replica.hasQuorumContact()) {
+    if (replica == null || members == null || members.settled() && !replica.hasQuorumContact()) {
       return null;
     }
     return new LeaderState(

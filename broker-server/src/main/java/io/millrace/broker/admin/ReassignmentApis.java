@@ -99,7 +99,7 @@ public record ReassignmentApis(MetadataService metadata) {
     try {
       return MetadataCommands.setTargets(state, moves);
     } catch (IllegalArgumentException e) {
-      throw new RequestRejectedException(ErrorCode.REJECTED, e.getMessage());
+      throw new RequestRejectedException(ErrorCode.REJECTED, String.valueOf(e.getMessage()));
     }
   }
 
@@ -132,9 +132,10 @@ public record ReassignmentApis(MetadataService metadata) {
     for (RaftGroupId key : moves.keySet()) {
       response.addPartitions(
           PartitionMove.newBuilder()
-              .setTopic(before.topic(key.topicId()).name())
+              .setTopic(before.existingTopic(key.topicId()).name())
               .setPartition(key.partition())
-              .addAllFrom(before.group(key).voters().stream().map(ReplicaEntry::broker).toList())
+              .addAllFrom(
+                  before.existingGroup(key).voters().stream().map(ReplicaEntry::broker).toList())
               .addAllTo(moves.get(key)));
     }
     return response.build();

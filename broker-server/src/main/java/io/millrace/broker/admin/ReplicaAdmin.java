@@ -176,7 +176,7 @@ public final class ReplicaAdmin {
     } catch (InterruptedException e) {
       throw interrupted();
     }
-    if (plan == null) {
+    if (repair == null || plan == null) {
       return PartitionSalvageResponse.getDefaultInstance();
     }
     if (request.getExecute()) {

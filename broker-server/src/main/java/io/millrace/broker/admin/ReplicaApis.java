@@ -22,6 +22,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Serves the contents of local replicas to brokers that resync and to tools that compare replicas.
@@ -56,9 +57,8 @@ public record ReplicaApis(
     if (state == null && !hasReplica.test(group)) {
       return ReplicaStateResponse.getDefaultInstance();
     }
-    return requireOpen(state).toBuilder()
-        .setLeads(state.getLeads() && state.getTerm() == confirmedTerm)
-        .build();
+    ReplicaStateResponse open = requireOpen(state);
+    return open.toBuilder().setLeads(open.getLeads() && open.getTerm() == confirmedTerm).build();
   }
 
   private void fetch(RequestContext request, Responder responder) {
@@ -112,7 +112,7 @@ public record ReplicaApis(
         });
   }
 
-  private static <T> T requireOpen(T result) {
+  private static <T> T requireOpen(@Nullable T result) {
     if (result == null) {
       throw new RequestRejectedException(ErrorCode.NOT_READY, "The replica's log is not open");
     }

@@ -1,5 +1,7 @@
 package io.millrace.broker.admin;
 
+import static java.util.Objects.requireNonNull;
+
 import com.alipay.sofa.jraft.entity.PeerId;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftMember;
@@ -16,6 +18,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Decides whether a Raft group needs unsafe recovery and which replica it should continue from. Has
@@ -107,7 +110,8 @@ record SurvivingReplicas(
   /** Returns the member with the most up-to-date log. Voters win ties against learners. */
   ReplicaStateResponse chooseSurvivor() {
     Comparator<ReplicaStateResponse> preference =
-        BY_RECENCY.thenComparing(state -> entryOf(state).role() != ReplicaEntry.Role.LEARNER);
+        BY_RECENCY.thenComparing(
+            state -> requireNonNull(entryOf(state)).role() != ReplicaEntry.Role.LEARNER);
     return states.values().stream()
         .filter(state -> !state.getJoins() && entryOf(state) != null)
         .max(preference)
@@ -118,7 +122,7 @@ record SurvivingReplicas(
                     name));
   }
 
-  private ReplicaEntry entryOf(ReplicaStateResponse state) {
+  private @Nullable ReplicaEntry entryOf(ReplicaStateResponse state) {
     RaftMember member = memberOf(state);
     return assignment.replica(member.broker(), member.idx());
   }

@@ -4,6 +4,7 @@ import io.millrace.broker.common.Account;
 import io.millrace.broker.credentials.PeerTranscript;
 import java.net.InetAddress;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /** The view of a connection that handlers get. Use it on the event loop unless noted otherwise. */
 public interface Connection {
@@ -46,16 +47,16 @@ public interface Connection {
   Account account();
 
   /** Returns the names in the remote certificate, or null unless the connection uses peer TLS. */
-  Set<String> certificateNames();
+  @Nullable Set<String> certificateNames();
 
   /** Returns the user that the client's verified certificate names, or null without one. */
-  String certificatePrincipal();
+  @Nullable String certificatePrincipal();
 
   /** Stores the challenge for a PEER_HELLO. Only PEER_PROOF is allowed next. */
   void challengePeer(PeerTranscript challenge);
 
   /** Removes and returns the challenge, so that it can be attempted only once. */
-  PeerTranscript takeChallenge();
+  @Nullable PeerTranscript takeChallenge();
 
   /** Completes a broker's handshake and moves the connection to the peer event loops. */
   void acceptPeer(int brokerId);

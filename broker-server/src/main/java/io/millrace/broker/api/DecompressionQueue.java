@@ -75,21 +75,20 @@ public final class DecompressionQueue {
     Queue<Task> backlog = backlogs.computeIfAbsent(connection, key -> new ArrayDeque<>());
     backlog.add(task);
     if (backlog.size() == 1) {
-      pool.execute(() -> run(connection, task));
+      pool.execute(() -> run(connection, backlog, task));
     }
     return true;
   }
 
-  private void run(Connection connection, Task task) {
+  private void run(Connection connection, Queue<Task> backlog, Task task) {
     try {
       task.append.run();
     } finally {
-      scheduleNext(connection);
+      scheduleNext(connection, backlog);
     }
   }
 
-  private synchronized void scheduleNext(Connection connection) {
-    Queue<Task> backlog = backlogs.get(connection);
+  private synchronized void scheduleNext(Connection connection, Queue<Task> backlog) {
     budget.release(backlog.remove().bytes);
     Task next = backlog.peek();
     if (next == null) {
@@ -97,7 +96,7 @@ public final class DecompressionQueue {
       return;
     }
     try {
-      pool.execute(() -> run(connection, next));
+      pool.execute(() -> run(connection, backlog, next));
     } catch (RejectedExecutionException e) {
       backlogs.remove(connection); // The broker is shutting down and has closed the connection.
     }

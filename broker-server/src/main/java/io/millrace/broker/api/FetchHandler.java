@@ -15,12 +15,14 @@ import io.millrace.protocol.message.Isolation;
 import io.millrace.protocol.message.ResponseContext;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Validates FETCH requests and translates them for the {@link FetchCoordinator}. A waiting fetch is
  * cancelled when its connection closes.
  */
-public final class FetchHandler implements RequestHandler {
+public record FetchHandler(FetchCoordinator fetches, PartitionLookup partitions)
+    implements RequestHandler {
 
   private static final int MAX_PARTITIONS = 4096;
   public static final int MAX_BYTES = 16 << 20;
@@ -28,14 +30,6 @@ public final class FetchHandler implements RequestHandler {
 
   /** How long a throttled client should wait before it retries. */
   public static final int THROTTLE_MILLIS = 100;
-
-  private final FetchCoordinator fetches;
-  private final PartitionLookup partitions;
-
-  public FetchHandler(FetchCoordinator fetches, PartitionLookup partitions) {
-    this.fetches = fetches;
-    this.partitions = partitions;
-  }
 
   @Override
   public void handle(RequestContext request, Responder responder) {
@@ -144,7 +138,10 @@ public final class FetchHandler implements RequestHandler {
   }
 
   private FetchResult.Builder toResult(
-      FetchPartition request, Partition partition, String group, FetchedData.Result fetched) {
+      FetchPartition request,
+      @Nullable Partition partition,
+      String group,
+      FetchedData.Result fetched) {
     FetchResult.Builder result =
         FetchResult.newBuilder()
             .setTopicId(request.getTopicId())

@@ -1,5 +1,7 @@
 package io.millrace.broker.api;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.MetadataPart;
@@ -49,6 +51,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Handles consumer group requests. Membership requests go to the coordinator. Claims and offsets go
@@ -127,7 +130,7 @@ public record GroupApis(
   }
 
   /** Merges the coordinator's groups (null on other brokers) with those of local leaders. */
-  private GroupListResponse listWithLag(List<GroupListing> coordinated) {
+  private GroupListResponse listWithLag(@Nullable List<GroupListing> coordinated) {
     Map<String, GroupListing.Builder> groups = new TreeMap<>();
     if (coordinated != null) {
       for (GroupListing group : coordinated) {
@@ -136,9 +139,8 @@ public record GroupApis(
     }
     for (Partition partition : ledPartitions()) {
       for (String name : partition.groups().names()) {
-        groups.putIfAbsent(
-            name, GroupListing.newBuilder().setGroup(name).setRetentionLeftMillis(NEVER));
-        addLag(groups.get(name), readOffsets(name, partition));
+        var empty = GroupListing.newBuilder().setGroup(name).setRetentionLeftMillis(NEVER);
+        addLag(groups.computeIfAbsent(name, absent -> empty), readOffsets(name, partition));
       }
     }
     GroupListResponse.Builder response =
@@ -278,7 +280,8 @@ public record GroupApis(
   }
 
   /** A requested partition, with an error unless a majority has confirmed its local leader. */
-  private record Leader(OffsetFetchPartition item, Partition partition, ErrorInfo error) {}
+  private record Leader(
+      OffsetFetchPartition item, @Nullable Partition partition, @Nullable ErrorInfo error) {}
 
   private CompletableFuture<Leader> confirmLeader(OffsetFetchPartition item) {
     var partition = PartitionMessages.find(partitions, item.getTopicId(), item.getPartition());
@@ -302,7 +305,7 @@ public record GroupApis(
       response.addResults(
           leader.error() != null
               ? offsetError(leader.item(), leader.error())
-              : readOffsets(group, leader.partition()));
+              : readOffsets(group, requireNonNull(leader.partition())));
     }
     return response.build();
   }
@@ -314,7 +317,7 @@ public record GroupApis(
     if (leader.error() != null) {
       return response.addResults(offsetError(leader.item(), leader.error())).build();
     }
-    Partition partition = leader.partition();
+    Partition partition = requireNonNull(leader.partition());
     for (String group : partition.groups().namesAfter(header.getAfterGroup())) {
       if (!scope.canSeeGroup(group)) {
         continue;

@@ -1,5 +1,7 @@
 package io.millrace.broker.api;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.PeerCredentials;
@@ -16,6 +18,7 @@ import io.millrace.protocol.message.PeerHelloResponse;
 import io.millrace.protocol.message.PeerProofRequest;
 import io.millrace.protocol.message.PeerProofResponse;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Handles the first requests of a connection: HELLO from a client, or PEER_HELLO and PEER_PROOF
@@ -101,11 +104,13 @@ public record HandshakeApis(
 
   private void peerProof(RequestContext request, Responder responder) {
     Connection connection = request.connection();
-    PeerTranscript challenge = connection.takeChallenge();
+    // Only a challenged connection may send PEER_PROOF, and only a broker with a secret challenges.
+    PeerTranscript challenge = requireNonNull(connection.takeChallenge());
+    ClusterSecret secret = requireNonNull(credentials.secret());
     int peer = challenge.hello().getBrokerId();
     byte[] proof = request.header(PeerProofRequest.parser()).getProof().toByteArray();
     try {
-      if (!challenge.isInitiatorProof(proof, credentials.secret())) {
+      if (!challenge.isInitiatorProof(proof, secret)) {
         throw new RequestRejectedException(
             ErrorCode.UNAUTHENTICATED,
             "Broker %d has the wrong cluster secret. Use the same cluster.secret.file everywhere",
@@ -120,7 +125,7 @@ public record HandshakeApis(
       return;
     }
     connection.acceptPeer(peer);
-    ByteString ownProof = ByteString.copyFrom(challenge.acceptorProof(credentials.secret()));
+    ByteString ownProof = ByteString.copyFrom(challenge.acceptorProof(secret));
     responder.respond(PeerProofResponse.newBuilder().setProof(ownProof).build());
   }
 
@@ -162,7 +167,7 @@ public record HandshakeApis(
     }
   }
 
-  private void checkCredentials(int peer, Set<String> certificateNames) {
+  private void checkCredentials(int peer, @Nullable Set<String> certificateNames) {
     if (credentials.secret() == null) {
       throw new RequestRejectedException(
           ErrorCode.UNAUTHENTICATED,

@@ -18,17 +18,8 @@ import java.util.concurrent.Executor;
  * lookups start on the event loop. Those that need a confirmed leader wait for their heartbeat
  * rounds in parallel, without holding a thread.
  */
-public final class ListOffsetsHandler implements RequestHandler {
-
-  private final PartitionLookup partitions;
-  private final Executor readers;
-  private final RequestLimits limits;
-
-  public ListOffsetsHandler(PartitionLookup partitions, Executor readers, RequestLimits limits) {
-    this.partitions = partitions;
-    this.readers = readers;
-    this.limits = limits;
-  }
+public record ListOffsetsHandler(PartitionLookup partitions, Executor readers, RequestLimits limits)
+    implements RequestHandler {
 
   @Override
   public void handle(RequestContext request, Responder responder) {

@@ -1,5 +1,7 @@
 package io.millrace.broker.api;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.GroupOffsetManager;
@@ -32,6 +34,7 @@ import java.util.UUID;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
 
 /** Translates between protocol messages and the offset operations of a {@link Partition}. */
 public final class PartitionMessages {
@@ -49,7 +52,7 @@ public final class PartitionMessages {
   }
 
   /** Returns the local replica, or null if there is none or the topic id is malformed. */
-  static Partition find(PartitionLookup partitions, ByteString topicId, int partition) {
+  static @Nullable Partition find(PartitionLookup partitions, ByteString topicId, int partition) {
     UUID id = Uuids.orNull(topicId);
     return id == null ? null : partitions.find(id, partition);
   }
@@ -132,7 +135,8 @@ public final class PartitionMessages {
     if (reply.error() != null) {
       return result.setError(toInfo(reply.error())).build();
     }
-    ProcessedOffsets processed = outcome.after().processed();
+    // An accepted claim has an outcome, and has either found an offset or applied its start policy.
+    ProcessedOffsets processed = requireNonNull(requireNonNull(outcome).after().processed());
     return result
         .setOffset(processed.offset())
         .addAllProcessed(ranges(processed))
@@ -175,7 +179,7 @@ public final class PartitionMessages {
       GroupOffsets offsets = reply.outcome().after();
       result.setFenceEpoch(offsets.fenceEpoch()).setHolder(offsets.holder());
       result.setOffset(offsets.processed() == null ? 0 : offsets.processed().offset());
-    } else if (reply.error().code() == ErrorCode.CLAIM_FENCED) {
+    } else if (requireNonNull(reply.error()).code() == ErrorCode.CLAIM_FENCED) {
       result.setFenceEpoch(partition.groups().fenceEpoch(group));
     }
     return reply.error() == null ? result.build() : result.setError(toInfo(reply.error())).build();

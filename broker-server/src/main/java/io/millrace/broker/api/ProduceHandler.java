@@ -38,26 +38,12 @@ import java.util.function.Consumer;
  * not match the payload, or a producer id belongs to another user, the whole request is rejected.
  * All other errors affect a single batch.
  */
-public final class ProduceHandler implements RequestHandler {
+public record ProduceHandler(
+    PartitionLookup partitions, DecompressionQueue decompression, Timer timer, RequestLimits limits)
+    implements RequestHandler {
 
   /** How long a throttled producer should wait before it retries. */
   static final int THROTTLE_MILLIS = 50;
-
-  private final PartitionLookup partitions;
-  private final DecompressionQueue decompression;
-  private final Timer timer;
-  private final RequestLimits limits;
-
-  public ProduceHandler(
-      PartitionLookup partitions,
-      DecompressionQueue decompression,
-      Timer timer,
-      RequestLimits limits) {
-    this.partitions = partitions;
-    this.decompression = decompression;
-    this.timer = timer;
-    this.limits = limits;
-  }
 
   @Override
   public void handle(RequestContext request, Responder responder) {

@@ -3,6 +3,7 @@ package io.millrace.broker.api;
 import io.millrace.common.ErrorCode;
 import java.util.List;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Limits on the counts in one request, so that a small frame cannot cause unbounded work.
@@ -45,7 +46,7 @@ public record RequestLimits(int maxPartitions, int maxTopics) {
     return malformed("Action %d is not supported. Upgrade the broker", action);
   }
 
-  public static RequestRejectedException malformed(String text, Object... args) {
+  public static RequestRejectedException malformed(String text, @Nullable Object... args) {
     return new RequestRejectedException(ErrorCode.MALFORMED_REQUEST, text, args);
   }
 }

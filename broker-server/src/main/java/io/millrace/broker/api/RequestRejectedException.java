@@ -2,6 +2,7 @@ package io.millrace.broker.api;
 
 import io.millrace.common.ErrorCode;
 import java.util.Locale;
+import org.jspecify.annotations.Nullable;
 
 /** Thrown by a handler to respond with an error. It has no stack trace, so it is cheap. */
 public final class RequestRejectedException extends RuntimeException {
@@ -11,7 +12,7 @@ public final class RequestRejectedException extends RuntimeException {
   private final ErrorCode code;
 
   /** Creates an exception. If there are arguments, the text is their format string. */
-  public RequestRejectedException(ErrorCode code, String text, Object... args) {
+  public RequestRejectedException(ErrorCode code, String text, @Nullable Object... args) {
     super(args.length == 0 ? text : String.format(Locale.ROOT, text, args), null, false, false);
     this.code = code;
   }

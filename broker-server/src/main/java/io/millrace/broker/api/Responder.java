@@ -1,5 +1,7 @@
 package io.millrace.broker.api;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.Message;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.common.ErrorCode;
@@ -9,6 +11,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Sends the single response to a request. Thread-safe.
@@ -28,12 +31,12 @@ public interface Responder {
   void respond(Message header);
 
   /** Responds with a payload and takes ownership of its buffer. */
-  default void respond(Message header, ByteBuf payload) {
+  default void respond(Message header, @Nullable ByteBuf payload) {
     respond(header, payload, () -> {});
   }
 
   /** Responds with a payload, and runs {@code release} after the write has completed or failed. */
-  void respond(Message header, ByteBuf payload, Runnable release);
+  void respond(Message header, @Nullable ByteBuf payload, Runnable release);
 
   /**
    * Responds with log slices as the payload.
@@ -55,7 +58,7 @@ public interface Responder {
   void fail(Throwable failure);
 
   /** Responds with an error and then closes the connection. */
-  void failAndClose(ErrorCode code, String text);
+  void failAndClose(ErrorCode code, @Nullable String text);
 
   /** Responds with the result or failure of a future. */
   default void respondWhenDone(CompletableFuture<? extends Message> response) {
@@ -63,7 +66,7 @@ public interface Responder {
         .thenAccept(this::respond)
         .exceptionally(
             failure -> {
-              fail(failure.getCause());
+              fail(requireNonNull(failure.getCause())); // thenAccept wraps every failure.
               return null;
             });
   }

@@ -4,6 +4,7 @@ import io.millrace.protocol.frame.ApiKind;
 import java.util.EnumMap;
 import java.util.Map;
 import java.util.function.BiFunction;
+import org.jspecify.annotations.Nullable;
 
 /** Maps each request kind to its handler. Filled before the server starts and read-only after. */
 public final class Routes {
@@ -11,7 +12,7 @@ public final class Routes {
   private final Map<ApiKind, RequestHandler> handlers = new EnumMap<>(ApiKind.class);
 
   /** Null until a module sets it. */
-  private BiFunction<ApiKind, RequestHandler, RequestHandler> guard;
+  private @Nullable BiFunction<ApiKind, RequestHandler, RequestHandler> guard;
 
   /**
    * Adds a route and returns this table.
@@ -40,7 +41,7 @@ public final class Routes {
   }
 
   /** Returns the handler for a request kind, or null. */
-  public RequestHandler find(ApiKind kind) {
+  public @Nullable RequestHandler find(ApiKind kind) {
     return handlers.get(kind);
   }
 }

@@ -12,6 +12,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.IntConsumer;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -38,7 +39,7 @@ public final class BrokerRegistrar implements AutoCloseable {
   private final IntConsumer onRegistered;
   private final Backoff backoff = new Backoff(INITIAL_BACKOFF_MILLIS, MAX_BACKOFF_MILLIS);
   private final AtomicBoolean registering = new AtomicBoolean();
-  private volatile BrokerEntry broker;
+  private volatile @Nullable BrokerEntry broker;
   private volatile long registeredIndex = Long.MAX_VALUE;
   private volatile boolean closed;
 
@@ -70,9 +71,10 @@ public final class BrokerRegistrar implements AutoCloseable {
 
   /** Repeats the registration to learn the current idx, unless one is in progress. */
   public void registerAgain() {
-    if (broker != null && registering.compareAndSet(false, true)) {
+    BrokerEntry self = broker;
+    if (self != null && registering.compareAndSet(false, true)) {
       backoff.reset();
-      attempt();
+      attempt(self);
     }
   }
 
@@ -86,17 +88,19 @@ public final class BrokerRegistrar implements AutoCloseable {
     return state.index() >= registeredIndex;
   }
 
-  private void attempt() {
+  private void attempt(BrokerEntry self) {
     if (!closed) {
       FatalErrorHandler.watch(
-          metadata.submit(command.apply(broker), ATTEMPT_MILLIS).thenAccept(this::handleResult));
+          metadata
+              .submit(command.apply(self), ATTEMPT_MILLIS)
+              .thenAccept(result -> handleResult(self, result)));
     }
   }
 
-  private void handleResult(MetadataResult result) {
+  private void handleResult(BrokerEntry self, MetadataResult result) {
     switch (MetadataResults.code(result)) {
       case NONE -> {
-        LOG.info("Registered broker {} at {}:{}", broker.id(), broker.host(), broker.port());
+        LOG.info("Registered broker {} at {}:{}", self.id(), self.host(), self.port());
         registeredIndex = Math.min(registeredIndex, result.getIndex());
         registering.set(false);
         onRegistered.accept(result.getMetadataIdx());
@@ -105,8 +109,8 @@ public final class BrokerRegistrar implements AutoCloseable {
           onRejected.accept(result.getErrorText());
       default -> {
         // Registration is idempotent, so an unknown outcome is retried too.
-        LOG.info("Broker {} is not registered yet: {}", broker.id(), result.getErrorText());
-        scheduler.schedule(backoff.nextMillis(), this::attempt);
+        LOG.info("Broker {} is not registered yet: {}", self.id(), result.getErrorText());
+        scheduler.schedule(backoff.nextMillis(), () -> attempt(self));
       }
     }
   }

@@ -21,6 +21,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
 
 /**
  * This broker's view of the other brokers. It combines the metadata with the failure detector, and
@@ -94,7 +95,7 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
    *
    * @param id the local replica, or null if the group is not a known partition
    */
-  public Collection<Integer> holdersOf(String groupName, ReplicaId id) {
+  public Collection<Integer> holdersOf(String groupName, @Nullable ReplicaId id) {
     RaftGroupId key =
         groupName.equals(MetadataGroup.NAME)
             ? RaftGroupId.METADATA

@@ -104,7 +104,7 @@ final class CommandPreparer {
           ErrorCode.NOT_READY,
           "broker %d is up with data directory %s; stop it or use another broker id",
           id,
-          state.broker(id).incarnation());
+          state.existingBroker(id).incarnation());
     }
   }
 

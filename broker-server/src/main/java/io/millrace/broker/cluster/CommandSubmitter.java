@@ -1,6 +1,7 @@
 package io.millrace.broker.cluster;
 
 import static io.millrace.broker.cluster.metadata.MetadataResults.error;
+import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
@@ -112,7 +113,8 @@ final class CommandSubmitter {
 
   private static MetadataResult toResult(int leader, Throwable failure) {
     FatalErrorHandler.reportIfError(failure);
-    Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
+    Throwable cause =
+        failure instanceof CompletionException ? requireNonNull(failure.getCause()) : failure;
     String reason = "broker " + leader + ": " + cause.getMessage();
     return cause instanceof MillraceException e && e.outcome() == Outcome.NOT_DONE
         ? error(ErrorCode.NO_METADATA_LEADER, reason)

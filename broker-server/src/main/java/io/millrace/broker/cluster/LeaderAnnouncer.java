@@ -6,6 +6,7 @@ import io.millrace.protocol.message.LeaderAnnouncement;
 import java.util.Collection;
 import java.util.TreeMap;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Announces to the other brokers which partitions this broker leads.
@@ -36,8 +37,8 @@ public final class LeaderAnnouncer implements LeaderDirectory.Listener, AutoClos
 
   private final TreeMap<RaftGroupId, Long> gained = new TreeMap<>();
   private boolean lost;
-  private Scheduler.Scheduled flush;
-  private Scheduler.Scheduled repeat;
+  private Scheduler.@Nullable Scheduled flush;
+  private Scheduler.@Nullable Scheduled repeat;
   private boolean closed;
 
   public LeaderAnnouncer(

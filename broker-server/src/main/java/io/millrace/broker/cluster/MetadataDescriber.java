@@ -94,7 +94,7 @@ final class MetadataDescriber {
     // The Raft configuration may still contain a voter that the target has dropped.
     boolean voter = group.memberBrokers().contains(broker.id());
     for (RaftGroupId key : state.groupKeys()) {
-      for (ReplicaEntry replica : state.group(key).replicas()) {
+      for (ReplicaEntry replica : state.existingGroup(key).replicas()) {
         boolean here = replica.broker() == broker.id();
         if (here && key.isMetadata()) {
           voter |= replica.role() != ReplicaEntry.Role.LEARNER;
@@ -120,7 +120,7 @@ final class MetadataDescriber {
         PossibleLoss.newBuilder().setGroup(loss.group()).setText(loss.text());
     for (RaftGroupId key : state.groupKeys()) {
       if (!key.isMetadata() && key.groupName().equals(loss.group())) {
-        described.setTopic(state.topic(key.topicId()).name()).setPartition(key.partition());
+        described.setTopic(state.existingTopic(key.topicId()).name()).setPartition(key.partition());
       }
     }
     return described.build();

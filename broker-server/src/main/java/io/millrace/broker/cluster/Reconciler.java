@@ -32,6 +32,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -93,7 +94,7 @@ public final class Reconciler {
   private final Map<ReplicaId, String> notStarted = new ConcurrentHashMap<>();
   private volatile boolean stopped;
   private volatile MetadataState reconciled = MetadataState.EMPTY;
-  private volatile CompletableFuture<MetadataResult> waitingFor;
+  private volatile @Nullable CompletableFuture<MetadataResult> waitingFor;
 
   /**
    * Creates a reconciler.
@@ -114,16 +115,15 @@ public final class Reconciler {
   }
 
   /** A replica assigned to this broker. */
-  private record Target(ReplicaId id, TopicEntry topic, ReplicaEntry replica) {
+  private record Target(
+      ReplicaId id, TopicEntry topic, PartitionEntry partition, ReplicaEntry replica) {
     LocalReplicas.Start toStart() {
-      return new LocalReplicas.Start(
-          id, topic.name(), topic.settings(), topic.partition(id.partition()).initialVoters());
+      return new LocalReplicas.Start(id, topic.name(), topic.settings(), partition.initialVoters());
     }
 
     /** Returns whether a removed replica of the partition may still occupy the directory. */
     boolean hasPredecessor(LocalBroker self) {
-      return topic.partition(id.partition()).removed().stream()
-          .anyMatch(r -> r.isOn(self.id(), self.incarnation()));
+      return partition.removed().stream().anyMatch(r -> r.isOn(self.id(), self.incarnation()));
     }
   }
 
@@ -188,9 +188,11 @@ public final class Reconciler {
     List<Target> targets = new ArrayList<>();
     for (TopicEntry topic : state.topics()) {
       for (int p = 0; p < topic.partitions().size(); p++) {
-        ReplicaEntry replica = localReplicaOf(topic.partitions().get(p));
+        PartitionEntry partition = topic.partitions().get(p);
+        ReplicaEntry replica = localReplicaOf(partition);
         if (replica != null) {
-          targets.add(new Target(new ReplicaId(topic.id(), p, replica.idx()), topic, replica));
+          ReplicaId id = new ReplicaId(topic.id(), p, replica.idx());
+          targets.add(new Target(id, topic, partition, replica));
         }
       }
     }
@@ -201,7 +203,7 @@ public final class Reconciler {
    * Returns the replica of this data directory or, for error reporting, that of another
    * incarnation.
    */
-  private ReplicaEntry localReplicaOf(PartitionEntry partition) {
+  private @Nullable ReplicaEntry localReplicaOf(PartitionEntry partition) {
     ReplicaEntry found = partition.onBroker(self.id());
     for (ReplicaEntry replica : partition.replicas()) {
       if (replica.isOn(self.id(), self.incarnation())
@@ -209,8 +211,9 @@ public final class Reconciler {
         found = replica;
       }
     }
-    boolean lost = found != null && !found.incarnation().equals(self.incarnation());
-    return lost && found.isLeaving() ? null : found;
+    boolean lost =
+        found != null && !found.incarnation().equals(self.incarnation()) && found.isLeaving();
+    return lost ? null : found;
   }
 
   private void step(
@@ -281,7 +284,7 @@ public final class Reconciler {
       if (present.topicId().equals(id.topicId())
           && present.partition() == id.partition()
           && present.idx() != id.idx()
-          && target.topic().partition(id.partition()).isRetired(self.id(), present.idx())) {
+          && target.partition().isRetired(self.id(), present.idx())) {
         LOG.warn("Quarantining the retired replica of {}", nameOf(present));
         local.stopAndQuarantine(present);
         return true;
@@ -340,7 +343,7 @@ public final class Reconciler {
   }
 
   /** Commits a report, and returns an error message or null. */
-  private String submit(MetadataCommand command, List<ReplicaId> replicas)
+  private @Nullable String submit(MetadataCommand command, List<ReplicaId> replicas)
       throws InterruptedException {
     try {
       CompletableFuture<MetadataResult> future = metadata.submit(command, REPORT_TIMEOUT_MILLIS);
@@ -494,7 +497,7 @@ public final class Reconciler {
     reported.keySet().retainAll(relevant);
   }
 
-  private void failed(ReplicaId id, String reason, Exception cause) {
+  private void failed(ReplicaId id, String reason, @Nullable Exception cause) {
     // Log the stack trace only for the first failure.
     LOG.warn("{}: {}", nameOf(id), reason, retries.hasFailed(id) ? null : cause);
     retries.failed(id, reason, nowMillis.getAsLong());

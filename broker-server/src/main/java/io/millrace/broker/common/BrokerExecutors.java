@@ -20,6 +20,7 @@ import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Creates the threads of one broker.
@@ -70,7 +71,7 @@ public record BrokerExecutors(int brokerId, FatalErrorHandler fatalErrorHandler)
     ScheduledThreadPoolExecutor scheduler =
         new ScheduledThreadPoolExecutor(threads, threadFactory(name)) {
           @Override
-          protected void afterExecute(Runnable task, Throwable thrown) {
+          protected void afterExecute(Runnable task, @Nullable Throwable thrown) {
             Throwable failure = failureOf(task);
             if (failure != null) {
               FatalErrorHandler.taskFailed(failure);
@@ -147,7 +148,7 @@ public record BrokerExecutors(int brokerId, FatalErrorHandler fatalErrorHandler)
   }
 
   /** Returns the failure that a finished task stored in its future, or null. */
-  private static Throwable failureOf(Runnable task) {
+  private static @Nullable Throwable failureOf(Runnable task) {
     if (task instanceof Future<?> future && future.isDone() && !future.isCancelled()) {
       try {
         future.get();

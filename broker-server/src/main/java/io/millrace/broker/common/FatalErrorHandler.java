@@ -3,6 +3,7 @@ package io.millrace.broker.common;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -61,7 +62,7 @@ public final class FatalErrorHandler implements Thread.UncaughtExceptionHandler 
    *
    * @param failure the captured failure, or null
    */
-  public static void reportIfError(Throwable failure) {
+  public static void reportIfError(@Nullable Throwable failure) {
     Throwable cause = failure;
     for (int depth = 0; cause != null && depth < MAX_CAUSE_DEPTH; depth++) {
       if (cause instanceof Error) {
@@ -92,7 +93,7 @@ public final class FatalErrorHandler implements Thread.UncaughtExceptionHandler 
 
   private static String describe(Thread thread, Throwable failure) {
     if (failure instanceof BrokenInvariant) {
-      return failure.getMessage();
+      return String.valueOf(failure.getMessage());
     }
     String description = failure + " in thread " + thread.getName();
     if (failure.getCause() != null) {

@@ -3,6 +3,7 @@ package io.millrace.broker.common;
 import com.google.protobuf.ByteString;
 import java.nio.ByteBuffer;
 import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 
 /** Converts UUIDs to and from their 16-byte big-endian wire format. */
 public final class Uuids {
@@ -31,7 +32,7 @@ public final class Uuids {
   }
 
   /** Decodes a UUID from a request, or returns null if the length is not 16 bytes. */
-  public static UUID orNull(ByteString bytes) {
+  public static @Nullable UUID orNull(ByteString bytes) {
     return isUuid(bytes) ? of(bytes) : null;
   }
 

@@ -22,6 +22,7 @@ import java.util.TreeSet;
 import java.util.function.Function;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 
 /** The validated settings of one broker. Modules declare their own keys. Immutable. */
 public final class BrokerConfig {
@@ -68,7 +69,7 @@ public final class BrokerConfig {
           config -> config.get(LISTEN),
           "The host:port that clients and other brokers connect to. Default: listen.");
 
-  public static final ConfigKey<HostPort> FORWARDED_LISTEN =
+  public static final ConfigKey<@Nullable HostPort> FORWARDED_LISTEN =
       define(
           "forwarded.listen",
           HostPort::parse,
@@ -115,7 +116,7 @@ public final class BrokerConfig {
               + " `broker format` makes them the voters; later they only serve to find the cluster."
               + " This broker's own entry must equal `advertised`.");
 
-  public static final ConfigKey<Path> CLUSTER_SECRET_FILE =
+  public static final ConfigKey<@Nullable Path> CLUSTER_SECRET_FILE =
       define(
           "cluster.secret.file",
           ConfigKey::parsePath,
@@ -123,28 +124,28 @@ public final class BrokerConfig {
           "File with the secret that brokers use to authenticate each other. It must have"
               + " mode 640 or stricter. Required with more than one broker.");
 
-  public static final ConfigKey<Path> PEER_TLS_CERTIFICATE =
+  public static final ConfigKey<@Nullable Path> PEER_TLS_CERTIFICATE =
       define(
           "peer.tls.certificate",
           ConfigKey::parsePath,
           config -> null,
           "PEM certificate chain for the name broker-N. Enables TLS between brokers.");
 
-  public static final ConfigKey<Path> PEER_TLS_KEY =
+  public static final ConfigKey<@Nullable Path> PEER_TLS_KEY =
       define(
           "peer.tls.key",
           ConfigKey::parsePath,
           config -> null,
           "Unencrypted PKCS #8 private key in PEM format, with mode 640 or stricter.");
 
-  public static final ConfigKey<Path> PEER_TLS_TRUST =
+  public static final ConfigKey<@Nullable Path> PEER_TLS_TRUST =
       define(
           "peer.tls.trust",
           ConfigKey::parsePath,
           config -> null,
           "PEM certificates of the authorities that sign broker certificates.");
 
-  public static final ConfigKey<Path> TLS_CERTIFICATE =
+  public static final ConfigKey<@Nullable Path> TLS_CERTIFICATE =
       define(
           "tls.certificate",
           ConfigKey::parsePath,
@@ -152,14 +153,14 @@ public final class BrokerConfig {
           "PEM certificate chain for the advertised hosts. If set, native, Kafka and HTTP clients"
               + " must use TLS. It is reloaded when it changes.");
 
-  public static final ConfigKey<Path> TLS_KEY =
+  public static final ConfigKey<@Nullable Path> TLS_KEY =
       define(
           "tls.key",
           ConfigKey::parsePath,
           config -> null,
           "Unencrypted PKCS #8 key of tls.certificate in PEM format, with mode 640 or stricter.");
 
-  public static final ConfigKey<Path> TLS_TRUST =
+  public static final ConfigKey<@Nullable Path> TLS_TRUST =
       define(
           "tls.trust",
           ConfigKey::parsePath,
@@ -167,7 +168,7 @@ public final class BrokerConfig {
           "PEM certificates of the authorities that sign tls.certificate. The console verifies the"
               + " brokers with them. Default: the JVM's trust store.");
 
-  public static final ConfigKey<Path> TLS_CLIENT_TRUST =
+  public static final ConfigKey<@Nullable Path> TLS_CLIENT_TRUST =
       define(
           "tls.client.trust",
           ConfigKey::parsePath,
@@ -406,7 +407,7 @@ public final class BrokerConfig {
   private final long maxHeapBytes;
   private final Map<String, ConfigKey<?>> keys = new LinkedHashMap<>();
   private final Map<String, String> configured = new HashMap<>();
-  private final Map<String, Object> values = new LinkedHashMap<>();
+  private final Map<String, @Nullable Object> values = new LinkedHashMap<>();
 
   private BrokerConfig(Properties properties, long maxHeapBytes, List<ConfigKey<?>> moduleKeys) {
     this.maxHeapBytes = maxHeapBytes;
@@ -492,8 +493,10 @@ public final class BrokerConfig {
   }
 
   /** Returns the configured or default value. An unset optional file is null. */
-  @SuppressWarnings("unchecked") // The value came from this key's parser or default.
-  public <T> T get(ConfigKey<T> key) {
+  // The value came from this key's parser or default. It is null only if the key's type says so,
+  // which NullAway cannot follow through a type variable.
+  @SuppressWarnings({"unchecked", "NullAway"})
+  public <T extends @Nullable Object> T get(ConfigKey<T> key) {
     return (T) values.get(key.name());
   }
 
@@ -511,7 +514,7 @@ public final class BrokerConfig {
   }
 
   /** Returns the files for TLS between brokers, or null if TLS is disabled. */
-  public TlsFiles peerTls() {
+  public @Nullable TlsFiles peerTls() {
     return get(PEER_TLS_KEY) == null
         ? null
         : new TlsFiles(get(PEER_TLS_CERTIFICATE), get(PEER_TLS_KEY), get(PEER_TLS_TRUST));
@@ -548,23 +551,29 @@ public final class BrokerConfig {
     return maxHeapBytes;
   }
 
-  private static <T> ConfigKey<T> define(
-      String name, Function<String, T> parser, Function<BrokerConfig, T> defaultValue, String doc) {
+  private static <T extends @Nullable Object> ConfigKey<T> define(
+      String name,
+      Function<String, T> parser,
+      @Nullable Function<BrokerConfig, T> defaultValue,
+      String doc) {
     return define(new ConfigKey<>(name, parser, defaultValue, doc));
   }
 
-  private static <T> ConfigKey<T> define(ConfigKey<T> key) {
+  private static <T extends @Nullable Object> ConfigKey<T> define(ConfigKey<T> key) {
     CORE_KEYS.add(key);
     return key;
   }
 
-  private <T> T resolve(ConfigKey<T> key) {
+  private <T extends @Nullable Object> T resolve(ConfigKey<T> key) {
     String text = configured.get(key.name());
-    if (text == null && key.required()) {
-      throw missing(key);
-    }
     try {
-      return text == null ? key.defaultValue().apply(this) : key.parser().apply(text);
+      if (text != null) {
+        return key.parser().apply(text);
+      }
+      if (key.defaultValue() == null) {
+        throw missing(key);
+      }
+      return key.defaultValue().apply(this);
     } catch (IllegalArgumentException e) {
       throw invalid(key, e.getMessage());
     }
@@ -600,8 +609,8 @@ public final class BrokerConfig {
         throw invalid(key, "TLS needs tls.certificate and tls.key");
       }
     }
-    List<ConfigKey<Path>> tls = List.of(PEER_TLS_CERTIFICATE, PEER_TLS_KEY, PEER_TLS_TRUST);
-    List<ConfigKey<Path>> set = tls.stream().filter(key -> get(key) != null).toList();
+    var tls = List.of(PEER_TLS_CERTIFICATE, PEER_TLS_KEY, PEER_TLS_TRUST);
+    var set = tls.stream().filter(key -> get(key) != null).toList();
     if (!set.isEmpty() && !set.equals(tls)) {
       throw invalid(set.get(0), "TLS needs peer.tls.certificate, peer.tls.key and peer.tls.trust");
     }
@@ -613,7 +622,7 @@ public final class BrokerConfig {
   }
 
   /** Returns the error for a value that does not fit the other settings. */
-  public ConfigException invalid(ConfigKey<?> key, String reason) {
+  public ConfigException invalid(ConfigKey<?> key, @Nullable String reason) {
     String value = configured.getOrDefault(key.name(), Objects.toString(get(key)));
     return new ConfigException("Invalid " + key.name() + " = " + value + ": " + reason);
   }

@@ -7,6 +7,7 @@ import java.util.Locale;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The definition of one broker setting. The core's keys are constants of {@link BrokerConfig}.
@@ -15,10 +16,13 @@ import java.util.function.Function;
  * @param parser converts and validates a value; throws {@link IllegalArgumentException}
  * @param defaultValue computes the default from earlier keys; null if the key is required
  * @param doc the description for the configuration reference
- * @param <T> the value type
+ * @param <T> the value type, which is nullable if the default is null
  */
-public record ConfigKey<T>(
-    String name, Function<String, T> parser, Function<BrokerConfig, T> defaultValue, String doc) {
+public record ConfigKey<T extends @Nullable Object>(
+    String name,
+    Function<String, T> parser,
+    @Nullable Function<BrokerConfig, T> defaultValue,
+    String doc) {
 
   private static final List<String> SIZE_UNITS = List.of("kib", "mib", "gib");
 

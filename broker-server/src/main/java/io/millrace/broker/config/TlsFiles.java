@@ -1,6 +1,7 @@
 package io.millrace.broker.config;
 
 import java.nio.file.Path;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The PEM files of one side of a TLS connection.
@@ -9,4 +10,4 @@ import java.nio.file.Path;
  * @param key its unencrypted PKCS #8 private key
  * @param trust the CAs that sign the other side's certificate, or null not to ask for one
  */
-public record TlsFiles(Path certificate, Path key, Path trust) {}
+public record TlsFiles(Path certificate, Path key, @Nullable Path trust) {}

@@ -1,5 +1,7 @@
 package io.millrace.broker.credentials;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.io.PrivateFiles;
@@ -45,7 +47,7 @@ public final class ClusterSecretFile {
       read(file);
       return false;
     }
-    Path directory = file.toAbsolutePath().getParent();
+    Path directory = requireNonNull(file.toAbsolutePath().getParent());
     Files.createDirectories(directory);
     // Write to a temporary file, so that no broker reads a partial secret.
     Path temporary = file.resolveSibling(file.getFileName() + "." + UUID.randomUUID() + ".new");
@@ -97,7 +99,7 @@ public final class ClusterSecretFile {
   static String describe(IOException failure) {
     return failure instanceof FileSystemException named && named.getReason() == null
         ? named.getFile() + " cannot be read: " + failure.getClass().getSimpleName()
-        : failure.getMessage();
+        : String.valueOf(failure.getMessage());
   }
 
   /**

@@ -4,8 +4,10 @@ import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.config.TlsFiles;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.util.Collection;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Loads the {@link PeerCredentials}. Throws {@link ConfigException} if they are missing or invalid.
@@ -15,10 +17,8 @@ public final class PeerSecurity {
   private PeerSecurity() {}
 
   public static PeerCredentials load(BrokerConfig config) {
-    ClusterSecret secret =
-        config.get(BrokerConfig.CLUSTER_SECRET_FILE) == null
-            ? null
-            : ClusterSecretFile.read(config.get(BrokerConfig.CLUSTER_SECRET_FILE));
+    Path secretFile = config.get(BrokerConfig.CLUSTER_SECRET_FILE);
+    ClusterSecret secret = secretFile == null ? null : ClusterSecretFile.read(secretFile);
     PeerCredentials credentials =
         new PeerCredentials(secret, tls(config.peerTls(), config.get(BrokerConfig.BROKER_ID)));
     requireSecret(
@@ -28,7 +28,7 @@ public final class PeerSecurity {
     return credentials;
   }
 
-  private static PeerTls tls(TlsFiles files, int brokerId) {
+  private static @Nullable PeerTls tls(@Nullable TlsFiles files, int brokerId) {
     if (files == null) {
       return null;
     }

@@ -1,5 +1,7 @@
 package io.millrace.broker.credentials;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.config.TlsFiles;
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.handler.ssl.ClientAuth;
@@ -21,6 +23,7 @@ import javax.naming.ldap.LdapName;
 import javax.net.ssl.SNIHostName;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLPeerUnverifiedException;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Mutual TLS between brokers. A certificate identifies its broker as {@code broker-<id>}, in a DNS
@@ -58,7 +61,7 @@ public final class PeerTls {
     if (error != null) {
       throw new IOException(files.certificate() + ": " + error);
     }
-    List<X509Certificate> trusted = Pem.certificates(files.trust());
+    List<X509Certificate> trusted = Pem.certificates(requireNonNull(files.trust()));
     PrivateKey key = Pem.privateKey(files, own.get(0));
     return new PeerTls(
         SslContextBuilder.forClient()
@@ -100,7 +103,7 @@ public final class PeerTls {
   }
 
   /** Returns an error message if the names do not identify the broker, or null. */
-  public static String checkName(Set<String> names, int brokerId) {
+  public static @Nullable String checkName(Set<String> names, int brokerId) {
     String expected = "broker-" + brokerId;
     return names.contains(expected)
         ? null

@@ -16,6 +16,7 @@ import java.time.Instant;
 import java.util.List;
 import javax.naming.InvalidNameException;
 import javax.net.ssl.SSLPeerUnverifiedException;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -56,7 +57,7 @@ public final class ServerTls {
    *
    * @throws ConfigException if a file is invalid
    */
-  public static ServerTls load(BrokerConfig config) {
+  public static @Nullable ServerTls load(BrokerConfig config) {
     var files =
         new TlsFiles(
             config.get(BrokerConfig.TLS_CERTIFICATE),
@@ -117,7 +118,7 @@ public final class ServerTls {
   }
 
   /** Returns the single common name of the client's verified certificate, or null. */
-  public static String principalOf(Channel channel) {
+  public static @Nullable String principalOf(Channel channel) {
     SslHandler tls = channel.pipeline().get(SslHandler.class);
     if (tls == null) {
       return null;

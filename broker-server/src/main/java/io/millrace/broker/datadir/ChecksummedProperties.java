@@ -9,6 +9,7 @@ import java.nio.file.Path;
 import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A small text file of key-value pairs that is replaced atomically.
@@ -34,7 +35,7 @@ public final class ChecksummedProperties {
    * @param values empty if the file is unusable
    * @param corruption why the file is unusable, or null
    */
-  public record Content(Map<String, String> values, String corruption) {}
+  public record Content(Map<String, String> values, @Nullable String corruption) {}
 
   private final Disk disk;
   private final Path path;

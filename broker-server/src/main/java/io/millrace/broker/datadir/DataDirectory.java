@@ -1,5 +1,7 @@
 package io.millrace.broker.datadir;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
@@ -16,6 +18,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An open, exclusively locked data directory with a verified broker identity.
@@ -105,7 +108,7 @@ public final class DataDirectory implements AutoCloseable {
   }
 
   /** Returns the cluster id of a directory, or null if it has no readable identity. */
-  public static String clusterOf(Disk disk, Path dataDir) throws IOException {
+  public static @Nullable String clusterOf(Disk disk, Path dataDir) throws IOException {
     return idFile(disk, dataDir).load().values().get("cluster");
   }
 
@@ -253,7 +256,7 @@ public final class DataDirectory implements AutoCloseable {
       UUID incarnation = UUID.fromString(values.getOrDefault("incarnation", ""));
       String voters = values.getOrDefault("voters", "missing");
       return new Id(
-          new LocalBroker(values.get("cluster"), brokerId, incarnation),
+          new LocalBroker(requireNonNull(values.get("cluster")), brokerId, incarnation),
           voters.isEmpty()
               ? List.of()
               : Stream.of(voters.split(",")).map(Integer::valueOf).toList());
@@ -262,7 +265,8 @@ public final class DataDirectory implements AutoCloseable {
     }
   }
 
-  private static void requireOwner(Path dataDir, String kind, String stored, String configured) {
+  private static void requireOwner(
+      Path dataDir, String kind, @Nullable String stored, String configured) {
     if (!configured.isEmpty() && !configured.equals(stored)) {
       throw rejected(
           "Data directory %1$s belongs to %2$s %3$s, not %4$s. Correct %2$s.id or data.dir",
@@ -305,7 +309,7 @@ public final class DataDirectory implements AutoCloseable {
     return new MirroredProperties(disk, dataDir.resolve(DataLayout.BROKER_ID));
   }
 
-  private static DataDirectoryException rejected(String format, Object... arguments) {
+  private static DataDirectoryException rejected(String format, @Nullable Object... arguments) {
     return new DataDirectoryException(String.format(format, arguments));
   }
 }

@@ -1,9 +1,12 @@
 package io.millrace.broker.group;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
 import java.util.List;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The pending reset or deletion of a consumer group, and its hold. The hold blocks joins while the
@@ -20,14 +23,14 @@ final class AdminOperation {
   record Request(RequestHandle handle, boolean removal, Set<String> removed) {}
 
   /** Null if no request is pending. */
-  private Request request;
+  private @Nullable Request request;
 
   private long heldUntilMillis = Long.MIN_VALUE;
 
   /** The fence epoch that identifies the hold, or 0 until the request is applied. */
   private long heldFenceEpoch;
 
-  Request request() {
+  @Nullable Request request() {
     return request;
   }
 
@@ -63,7 +66,8 @@ final class AdminOperation {
    *
    * @param proposed the request that the proposal was for, or null
    */
-  void onProposalResult(Request proposed, long minEpoch, ProposalResult end, List<Effect> effects) {
+  void onProposalResult(
+      @Nullable Request proposed, long minEpoch, ProposalResult end, List<Effect> effects) {
     if (proposed == null || proposed != request || end.stale()) {
       return;
     }
@@ -78,7 +82,7 @@ final class AdminOperation {
                   ? GroupResponses.deleted(fence, proposed.removed)
                   : GroupResponses.reset(fence, proposed.removed)));
     } else {
-      ErrorInfo error = end.error();
+      ErrorInfo error = requireNonNull(end.error());
       effects.add(
           new Effect.Respond(
               proposed.handle,

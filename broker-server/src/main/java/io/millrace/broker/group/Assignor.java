@@ -1,9 +1,12 @@
 package io.millrace.broker.group;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
@@ -13,6 +16,7 @@ import java.util.NavigableSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 
 /** Deterministic strategies for assigning partitions to members. */
 enum Assignor {
@@ -24,7 +28,7 @@ enum Assignor {
   UNIFORM;
 
   /** Returns the assignor with this name, or null. The empty name selects the default. */
-  static Assignor named(String name) {
+  static @Nullable Assignor named(String name) {
     return switch (name) {
       case "", "sticky" -> STICKY;
       case "range" -> RANGE;
@@ -91,18 +95,31 @@ enum Assignor {
       }
     }
 
+    private NavigableSet<GroupPartition> partitionsOf(String member) {
+      return requireNonNull(assignment.get(member));
+    }
+
+    private int load(String member) {
+      return partitionsOf(member).size();
+    }
+
+    /** Only partitions with at least one subscriber are assigned. */
+    private List<String> subscribersOf(GroupPartition partition) {
+      return requireNonNull(subscribers.get(partition.topicId()));
+    }
+
     private void assign(GroupPartition partition, String member) {
       String before = owners.put(partition, member);
       if (before != null) {
-        assignment.get(before).remove(partition);
+        partitionsOf(before).remove(partition);
       }
-      assignment.get(member).add(partition);
+      partitionsOf(member).add(partition);
     }
 
     void keep(Map<GroupPartition, String> current) {
       for (GroupPartition partition : partitions) {
         String owner = current.get(partition);
-        if (owner != null && subscribers.get(partition.topicId()).contains(owner)) {
+        if (owner != null && subscribersOf(partition).contains(owner)) {
           assign(partition, owner);
         }
       }
@@ -117,13 +134,7 @@ enum Assignor {
     }
 
     private String leastLoadedSubscriber(GroupPartition partition) {
-      String best = null;
-      for (String member : subscribers.get(partition.topicId())) {
-        if (best == null || assignment.get(member).size() < assignment.get(best).size()) {
-          best = member;
-        }
-      }
-      return best;
+      return Collections.min(subscribersOf(partition), Comparator.comparingInt(this::load));
     }
 
     /**
@@ -135,19 +146,16 @@ enum Assignor {
       boolean moved = true;
       while (moved) {
         List<String> byLoadDescending = new ArrayList<>(assignment.keySet());
-        byLoadDescending.sort(
-            Comparator.comparingInt((String m) -> assignment.get(m).size())
-                .reversed()
-                .thenComparing(m -> m));
+        byLoadDescending.sort(Comparator.comparingInt(this::load).reversed().thenComparing(m -> m));
         moved = byLoadDescending.stream().anyMatch(this::moveOnePartition);
       }
     }
 
     /** Moves the donor's last partition whose move improves the balance, if there is one. */
     private boolean moveOnePartition(String donor) {
-      for (GroupPartition partition : assignment.get(donor).descendingSet()) {
+      for (GroupPartition partition : partitionsOf(donor).descendingSet()) {
         String recipient = leastLoadedSubscriber(partition);
-        if (assignment.get(donor).size() - assignment.get(recipient).size() >= 2) {
+        if (load(donor) - load(recipient) >= 2) {
           assign(partition, recipient);
           return true;
         }

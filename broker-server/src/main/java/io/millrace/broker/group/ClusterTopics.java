@@ -5,6 +5,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A snapshot of the cluster's topics and their partition counts.
@@ -26,7 +27,7 @@ public record ClusterTopics(Map<UUID, Topic> byId) {
   }
 
   /** Returns the topic, or null. */
-  Topic get(UUID id) {
+  @Nullable Topic get(UUID id) {
     return byId.get(id);
   }
 

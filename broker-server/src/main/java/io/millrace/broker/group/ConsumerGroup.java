@@ -1,5 +1,7 @@
 package io.millrace.broker.group;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
@@ -12,6 +14,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.millrace.protocol.message.HeartbeatKind;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -21,6 +24,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The coordinator's state for one consumer group: the committed entry, the member sessions, and
@@ -43,7 +47,10 @@ final class ConsumerGroup {
    * @param next the proposed state, or null for a deletion
    */
   private record InFlight(
-      long minEpoch, Set<String> removed, ConsumerGroupEntry next, AdminOperation.Request request) {
+      long minEpoch,
+      Set<String> removed,
+      @Nullable ConsumerGroupEntry next,
+      AdminOperation.@Nullable Request request) {
 
     boolean keepsAssigned(GroupPartition partition, String member) {
       MemberEntry proposed = next == null ? null : next.members().get(member);
@@ -56,7 +63,7 @@ final class ConsumerGroup {
   private final Quota.Charge memory;
 
   /** The committed state, or null if the group is not in the metadata log. */
-  private ConsumerGroupEntry entry;
+  private @Nullable ConsumerGroupEntry entry;
 
   private ClusterTopics topics = ClusterTopics.NONE;
   private final Map<String, MemberSession> sessions = new TreeMap<>();
@@ -64,7 +71,7 @@ final class ConsumerGroup {
   private final AdminOperation adminOperation = new AdminOperation();
   private final Map<String, List<RequestHandle>> leaving = new TreeMap<>();
   private final Set<String> expired = new TreeSet<>();
-  private InFlight inFlight;
+  private @Nullable InFlight inFlight;
   private boolean dirty;
   private long notBeforeMillis = Long.MIN_VALUE;
 
@@ -78,7 +85,10 @@ final class ConsumerGroup {
 
   /** Adopts the committed state and responds to the requests that waited for it. */
   void sync(
-      ConsumerGroupEntry now, ClusterTopics clusterTopics, long nowMillis, List<Effect> effects) {
+      @Nullable ConsumerGroupEntry now,
+      ClusterTopics clusterTopics,
+      long nowMillis,
+      List<Effect> effects) {
     if (!Objects.equals(topics, clusterTopics)) {
       topics = clusterTopics;
       dirty = true;
@@ -87,10 +97,8 @@ final class ConsumerGroup {
     if (!same) {
       entry = now;
       removeFormerMembers(effects);
-      if (entry != null) {
-        for (MemberEntry member : entry.members().values()) {
-          sessions.computeIfAbsent(member.id(), id -> newSession(member, nowMillis));
-        }
+      for (MemberEntry member : members()) {
+        sessions.computeIfAbsent(member.id(), id -> newSession(member, nowMillis));
       }
       leaving.entrySet().removeIf(left -> completeLeave(left.getKey(), left.getValue(), effects));
       expired.removeIf(member -> memberOrNull(member) == null);
@@ -103,10 +111,10 @@ final class ConsumerGroup {
   private void removeFormerMembers(List<Effect> effects) {
     for (String member : List.copyOf(sessions.keySet())) {
       if (memberOrNull(member) == null) {
-        MemberSession session = sessions.remove(member);
+        MemberSession session = requireNonNull(sessions.remove(member));
         if (session.isParked()) {
           Message error = nonMemberError(member, session.last());
-          effects.add(new Effect.Respond(session.takeParked().handle(), error));
+          effects.add(new Effect.Respond(session.takeParked(), error));
         }
       }
     }
@@ -119,15 +127,15 @@ final class ConsumerGroup {
     }
     MemberSession session = MemberSession.joined(nowMillis);
     session.onHeartbeat(join.heartbeat(), member, nowMillis);
-    session.park(join.handle(), nowMillis + join.heartbeat().waitMillis());
+    session.park(join.heartbeat(), join.handle(), nowMillis);
     return session;
   }
 
   /** Returns the possible owners of each partition. */
   private Map<GroupPartition, Set<String>> holders(long nowMillis) {
     Map<GroupPartition, Set<String>> holders = new HashMap<>();
-    for (MemberEntry member : entry.members().values()) {
-      MemberSession session = sessions.get(member.id());
+    for (MemberEntry member : members()) {
+      MemberSession session = session(member.id());
       session.trackRevocations(member, nowMillis);
       for (GroupPartition partition : session.mayHold().keySet()) {
         holders.computeIfAbsent(partition, p -> new HashSet<>()).add(member.id());
@@ -140,11 +148,11 @@ final class ConsumerGroup {
     return new Effect.Respond(handle, GroupResponses.error(code, "Group " + name + ": " + text));
   }
 
-  private MemberEntry memberOrNull(String member) {
+  private @Nullable MemberEntry memberOrNull(String member) {
     return entry == null ? null : entry.members().get(member);
   }
 
-  private Message nonMemberError(String member, Heartbeat heartbeat) {
+  private Message nonMemberError(String member, @Nullable Heartbeat heartbeat) {
     String instance = heartbeat == null ? "" : heartbeat.instance();
     MemberEntry sameInstance = entry == null ? null : entry.byInstance(instance);
     return sameInstance != null && !sameInstance.id().equals(member)
@@ -179,14 +187,16 @@ final class ConsumerGroup {
   void onHeartbeat(
       Heartbeat heartbeat, RequestHandle handle, long nowMillis, List<Effect> effects) {
     String member = heartbeat.member();
+    Heartbeat waitingJoin = joining.heartbeatOf(member);
+    MemberEntry committed = memberOrNull(member);
     try {
       if (heartbeat.kind() == HeartbeatKind.HEARTBEAT_LEAVE) {
         leave(member, handle, effects);
-      } else if (joining.contains(member)) {
-        chargeMember(heartbeat, footprint(joining.heartbeatOf(member)));
+      } else if (waitingJoin != null) {
+        chargeMember(heartbeat, footprint(waitingJoin));
         joining.replace(heartbeat, handle, effects);
-      } else if (memberOrNull(member) != null && !isLeaving(member)) {
-        onMemberHeartbeat(heartbeat, handle, nowMillis, effects);
+      } else if (committed != null && !isLeaving(member)) {
+        onMemberHeartbeat(committed, heartbeat, handle, nowMillis, effects);
       } else if (heartbeat.kind() == HeartbeatKind.HEARTBEAT_JOIN) {
         join(heartbeat, handle, nowMillis, effects);
       } else {
@@ -255,7 +265,7 @@ final class ConsumerGroup {
 
   private void join(
       Heartbeat heartbeat, RequestHandle handle, long nowMillis, List<Effect> effects) {
-    int members = joining.size() + (entry == null ? 0 : entry.members().size());
+    int members = joining.size() + members().size();
     if (adminOperation.isHeld(nowMillis)) {
       effects.add(
           new Effect.Respond(
@@ -274,9 +284,12 @@ final class ConsumerGroup {
   }
 
   private void onMemberHeartbeat(
-      Heartbeat heartbeat, RequestHandle handle, long nowMillis, List<Effect> effects) {
-    MemberEntry member = entry.members().get(heartbeat.member());
-    MemberSession session = sessions.get(member.id());
+      MemberEntry member,
+      Heartbeat heartbeat,
+      RequestHandle handle,
+      long nowMillis,
+      List<Effect> effects) {
+    MemberSession session = session(member.id());
     MemberEntry reported = heartbeat.toMember(member.target(), member.releasing());
     if (!reported.equals(member)) {
       chargeMember(
@@ -285,11 +298,9 @@ final class ConsumerGroup {
     expired.remove(member.id());
     session.onHeartbeat(heartbeat, member, nowMillis);
     session.trackRevocations(member, nowMillis);
-    MemberSession.Parked older = session.takeParked();
-    session.park(handle, nowMillis + heartbeat.waitMillis());
+    RequestHandle older = session.park(heartbeat, handle, nowMillis);
     if (older != null) {
-      sendAssignment(
-          member, session, older.handle(), assignment(member, holders(nowMillis)), effects);
+      sendAssignment(member, session, older, assignment(member, holders(nowMillis)), effects);
     }
     dirty |= !reported.equals(member) || !heartbeat.rejected().isEmpty();
   }
@@ -342,12 +353,10 @@ final class ConsumerGroup {
 
   /** Expires sessions, completes long polls and retries proposals. */
   void tick(long nowMillis, List<Effect> effects) {
-    if (entry != null) {
-      for (MemberEntry member : entry.members().values()) {
-        long expiry = sessions.get(member.id()).expiryMillis(member);
-        if (nowMillis >= expiry && !isLeaving(member.id()) && expired.add(member.id())) {
-          dirty = true;
-        }
+    for (MemberEntry member : members()) {
+      long expiry = session(member.id()).expiryMillis(member);
+      if (nowMillis >= expiry && !isLeaving(member.id()) && expired.add(member.id())) {
+        dirty = true;
       }
     }
     advance(nowMillis, effects);
@@ -358,7 +367,7 @@ final class ConsumerGroup {
     long due = dirty && inFlight == null ? notBeforeMillis : GroupCoordinator.NEVER;
     if (entry != null) {
       for (MemberEntry member : entry.members().values()) {
-        MemberSession session = sessions.get(member.id());
+        MemberSession session = session(member.id());
         due = Math.min(due, session.dueMillis(member));
         if (!isLeaving(member.id()) && !expired.contains(member.id())) {
           due = Math.min(due, session.expiryMillis(member));
@@ -378,11 +387,11 @@ final class ConsumerGroup {
       }
       Map<GroupPartition, Set<String>> holders = holders(nowMillis);
       for (MemberEntry member : entry.members().values()) {
-        MemberSession session = sessions.get(member.id());
+        MemberSession session = session(member.id());
         if (session.isParked()) {
           Assignment assignment = assignment(member, holders);
           if (session.isDue(assignment, nowMillis)) {
-            sendAssignment(member, session, session.takeParked().handle(), assignment, effects);
+            sendAssignment(member, session, session.takeParked(), assignment, effects);
           }
         }
       }
@@ -400,11 +409,11 @@ final class ConsumerGroup {
       List<Effect> effects) {
     Message response =
         GroupHeartbeatResponse.newBuilder()
-            .setEpoch(entry.epoch())
+            .setEpoch(existingEntry().epoch())
             .setRevision(session.onAssignmentSent(assignment, revisions))
             .addAllAssigned(assignment.assigned())
             .addAllPending(assignment.pending())
-            .setHeartbeatMillis(session.last().heartbeatMillis())
+            .setHeartbeatMillis(requireNonNull(session.last()).heartbeatMillis())
             .setSessionTimeoutMillis(member.sessionMillis())
             .build();
     effects.add(new Effect.Respond(handle, response));
@@ -420,13 +429,13 @@ final class ConsumerGroup {
    * released it, even if the committed entry still lists it as releasing.
    */
   private Assignment assignment(MemberEntry member, Map<GroupPartition, Set<String>> holders) {
-    Map<GroupPartition, Long> held = sessions.get(member.id()).held();
+    Map<GroupPartition, Long> held = session(member.id()).held();
     return Assignment.of(
-        entry,
+        existingEntry(),
         member,
         topics,
         partition -> {
-          if (member.target().get(partition).equals(held.get(partition))) {
+          if (Objects.equals(member.target().get(partition), held.get(partition))) {
             return true;
           }
           Set<String> owners = holders.getOrDefault(partition, Set.of());
@@ -448,7 +457,7 @@ final class ConsumerGroup {
       proposeRemoval(request, removed, effects);
       return;
     }
-    Rebalance rebalance = Rebalance.of(name, entry, removed, sessions::get, joining.all(), topics);
+    Rebalance rebalance = Rebalance.of(name, entry, removed, this::session, joining.all(), topics);
     if (request == null && (!rebalance.changes(entry) || isWithoutMembers(rebalance))) {
       chargeCommitted();
       return;
@@ -489,7 +498,7 @@ final class ConsumerGroup {
       return;
     }
     List<MemberEntry> staying =
-        entry.members().values().stream().filter(member -> !isLeaving(member.id())).toList();
+        members().stream().filter(member -> !isLeaving(member.id())).toList();
     List<MemberEntry> changed = staying.stream().filter(this::changedSubscription).toList();
     for (MemberEntry member : changed.isEmpty() ? staying : changed) {
       leaving.put(member.id(), new ArrayList<>());
@@ -497,7 +506,7 @@ final class ConsumerGroup {
   }
 
   private boolean changedSubscription(MemberEntry member) {
-    Heartbeat last = sessions.get(member.id()).last();
+    Heartbeat last = session(member.id()).last();
     return last != null && !last.subscription().equals(member.subscription());
   }
 
@@ -533,7 +542,7 @@ final class ConsumerGroup {
     List<RequestHandle> handles = new ArrayList<>();
     for (MemberSession session : sessions.values()) {
       if (session.isParked()) {
-        handles.add(session.takeParked().handle());
+        handles.add(session.takeParked());
       }
     }
     leaving.values().forEach(handles::addAll);
@@ -549,16 +558,27 @@ final class ConsumerGroup {
   }
 
   /** Returns the committed state, or null. */
-  ConsumerGroupEntry entry() {
+  @Nullable ConsumerGroupEntry entry() {
     return entry;
+  }
+
+  /** Returns the committed state of a group that is known to be in the metadata log. */
+  ConsumerGroupEntry existingEntry() {
+    return requireNonNull(entry);
+  }
+
+  /** Returns the committed members. A group that is not in the metadata log has none. */
+  Collection<MemberEntry> members() {
+    return entry == null ? List.of() : entry.members().values();
   }
 
   ClusterTopics topics() {
     return topics;
   }
 
+  /** Returns the session of a committed member. {@link #sync} gives each of them one. */
   MemberSession session(String member) {
-    return sessions.get(member);
+    return requireNonNull(sessions.get(member));
   }
 
   Assignment assignmentOf(MemberEntry member, long nowMillis) {

@@ -239,7 +239,8 @@ public final class GroupCoordinator {
     }
     for (ConsumerGroup group : List.copyOf(sessions.values())) {
       if (group.isRemovable(nowMillis)) {
-        sessions.remove(group.name()).releaseMemory();
+        sessions.remove(group.name());
+        group.releaseMemory();
       }
     }
     dueMillis = NEVER;

@@ -15,10 +15,10 @@ final class GroupDescriber {
   private GroupDescriber() {}
 
   static GroupPhase phase(ConsumerGroup group, long nowMillis) {
-    if (group.entry().members().isEmpty()) {
+    if (group.members().isEmpty()) {
       return GroupPhase.PHASE_EMPTY;
     }
-    for (MemberEntry member : group.entry().members().values()) {
+    for (MemberEntry member : group.members()) {
       if (!group.assignmentOf(member, nowMillis).pending().isEmpty()) {
         return GroupPhase.PHASE_REBALANCING;
       }
@@ -27,7 +27,7 @@ final class GroupDescriber {
   }
 
   static GroupDescribeResponse describe(ConsumerGroup group, long nowMillis) {
-    ConsumerGroupEntry entry = group.entry();
+    ConsumerGroupEntry entry = group.existingEntry();
     GroupDescribeResponse.Builder response =
         GroupDescribeResponse.newBuilder()
             .setGroup(group.name())

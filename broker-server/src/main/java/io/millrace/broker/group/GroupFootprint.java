@@ -3,6 +3,7 @@ package io.millrace.broker.group;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.Subscription;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Estimates the heap that a consumer group takes on the coordinator, which has the sessions as well
@@ -30,7 +31,7 @@ final class GroupFootprint {
   private GroupFootprint() {}
 
   /** Returns the size of a group, which is null if it is not in the metadata log. */
-  static long of(ConsumerGroupEntry entry) {
+  static long of(@Nullable ConsumerGroupEntry entry) {
     if (entry == null) {
       return GROUP_BYTES;
     }

@@ -27,6 +27,7 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -65,11 +66,11 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   private boolean closed;
 
   // Confined to the coordinator thread.
-  private Scheduler.Scheduled nextTick;
+  private Scheduler.@Nullable Scheduled nextTick;
   private long tickMillis = GroupCoordinator.NEVER;
   private long leadingTerm;
-  private MetadataState seen;
-  private GroupCoordinator.View view;
+  private @Nullable MetadataState seen;
+  private GroupCoordinator.View view = GroupCoordinator.View.EMPTY;
 
   public GroupRuntime(BrokerExecutors executors, MetadataGroup group, Quota memory) {
     this(executors.brokerId(), group, memory, new ThreadScheduler(executors, "groups"));
@@ -153,7 +154,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   }
 
   /** Passes all groups to the callback, or null if this broker is not the coordinator. */
-  public void list(Consumer<List<GroupListing>> callback) {
+  public void list(Consumer<@Nullable List<GroupListing>> callback) {
     boolean accepted =
         execute(
             () -> {
@@ -198,7 +199,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     }
   }
 
-  private ErrorInfo coordinatorError() {
+  private @Nullable ErrorInfo coordinatorError() {
     if (leadingTerm == 0) {
       int leader = group.leader();
       if (leader == 0 || leader == self || group.state().broker(leader) == null) {
@@ -268,7 +269,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
       ClusterTopics now = ClusterTopics.of(topics);
       view =
           new GroupCoordinator.View(
-              state.groups(), view != null && view.topics().equals(now) ? view.topics() : now);
+              state.groups(), view.topics().equals(now) ? view.topics() : now);
       seen = state;
     }
     return view;

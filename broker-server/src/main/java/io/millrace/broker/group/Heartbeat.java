@@ -1,5 +1,7 @@
 package io.millrace.broker.group;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.Subscription;
@@ -120,7 +122,7 @@ public record Heartbeat(
     NavigableMap<GroupPartition, Long> held = new TreeMap<>();
     for (HeldPartition each : request.getHeldList()) {
       held.put(
-          new GroupPartition(Uuids.orNull(each.getTopicId()), each.getPartition()),
+          new GroupPartition(Uuids.of(each.getTopicId()), each.getPartition()),
           each.getClaimEpoch());
     }
     Map<GroupPartition, Long> rejected = new TreeMap<>();
@@ -137,7 +139,7 @@ public record Heartbeat(
         request.getKind(),
         new Subscription(
             request.getTopicsList(), request.getPatternsList(), request.getExcludedList()),
-        Assignor.named(request.getAssignor()).wireName(),
+        requireNonNull(Assignor.named(request.getAssignor())).wireName(),
         session,
         Math.min(request.getMaxWaitMillis(), session / HEARTBEATS_PER_SESSION),
         request.getReleaseTimeoutMillis(),

@@ -1,5 +1,7 @@
 package io.millrace.broker.group;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.common.Uuids;
@@ -8,6 +10,7 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The coordinator's soft state for one member.
@@ -19,9 +22,9 @@ import java.util.function.LongSupplier;
 final class MemberSession {
 
   /** A heartbeat in a long poll. */
-  record Parked(RequestHandle handle, long revision, long untilMillis) {}
+  private record Parked(RequestHandle handle, long revision, long untilMillis) {}
 
-  private Heartbeat last;
+  private @Nullable Heartbeat last;
   private long lastHeartbeatMillis;
   private Map<GroupPartition, Long> held = new TreeMap<>();
   private final Map<GroupPartition, Long> offered = new TreeMap<>();
@@ -30,8 +33,8 @@ final class MemberSession {
   /** The revision of the last response, or 0. */
   private long revision;
 
-  private Assignment lastSent;
-  private Parked parked;
+  private @Nullable Assignment lastSent;
+  private @Nullable Parked parked;
 
   /** Creates the session of a member that joined through this coordinator. */
   static MemberSession joined(long nowMillis) {
@@ -65,13 +68,16 @@ final class MemberSession {
     }
   }
 
-  void park(RequestHandle handle, long untilMillis) {
-    parked = new Parked(handle, last.revision(), untilMillis);
+  /** Starts a heartbeat's long poll. Returns the request that was parked before it, or null. */
+  @Nullable RequestHandle park(Heartbeat heartbeat, RequestHandle handle, long nowMillis) {
+    Parked older = parked;
+    parked = new Parked(handle, heartbeat.revision(), nowMillis + heartbeat.waitMillis());
+    return older == null ? null : older.handle;
   }
 
-  /** Removes and returns the parked heartbeat, or returns null. */
-  Parked takeParked() {
-    Parked taken = parked;
+  /** Ends the long poll and returns its request. Call it only if {@link #isParked}. */
+  RequestHandle takeParked() {
+    RequestHandle taken = requireNonNull(parked).handle;
     parked = null;
     return taken;
   }
@@ -112,7 +118,7 @@ final class MemberSession {
     }
     for (AssignedPartition assigned : assignment.assigned()) {
       offered.put(
-          new GroupPartition(Uuids.orNull(assigned.getTopicId()), assigned.getPartition()),
+          new GroupPartition(Uuids.of(assigned.getTopicId()), assigned.getPartition()),
           assigned.getClaimEpoch());
     }
     return revision;
@@ -144,7 +150,7 @@ final class MemberSession {
   }
 
   /** Returns the last heartbeat, or null if this coordinator has received none. */
-  Heartbeat last() {
+  @Nullable Heartbeat last() {
     return last;
   }
 

@@ -9,6 +9,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** The joins that wait for a consumer group's next log entry, in arrival order. Not thread-safe. */
 final class PendingJoins {
@@ -30,13 +31,10 @@ final class PendingJoins {
     return waiting.size();
   }
 
-  boolean contains(String member) {
-    return waiting.containsKey(member);
-  }
-
   /** Returns the heartbeat of a waiting member, or null. */
-  Heartbeat heartbeatOf(String member) {
-    return contains(member) ? waiting.get(member).heartbeat : null;
+  @Nullable Heartbeat heartbeatOf(String member) {
+    Waiting join = waiting.get(member);
+    return join == null ? null : join.heartbeat;
   }
 
   /** Returns a sorted copy of the member ids. */
@@ -71,7 +69,7 @@ final class PendingJoins {
   }
 
   /** Removes and returns a member's join, or returns null. */
-  Waiting remove(String member) {
+  @Nullable Waiting remove(String member) {
     return waiting.remove(member);
   }
 

@@ -1,6 +1,7 @@
 package io.millrace.broker.group;
 
 import io.millrace.protocol.message.ErrorInfo;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The result of a proposal to the metadata log.
@@ -9,7 +10,7 @@ import io.millrace.protocol.message.ErrorInfo;
  * @param stale whether the entry was ignored because the group epoch had changed
  * @param error set if the proposal is neither applied nor stale
  */
-public record ProposalResult(long index, boolean stale, ErrorInfo error) {
+public record ProposalResult(long index, boolean stale, @Nullable ErrorInfo error) {
 
   public static ProposalResult applied(long index) {
     return new ProposalResult(index, false, null);

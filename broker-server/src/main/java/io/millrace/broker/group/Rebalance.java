@@ -10,6 +10,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The next state of a consumer group after members joined, left or changed.
@@ -28,7 +29,7 @@ record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
    */
   static Rebalance of(
       String group,
-      ConsumerGroupEntry entry,
+      @Nullable ConsumerGroupEntry entry,
       Set<String> leaving,
       Function<String, MemberSession> sessions,
       Collection<PendingJoins.Waiting> joining,
@@ -77,12 +78,12 @@ record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
                 group, entry, members.values(), successors, ownedPartitions, rejected, topics)));
   }
 
-  static long nextEpoch(ConsumerGroupEntry entry) {
+  static long nextEpoch(@Nullable ConsumerGroupEntry entry) {
     return entry == null ? 0 : entry.epoch() + 1;
   }
 
   /** Returns whether the new state needs a log entry. */
-  boolean changes(ConsumerGroupEntry entry) {
+  boolean changes(@Nullable ConsumerGroupEntry entry) {
     boolean nothingThere = entry == null && next.members().isEmpty();
     return !nothingThere && TargetAssignment.differs(entry, next);
   }

@@ -1,5 +1,7 @@
 package io.millrace.broker.group;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
@@ -15,6 +17,7 @@ import java.util.NavigableMap;
 import java.util.NavigableSet;
 import java.util.TreeMap;
 import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Computes a consumer group's next target assignment and claim epochs.
@@ -37,7 +40,7 @@ final class TargetAssignment {
    */
   record Input(
       String name,
-      ConsumerGroupEntry current,
+      @Nullable ConsumerGroupEntry current,
       Collection<MemberEntry> members,
       Map<String, String> successors,
       Map<String, Map<GroupPartition, Long>> ownedPartitions,
@@ -60,7 +63,7 @@ final class TargetAssignment {
     NavigableMap<String, MemberEntry> members = new TreeMap<>();
     for (MemberEntry member : input.members) {
       NavigableMap<GroupPartition, Long> target = new TreeMap<>();
-      for (GroupPartition partition : assignment.get(member.id())) {
+      for (GroupPartition partition : requireNonNull(assignment.get(member.id()))) {
         target.put(partition, epoch(input, member.id(), partition));
       }
       NavigableMap<GroupPartition, Long> releasing =
@@ -134,7 +137,7 @@ final class TargetAssignment {
   }
 
   /** Returns whether the states differ in more than the partitions that are being released. */
-  static boolean differs(ConsumerGroupEntry current, ConsumerGroupEntry next) {
+  static boolean differs(@Nullable ConsumerGroupEntry current, ConsumerGroupEntry next) {
     if (current == null) {
       return true;
     }

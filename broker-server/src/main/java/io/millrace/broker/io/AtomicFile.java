@@ -1,5 +1,7 @@
 package io.millrace.broker.io;
 
+import static java.util.Objects.requireNonNull;
+
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -23,7 +25,7 @@ public final class AtomicFile {
       file.sync();
     }
     disk.rename(temporary, path);
-    disk.syncDirectory(path.toAbsolutePath().getParent());
+    disk.syncDirectory(requireNonNull(path.toAbsolutePath().getParent()));
   }
 
   /** Reads a file into a heap buffer, ignoring everything after the first {@code maxBytes}. */

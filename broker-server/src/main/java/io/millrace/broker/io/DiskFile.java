@@ -5,6 +5,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.channels.WritableByteChannel;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An open file with positional I/O, safe for one writer and any number of readers.
@@ -36,7 +37,7 @@ public interface DiskFile extends Closeable {
   long transferTo(long position, long count, WritableByteChannel target) throws IOException;
 
   /** Returns the underlying channel, or null if the file does not support zero copy. */
-  FileChannel channelOrNull();
+  @Nullable FileChannel channelOrNull();
 
   /** Fills {@code target}. Returns false if the file ends first. */
   default boolean readFully(ByteBuffer target, long position) throws IOException {

@@ -1,5 +1,7 @@
 package io.millrace.broker.io;
 
+import static java.util.Objects.requireNonNull;
+
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.ClosedChannelException;
@@ -8,6 +10,7 @@ import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -60,7 +63,7 @@ public final class FileCache {
   public final class Handle {
 
     private final Path path;
-    private DiskFile file;
+    private @Nullable DiskFile file;
     private int references;
     private boolean pinned;
     private boolean retired;
@@ -76,9 +79,9 @@ public final class FileCache {
     /** Keeps the file open until {@link #release}, even if it is deleted or the cache is closed. */
     public DiskFile acquire() throws IOException {
       synchronized (FileCache.this) {
-        ensureOpen(false);
+        DiskFile acquired = ensureOpen(false);
         references++;
-        return file;
+        return acquired;
       }
     }
 
@@ -150,7 +153,7 @@ public final class FileCache {
       run(DiskFile::sync);
     }
 
-    private void ensureOpen(boolean create) throws IOException {
+    private DiskFile ensureOpen(boolean create) throws IOException {
       if (file == null) {
         if (closed) {
           throw new ClosedChannelException();
@@ -159,6 +162,7 @@ public final class FileCache {
         open.add(this);
       }
       idle.remove(this);
+      return file;
     }
 
     private void evictIfUnused() {
@@ -176,7 +180,7 @@ public final class FileCache {
       idle.remove(this);
       open.remove(this);
       try {
-        file.close();
+        requireNonNull(file).close();
       } catch (IOException e) {
         // Durability comes from fsync, so a failed close loses only the descriptor.
         LOG.warn("Failed to close {}", path, e);

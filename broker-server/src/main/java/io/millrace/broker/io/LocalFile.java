@@ -10,6 +10,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.BasicFileAttributes;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A file on the local file system. Thread-safe.
@@ -26,7 +27,7 @@ final class LocalFile implements DiskFile {
 
   private final Path path;
   private final boolean writable;
-  private final Object fileKey;
+  private final @Nullable Object fileKey;
   private final BadBlockReader blocks;
   private volatile FileChannel channel;
   private boolean closed;
@@ -49,7 +50,7 @@ final class LocalFile implements DiskFile {
         : FileChannel.open(path, StandardOpenOption.READ);
   }
 
-  private static Object fileKey(Path path) throws IOException {
+  private static @Nullable Object fileKey(Path path) throws IOException {
     return Files.readAttributes(path, BasicFileAttributes.class).fileKey();
   }
 

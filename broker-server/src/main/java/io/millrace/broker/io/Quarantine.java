@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Keeps files that the broker can no longer use but must not delete. Each instance creates a new
@@ -15,7 +16,7 @@ public final class Quarantine {
 
   private final Disk disk;
   private final Path parent;
-  private Path directory;
+  private @Nullable Path directory;
 
   public Quarantine(Disk disk, Path parent) {
     this.disk = disk;
@@ -23,7 +24,7 @@ public final class Quarantine {
   }
 
   /** Durably moves a file into quarantine. Returns its new path, or null if it does not exist. */
-  public Path move(Path file) throws IOException {
+  public @Nullable Path move(Path file) throws IOException {
     if (!disk.exists(file)) {
       return null;
     }
@@ -55,7 +56,7 @@ public final class Quarantine {
   }
 
   /** Returns the quarantine directory, or null if nothing was moved. */
-  public Path directory() {
+  public @Nullable Path directory() {
     return directory;
   }
 }

@@ -2,6 +2,7 @@ package io.millrace.broker.limit;
 
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigKey;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The limits on stored state. Each has a subject, a maximum and a remedy, which together form its
@@ -58,7 +59,7 @@ public final class Limit {
 
   private final String subject;
   private final long fixedMax;
-  private final ConfigKey<? extends Number> setting;
+  private final @Nullable ConfigKey<? extends Number> setting;
   private final String remedy;
 
   /** Creates a limit with a fixed maximum. */

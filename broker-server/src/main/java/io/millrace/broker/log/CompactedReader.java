@@ -7,6 +7,7 @@ import io.millrace.broker.log.compacted.message.Chunk;
 import io.millrace.protocol.batch.BatchHeader;
 import java.io.IOException;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /** Serves fetches and timestamp lookups from the compacted file of a log. Thread-safe. */
 public record CompactedReader(CompactedPrefix compacted) {
@@ -15,7 +16,7 @@ public record CompactedReader(CompactedPrefix compacted) {
    * Like {@link PartitionLog#slice}. Returns null if the file does not cover the offset. The
    * checksums are verified, and the first batch may exceed both limits.
    */
-  public FetchSlice slice(long offset, long maxRecords, int maxBytes) throws IOException {
+  public @Nullable FetchSlice slice(long offset, long maxRecords, int maxBytes) throws IOException {
     if (offset >= compacted.info().getEndOffset()) {
       return null;
     }
@@ -38,7 +39,8 @@ public record CompactedReader(CompactedPrefix compacted) {
   }
 
   /** Returns the first record at or after both a time and an offset, or null. */
-  OffsetAndTimestamp offsetForTimestamp(long timestamp, long fromOffset) throws IOException {
+  @Nullable OffsetAndTimestamp offsetForTimestamp(long timestamp, long fromOffset)
+      throws IOException {
     return compacted.read(file -> new Scan().offsetForTimestamp(file, timestamp, fromOffset));
   }
 
@@ -50,9 +52,9 @@ public record CompactedReader(CompactedPrefix compacted) {
     private long nextOffset;
     private long records;
     private int bytes;
-    private OffsetAndTimestamp found;
+    private @Nullable OffsetAndTimestamp found;
 
-    FetchSlice slice(CompactedFile file, long offset, long maxRecords, int maxBytes)
+    @Nullable FetchSlice slice(CompactedFile file, long offset, long maxRecords, int maxBytes)
         throws IOException {
       if (offset < file.info().getStartOffset() || offset >= file.info().getEndOffset()) {
         return null;
@@ -78,8 +80,8 @@ public record CompactedReader(CompactedPrefix compacted) {
           List.of(range), List.of(file.handle()), bytes, baseOffset, nextOffset, records);
     }
 
-    OffsetAndTimestamp offsetForTimestamp(CompactedFile file, long timestamp, long fromOffset)
-        throws IOException {
+    @Nullable OffsetAndTimestamp offsetForTimestamp(
+        CompactedFile file, long timestamp, long fromOffset) throws IOException {
       for (Chunk chunk : file.chunks()) {
         if (found == null
             && chunk.getEndOffset() > fromOffset

@@ -1,5 +1,7 @@
 package io.millrace.broker.log;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.log.segment.CorruptIndexException;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.log.segment.IndexEntry;
@@ -10,6 +12,7 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Runs the lookups of a {@link PartitionLog}, and rebuilds a corrupt index file on the way. An
@@ -23,7 +26,7 @@ record IndexRepair(LogState state, LogSyncer syncer) {
    *
    * @throws CorruptLogException if a rebuilt index fails again, or a segment file is missing
    */
-  <T> T lookUp(LogState.Read<T> read) throws IOException {
+  <T> @Nullable T lookUp(LogState.Read<T> read) throws IOException {
     List<LogSegment> rebuilt = new ArrayList<>();
     try {
       while (true) {
@@ -32,7 +35,7 @@ record IndexRepair(LogState state, LogSyncer syncer) {
         } catch (CorruptIndexException e) {
           if (rebuilt.contains(e.segment())) {
             throw new CorruptLogException(
-                state.directory, e.segment().name().firstIndex(), e.getMessage());
+                state.directory, e.segment().name().firstIndex(), requireNonNull(e.getMessage()));
           }
           rebuilt.add(e.segment());
           rebuild(e.segment());
@@ -64,13 +67,13 @@ record IndexRepair(LogState state, LogSyncer syncer) {
   }
 
   /** Returns an exception if a segment of this log has lost its file, otherwise null. */
-  CorruptLogException corruptionIfMissing(Path segmentFile) {
+  @Nullable CorruptLogException corruptionIfMissing(Path segmentFile) {
     if (!state.view.files().contains(segmentFile)
         || state.disk.exists(segmentFile)
         || state.closed) {
       return null;
     }
-    long firstIndex = SegmentName.parse(segmentFile).firstIndex();
+    long firstIndex = requireNonNull(SegmentName.parse(segmentFile)).firstIndex();
     // An empty segment has no file for a moment during a reset.
     return firstIndex > state.view.lastIndex()
         ? null

@@ -11,6 +11,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Writes entries to the active segment, rolls segments, and publishes the result to readers. It
@@ -19,8 +20,11 @@ import java.util.List;
 final class LogAppender {
 
   private final LogState state;
+
+  @SuppressWarnings("NullAway.Init") // Set by recovery, which calls resume.
   private SegmentCursor cursor;
-  private EpochTable epochs;
+
+  private EpochTable epochs = EpochTable.EMPTY;
 
   /** File position of the first byte in the write buffer. */
   private int flushedPosition;
@@ -67,7 +71,7 @@ final class LogAppender {
     return "Cannot append entry " + entry.index() + " to " + state.directory + ": " + reason;
   }
 
-  private static String batchProblem(ByteBuffer batch) {
+  private static @Nullable String batchProblem(ByteBuffer batch) {
     int size = batch.remaining();
     if (size < BatchHeader.SIZE || BatchHeader.sizeInBytes(batch, batch.position()) != size) {
       return "its " + size + " bytes are not exactly one batch";

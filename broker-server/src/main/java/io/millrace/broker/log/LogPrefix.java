@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Removes whole segments from the start of a log, for retention.
@@ -219,7 +220,7 @@ public final class LogPrefix {
   }
 
   /** Like {@link PartitionLog#read}, for a dropped entry that is not yet deleted. */
-  public ByteBuffer readDropped(long index) throws IOException {
+  public @Nullable ByteBuffer readDropped(long index) throws IOException {
     try {
       return state.read(
           current -> {
@@ -231,7 +232,7 @@ public final class LogPrefix {
     }
   }
 
-  private LogView droppedView(long index) {
+  private @Nullable LogView droppedView(long index) {
     return readable.stream().filter(view -> view.contains(index)).findFirst().orElse(null);
   }
 

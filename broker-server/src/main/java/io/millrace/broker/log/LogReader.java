@@ -12,6 +12,7 @@ import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReferenceArray;
 import java.util.function.ToLongFunction;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Finds batches by Raft index, offset or timestamp: a binary search in the sparse index, then a
@@ -25,7 +26,7 @@ final class LogReader {
   /** The location of the entry after a recently read one, which saves replicators the search. */
   private record Hint(LogSegment segment, long index, long offset, int position) {}
 
-  private final AtomicReferenceArray<Hint> hints = new AtomicReferenceArray<>(HINTS);
+  private final AtomicReferenceArray<@Nullable Hint> hints = new AtomicReferenceArray<>(HINTS);
 
   /** Called after a truncation, while readers are excluded. */
   void clearHints() {
@@ -64,7 +65,7 @@ final class LogReader {
   }
 
   /** Returns the batch that contains an offset, or null if the offset is out of range. */
-  static ByteBuffer readAtOffset(LogView view, long offset) throws IOException {
+  static @Nullable ByteBuffer readAtOffset(LogView view, long offset) throws IOException {
     if (offset < view.logStartOffset() || offset >= view.logEndOffset()) {
       return null;
     }
@@ -106,7 +107,7 @@ final class LogReader {
   }
 
   /** Returns the first control batch at or after an index, or null. */
-  BatchEntry nextControl(LogView view, long fromIndex) throws IOException {
+  @Nullable BatchEntry nextControl(LogView view, long fromIndex) throws IOException {
     long index = fromIndex;
     while (view.contains(index)) {
       if (seek(view, index).isControl()) {
@@ -136,7 +137,7 @@ final class LogReader {
   }
 
   /** See {@link PartitionLog#offsetForTimestamp}. */
-  static OffsetAndTimestamp offsetForTimestamp(
+  static @Nullable OffsetAndTimestamp offsetForTimestamp(
       LogView view, long timestamp, long fromOffset, long endOffset) throws IOException {
     for (LogSegment segment : view.fromOffset(fromOffset)) {
       IndexEntry end = view.endOf(segment);
@@ -160,7 +161,8 @@ final class LogReader {
     return null;
   }
 
-  static OffsetAndTimestamp firstRecord(ByteBuffer batch, long timestamp, long fromOffset) {
+  static @Nullable OffsetAndTimestamp firstRecord(
+      ByteBuffer batch, long timestamp, long fromOffset) {
     try {
       RecordCursor record = new RecordCursor(batch);
       while (record.next()) {

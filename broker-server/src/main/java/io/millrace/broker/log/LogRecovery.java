@@ -1,5 +1,7 @@
 package io.millrace.broker.log;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.Quarantine;
@@ -25,6 +27,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Opens the files of a log and truncates a torn tail left by a crash.
@@ -70,15 +73,17 @@ final class LogRecovery {
     boolean closed;
 
     /** Positioned after the last valid entry. */
-    SegmentCursor cursor;
+    final SegmentCursor cursor;
 
     /** The correct index of a scanned segment, and how much of it the index file already has. */
-    List<IndexEntry> indexEntries;
+    final List<IndexEntry> indexEntries;
 
     int storedIndexEntries;
 
-    Kept(SegmentMetadata metadata) {
+    Kept(SegmentMetadata metadata, SegmentCursor cursor, List<IndexEntry> indexEntries) {
       this.metadata = metadata;
+      this.cursor = cursor;
+      this.indexEntries = indexEntries;
     }
   }
 
@@ -99,7 +104,7 @@ final class LogRecovery {
   private boolean syncFailed;
 
   /** Where the log continues after the segments kept so far. */
-  private SegmentName next;
+  private SegmentName next = new SegmentName(0, 1);
 
   private EpochTable epochs = EpochTable.EMPTY;
   private long truncatedBytes;
@@ -202,7 +207,9 @@ final class LogRecovery {
 
   /** Decides which segments stay and how to repair them. Writes nothing. */
   private void plan() throws IOException {
-    next = found.isEmpty() ? new SegmentName(0, 1) : found.get(0).name();
+    if (!found.isEmpty()) {
+      next = found.get(0).name();
+    }
     long checkpoint = hint.checkpointIndex();
     if (checkpoint > 0 && next.firstIndex() > checkpoint + 1) {
       throw new CorruptLogException(
@@ -248,19 +255,23 @@ final class LogRecovery {
     return false;
   }
 
-  private Kept planSegment(SegmentMetadata metadata, SegmentName following) throws IOException {
-    Kept segment = new Kept(metadata);
+  private Kept planSegment(SegmentMetadata metadata, @Nullable SegmentName following)
+      throws IOException {
     SegmentName name = metadata.name();
-    if (metadata.end() != null && isTrusted(metadata.end().footer(), name)) {
-      segment.closed = true;
-      segment.cursor = new SegmentCursor(metadata.end().endEntry());
-      epochs = epochs.withAll(metadata.end().footer().epochs());
-      return segment;
+    SegmentFooter.At end = metadata.end();
+    if (end != null && isTrusted(end.footer(), name)) {
+      Kept trusted = new Kept(metadata, new SegmentCursor(end.endEntry()), List.of());
+      trusted.closed = true;
+      epochs = epochs.withAll(end.footer().epochs());
+      return trusted;
     }
+
+    Kept segment;
     try (DiskFile file = disk.open(name.log(directory), false);
         IndexFile index = IndexFile.open(disk, name.index(directory), name)) {
       List<IndexEntry> stored = index.validEntries();
-      segment.indexEntries = new ArrayList<>(checkpointedEntries(metadata, file, stored));
+      List<IndexEntry> known = checkpointedEntries(metadata, file, stored);
+      segment = new Kept(metadata, scanStart(metadata, known), new ArrayList<>(known));
       scan(segment, file, following);
       int mismatch = Arrays.mismatch(stored.toArray(), segment.indexEntries.toArray());
       segment.storedIndexEntries = mismatch < 0 ? stored.size() : mismatch;
@@ -298,21 +309,25 @@ final class LogRecovery {
     return matches ? entries : List.of();
   }
 
+  /** Returns a cursor at the last known index entry, or else after the segment's header. */
+  private SegmentCursor scanStart(SegmentMetadata segment, List<IndexEntry> known) {
+    if (!known.isEmpty()) {
+      return new SegmentCursor(known.get(known.size() - 1));
+    }
+    SegmentHeader header = requireNonNull(segment.start().header()); // Checked by continuesLog.
+    return SegmentCursor.afterHeader(
+        segment.name(), segment.start().bytes(), header.logTime(), (int) epochs.lastTerm());
+  }
+
   /**
    * Verifies the batches after the segment's known index entries and plans its repair.
    *
    * @param following the next segment in the directory, or null
    */
-  private void scan(Kept segment, DiskFile file, SegmentName following) throws IOException {
+  private void scan(Kept segment, DiskFile file, @Nullable SegmentName following)
+      throws IOException {
     SegmentMetadata metadata = segment.metadata;
-    SegmentHeader.ReadResult start = metadata.start();
-    List<IndexEntry> entries = segment.indexEntries;
-    SegmentCursor cursor =
-        entries.isEmpty()
-            ? SegmentCursor.afterHeader(
-                metadata.name(), start.bytes(), start.header().logTime(), (int) epochs.lastTerm())
-            : new SegmentCursor(entries.get(entries.size() - 1));
-    segment.cursor = cursor;
+    SegmentCursor cursor = segment.cursor;
     SegmentScanner scanner =
         new SegmentScanner(file, metadata.size(), cursor, true, Throttler.NONE);
     while (!syncFailed || cursor.index() <= durableIndex) {
@@ -323,7 +338,7 @@ final class LogRecovery {
       }
       batchesChecked++;
       if (scanner.indexEntry() != null) {
-        entries.add(scanner.indexEntry());
+        segment.indexEntries.add(scanner.indexEntry());
       }
       if (contradictsRecoveryPoint(metadata, cursor)) {
         throw corruption(
@@ -344,7 +359,7 @@ final class LogRecovery {
       SegmentScanner scanner,
       SegmentScanner.Result result,
       boolean hasBadBlocks,
-      SegmentName following) {
+      @Nullable SegmentName following) {
     long index = segment.cursor.index();
     if (result == SegmentScanner.Result.FOOTER) {
       segment.closed = true;

@@ -11,6 +11,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The state and locks shared by the parts of one {@link PartitionLog}. Locks are acquired in the
@@ -41,17 +42,20 @@ final class LogState implements CompactedPrefix.Owner {
   private final ReentrantReadWriteLock readersLock = new ReentrantReadWriteLock();
 
   volatile LogConfig config;
+
+  @SuppressWarnings("NullAway.Init") // Set by recovery.
   volatile LogView view;
+
   volatile boolean closed;
 
   /** Whether a file was created since the directory was last fsynced. */
   volatile boolean directoryDirty;
 
-  private final AtomicReference<LogFailedException> failure = new AtomicReference<>();
+  private final AtomicReference<@Nullable LogFailedException> failure = new AtomicReference<>();
   private volatile boolean durabilityUnknown;
 
   interface Read<T> {
-    T from(LogView view) throws IOException;
+    @Nullable T from(LogView view) throws IOException;
   }
 
   interface Change {
@@ -79,7 +83,7 @@ final class LogState implements CompactedPrefix.Owner {
   }
 
   /** Reads from the current view while preventing truncation. Returns null if the log is closed. */
-  <T> T read(Read<T> read) throws IOException {
+  <T> @Nullable T read(Read<T> read) throws IOException {
     readersLock.readLock().lock();
     try {
       return closed ? null : read.from(view);

@@ -1,5 +1,7 @@
 package io.millrace.broker.log;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.io.Quarantine;
 import io.millrace.broker.log.segment.CorruptIndexException;
 import io.millrace.broker.log.segment.EpochTable;
@@ -9,6 +11,7 @@ import io.millrace.broker.log.segment.SegmentCursor;
 import io.millrace.broker.log.segment.SegmentName;
 import java.io.IOException;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Removes entries from an open log: a suffix that conflicts with the leader (Raft section 5.3), or
@@ -112,10 +115,10 @@ final class LogTruncator {
         cursor = createIfAbsent(segment);
       }
     }
-    appender.resume(List.of(segment), cursor, EpochTable.EMPTY);
+    appender.resume(List.of(segment), requireNonNull(cursor), EpochTable.EMPTY);
   }
 
-  private SegmentCursor createIfAbsent(LogSegment segment) throws IOException {
+  private @Nullable SegmentCursor createIfAbsent(LogSegment segment) throws IOException {
     if (state.disk.exists(segment.log().path())) {
       return null;
     }

@@ -16,6 +16,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The log of one replica: a sequence of Raft entries, each a record batch or a control batch,
@@ -202,9 +203,9 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
   /**
    * Durably quarantines all segments and continues as an empty log at the given index and offset.
    *
-   * @return the quarantine directory
+   * @return the quarantine directory, or null if all files were missing
    */
-  public Path reset(long nextIndex, long nextOffset) throws IOException {
+  public @Nullable Path reset(long nextIndex, long nextOffset) throws IOException {
     if (nextIndex < 1 || nextOffset < 0) {
       throw new IllegalArgumentException(
           "A log cannot start at index " + nextIndex + ", offset " + nextOffset);
@@ -243,7 +244,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
   }
 
   @Override
-  public ByteBuffer read(long index) throws IOException {
+  public @Nullable ByteBuffer read(long index) throws IOException {
     return indexes.lookUp(view -> view.contains(index) ? reader.read(view, index) : null);
   }
 
@@ -297,7 +298,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
   }
 
   /** Returns the verified batch that contains an offset, or null if the offset is out of range. */
-  public ByteBuffer readAtOffset(long offset) throws IOException {
+  public @Nullable ByteBuffer readAtOffset(long offset) throws IOException {
     return indexes.lookUp(view -> LogReader.readAtOffset(view, offset));
   }
 
@@ -308,7 +309,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
   }
 
   /** Returns the first record in {@code [fromOffset, endOffset)} at or after a time, or null. */
-  public OffsetAndTimestamp offsetForTimestamp(
+  public @Nullable OffsetAndTimestamp offsetForTimestamp(
       long timestampMillis, long fromOffset, long endOffset) throws IOException {
     long uncompacted = Math.max(fromOffset, state.compacted.info().getEndOffset());
     OffsetAndTimestamp found = compactedReader().offsetForTimestamp(timestampMillis, fromOffset);
@@ -320,7 +321,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
   }
 
   /** Returns an exception if a segment of this log has lost its file, otherwise null. */
-  public CorruptLogException corruptionIfMissing(Path segmentFile) {
+  public @Nullable CorruptLogException corruptionIfMissing(Path segmentFile) {
     return indexes.corruptionIfMissing(segmentFile);
   }
 

@@ -4,6 +4,7 @@ import io.millrace.broker.log.segment.EpochTable;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
+import org.jspecify.annotations.Nullable;
 
 /** Read access to the entries of a log, which may be open or corrupt. Thread-safe. */
 public interface ReadableLog {
@@ -30,5 +31,5 @@ public interface ReadableLog {
    * Returns the stored batch of an entry with its checksum verified, or null if the entry is not
    * available.
    */
-  ByteBuffer read(long index) throws IOException;
+  @Nullable ByteBuffer read(long index) throws IOException;
 }

@@ -1,5 +1,7 @@
 package io.millrace.broker.log;
 
+import org.jspecify.annotations.Nullable;
+
 /**
  * Facts from outside the log that recovery needs.
  *
@@ -8,7 +10,8 @@ package io.millrace.broker.log;
  * @param bootChanged whether the machine may have rebooted and lost unsynced data. It must stay
  *     true until an open succeeds, because an interrupted recovery may leave the torn tail.
  */
-public record RecoveryHint(long checkpointIndex, RecoveryPoint recoveryPoint, boolean bootChanged) {
+public record RecoveryHint(
+    long checkpointIndex, @Nullable RecoveryPoint recoveryPoint, boolean bootChanged) {
 
   public static final RecoveryHint NONE = new RecoveryHint(0, null, false);
 

@@ -35,8 +35,9 @@ final class SliceBuilder {
   private int bytes;
   private boolean full;
 
+  @SuppressWarnings("NullAway.Init") // Set by addSegment.
   private LogSegment segment;
-  private DiskFile file;
+
   private int regionStart;
   private int position;
   private long index;
@@ -81,7 +82,7 @@ final class SliceBuilder {
       return;
     }
     segment = next;
-    file = segment.log().acquire();
+    DiskFile file = segment.log().acquire();
     handles.add(segment.log());
     int end = view.endOf(next).position();
     long wanted = nextOffset;
@@ -91,8 +92,8 @@ final class SliceBuilder {
     }
     skipTo(wanted, end);
     while (at >= 0 && !full) {
-      at = addRun(at + 1, end, view.endOf(next).offset());
-      closeRegion();
+      at = addRun(file, at + 1, end, view.endOf(next).offset());
+      closeRegion(file);
     }
   }
 
@@ -141,7 +142,8 @@ final class SliceBuilder {
    * Adds record batches up to the next control batch. Returns the ordinal of the index entry where
    * records continue, or -1 at a limit or the end of the segment.
    */
-  private int addRun(int fromEntry, int end, long segmentEndOffset) throws IOException {
+  private int addRun(DiskFile file, int fromEntry, int end, long segmentEndOffset)
+      throws IOException {
     int at = fromEntry;
     while (true) {
       List<IndexEntry> entries = segment.index().entries(at, INDEX_READ_ENTRIES);
@@ -155,7 +157,7 @@ final class SliceBuilder {
           return -1;
         }
         if (!entry.isRecords()) {
-          closeRegion();
+          closeRegion(file);
           return full ? -1 : seekRecords(entry.offset(), end, entry.position());
         }
       }
@@ -188,7 +190,7 @@ final class SliceBuilder {
     full |= bytes >= maxBytes || nextOffset >= endOffset;
   }
 
-  private void closeRegion() {
+  private void closeRegion(DiskFile file) {
     if (position > regionStart) {
       regions.add(new FileRange(file, regionStart, position - regionStart));
       regionStart = position;

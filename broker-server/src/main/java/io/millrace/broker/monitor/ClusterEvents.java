@@ -1,5 +1,7 @@
 package io.millrace.broker.monitor;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.Message;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -24,6 +26,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Reports elections and metadata changes. Every running broker reports all events, so any console
@@ -135,12 +138,12 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
     if (Objects.equals(old, topic)) {
       return;
     }
-    if (old == null) {
+    if (topic == null) {
+      admin("Deleted topic %s", name);
+    } else if (old == null) {
       admin(
           "Created topic %s (partitions: %s, replicas: %s, id: %s)",
           name, topic.partitions().size(), topic.settings().getReplicas(), topic.id());
-    } else if (topic == null) {
-      admin("Deleted topic %s", name);
     } else {
       admin("Changed topic %s: %s", name, differences(requested(old), requested(topic)));
     }
@@ -174,7 +177,7 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
   }
 
   /** Returns the client ids of native and Kafka members, by member id. The group may be null. */
-  private static Map<String, String> clientIds(ConsumerGroupEntry group) {
+  private static Map<String, String> clientIds(@Nullable ConsumerGroupEntry group) {
     Map<String, String> clients = new TreeMap<>();
     if (group != null && group.classic() != null) {
       group.classic().getMembersList().forEach(m -> clients.put(m.getMember(), m.getClientId()));
@@ -184,11 +187,11 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
     return clients;
   }
 
-  private static int generation(ConsumerGroupEntry group) {
+  private static int generation(@Nullable ConsumerGroupEntry group) {
     return group == null || group.classic() == null ? 0 : group.classic().getGeneration();
   }
 
-  private static List<?> targets(ConsumerGroupEntry group) {
+  private static List<?> targets(@Nullable ConsumerGroupEntry group) {
     return group == null
         ? List.of()
         : group.members().values().stream().map(MemberEntry::target).toList();
@@ -204,8 +207,8 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
 
   private void reassigned(MetadataState before, MetadataState after) {
     for (RaftGroupId key : before.groupKeys()) {
-      List<Integer> from = before.group(key).voterBrokers();
-      List<Integer> to = after.group(key).voterBrokers();
+      List<Integer> from = before.existingGroup(key).voterBrokers();
+      List<Integer> to = after.existingGroup(key).voterBrokers();
       if (!from.equals(to)) {
         admin("Reassigning %s from brokers %s to %s", after.nameOf(key), from, to);
       }
@@ -213,7 +216,9 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
   }
 
   private void lossAccepted(LossAccepted loss) {
-    String name = metadata.state().nameOf(RaftGroupId.of(loss.getTopicId(), loss.getPartition()));
+    // The command succeeded, so its group id is well-formed.
+    RaftGroupId id = requireNonNull(RaftGroupId.of(loss.getTopicId(), loss.getPartition()));
+    String name = metadata.state().nameOf(id);
     if (loss.getClear()) {
       admin("Cleared the data loss warning of %s", name);
     } else {

@@ -65,9 +65,10 @@ public final class ReplicationMetrics {
     if (replica != null) {
       size.add(tags.and("partition", String.valueOf(partition)), replica.log().sizeBytes());
     }
-    boolean ledHere = replica != null && replica.isLeader();
+    Replica leader = replica != null && replica.isLeader() ? replica : null;
+    boolean ledHere = leader != null;
     boolean ledElsewhere = livePeers.contains(leaders.leader(topic.id(), partition).broker());
-    long inSync = ledHere ? 1 + livePeers.stream().filter(replica::canTransferTo).count() : 0;
+    long inSync = leader != null ? 1 + livePeers.stream().filter(leader::canTransferTo).count() : 0;
     led.add(tags, ledHere ? 1 : 0);
     underReplicated.add(tags, ledHere && inSync < topic.settings().getReplicas() ? 1 : 0);
     leaderless.add(tags, ledHere || ledElsewhere ? 0 : 1);

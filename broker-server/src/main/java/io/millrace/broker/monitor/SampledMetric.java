@@ -1,5 +1,7 @@
 package io.millrace.broker.monitor;
 
+import static java.util.Objects.requireNonNull;
+
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.Meter;
@@ -73,7 +75,7 @@ public final class SampledMetric {
             .collect(Collectors.toMap(Map.Entry::getKey, Map.Entry::getValue));
     for (Tags tags : List.copyOf(meters.keySet())) {
       if (!published.containsKey(tags)) {
-        registry.remove(meters.remove(tags));
+        registry.remove(requireNonNull(meters.remove(tags)));
       }
     }
     published.keySet().forEach(tags -> meters.computeIfAbsent(tags, this::register));

@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Sends fetched batches over TLS, which cannot use sendfile because it needs the bytes in memory.
@@ -45,7 +46,7 @@ final class ChunkedSliceWriter extends ChunkedWriteHandler {
     private final long length;
     private final LongConsumer onProgress;
     private long progress;
-    private CompletableFuture<ByteBuf> reading;
+    private @Nullable CompletableFuture<ByteBuf> reading;
 
     Chunks(List<FetchSlice> slices, LongConsumer onProgress) {
       slices.forEach(slice -> unread.addAll(slice.regions()));
@@ -55,7 +56,7 @@ final class ChunkedSliceWriter extends ChunkedWriteHandler {
 
     /** Returns null while a read is in progress, which suspends the transfer. */
     @Override
-    public ByteBuf readChunk(ByteBufAllocator allocator) {
+    public @Nullable ByteBuf readChunk(ByteBufAllocator allocator) {
       if (reading == null) {
         List<FileRange> ranges = nextRanges();
         reading =
@@ -75,7 +76,7 @@ final class ChunkedSliceWriter extends ChunkedWriteHandler {
 
     @Override
     @Deprecated
-    public ByteBuf readChunk(ChannelHandlerContext ctx) {
+    public @Nullable ByteBuf readChunk(ChannelHandlerContext ctx) {
       return readChunk(ctx.alloc());
     }
 

@@ -9,6 +9,7 @@ import io.netty.util.ReferenceCountUtil;
 import java.util.ArrayDeque;
 import java.util.Queue;
 import java.util.function.IntSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Pauses a connection until the memory for its current frame is reserved.
@@ -25,7 +26,7 @@ final class InboundGate extends ChannelDuplexHandler {
   private final FrameBudget clientBudget;
   private final FrameBudget peerBudget;
   private final NetworkMetrics metrics;
-  private FrameBudget.Grant grant;
+  private FrameBudget.@Nullable Grant grant;
   private boolean passing;
 
   /** TLS turns one socket read into several buffers, so some can arrive after the pause. */

@@ -1,5 +1,7 @@
 package io.millrace.broker.net;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.common.Account;
@@ -22,6 +24,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An accepted connection: its handshake state, backpressure and timeouts.
@@ -71,9 +74,9 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private volatile int pauseReasons;
   private volatile boolean receiving;
   private volatile int inFlightRequests;
-  private Set<Runnable> closeActions = new HashSet<>();
+  private @Nullable Set<Runnable> closeActions = new HashSet<>();
   private Transport transport = Transport.PLAINTEXT;
-  private PeerTranscript challenge;
+  private @Nullable PeerTranscript challenge;
   private long throttleMillis;
   private boolean requiresLogin;
   private Runnable onResume = () -> {};
@@ -173,13 +176,13 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   }
 
   @Override
-  public Set<String> certificateNames() {
+  public @Nullable Set<String> certificateNames() {
     SslHandler tls = channel.pipeline().get(SslHandler.class);
     return transport == Transport.PEER_TLS ? PeerTls.peerNames(tls) : null;
   }
 
   @Override
-  public String certificatePrincipal() {
+  public @Nullable String certificatePrincipal() {
     return transport == Transport.CLIENT_TLS ? ServerTls.principalOf(channel) : null;
   }
 
@@ -198,7 +201,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   }
 
   @Override
-  public PeerTranscript takeChallenge() {
+  public @Nullable PeerTranscript takeChallenge() {
     PeerTranscript taken = challenge;
     challenge = null;
     return taken;
@@ -273,7 +276,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private void runCloseActions() {
     Set<Runnable> actions;
     synchronized (this) {
-      actions = closeActions;
+      actions = requireNonNull(closeActions); // A channel closes only once.
       closeActions = null;
     }
     for (Runnable action : actions) {

@@ -1,5 +1,7 @@
 package io.millrace.broker.net;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.Message;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
@@ -16,6 +18,7 @@ import io.netty.buffer.ByteBufAllocator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
 
 /** Encodes the response to one request and queues it on the connection. Thread-safe. */
 final class NettyResponder implements Responder {
@@ -44,7 +47,7 @@ final class NettyResponder implements Responder {
   }
 
   @Override
-  public void respond(Message header, ByteBuf payload, Runnable release) {
+  public void respond(Message header, @Nullable ByteBuf payload, Runnable release) {
     claim(payload, release);
     ByteBuf frame;
     try {
@@ -84,7 +87,7 @@ final class NettyResponder implements Responder {
       reject(e.code(), e.getMessage());
     } else if (failure instanceof MillraceException e) {
       // The client prefixes the code again.
-      reject(e.code(), e.getMessage().replaceFirst("^" + e.code() + ": ", ""));
+      reject(e.code(), requireNonNull(e.getMessage()).replaceFirst("^" + e.code() + ": ", ""));
     } else if (failure instanceof MalformedFrameException e) {
       if (connection.role().isAdmitted()) {
         reject(e.code(), e.getMessage());
@@ -97,7 +100,7 @@ final class NettyResponder implements Responder {
     }
   }
 
-  private void reject(ErrorCode code, String text) {
+  private void reject(ErrorCode code, @Nullable String text) {
     connection.metrics().rejectedRequests.increment();
     fail(code, text);
   }
@@ -118,13 +121,13 @@ final class NettyResponder implements Responder {
   }
 
   @Override
-  public void fail(ErrorCode code, String text) {
+  public void fail(ErrorCode code, @Nullable String text) {
     claim(null, null);
     send(error(code, text));
   }
 
   @Override
-  public void failAndClose(ErrorCode code, String text) {
+  public void failAndClose(ErrorCode code, @Nullable String text) {
     failAndClose(
         code,
         text,
@@ -133,12 +136,12 @@ final class NettyResponder implements Responder {
             : connection.rejectionReason());
   }
 
-  void failAndClose(ErrorCode code, String text, CloseReason reason) {
+  void failAndClose(ErrorCode code, @Nullable String text, CloseReason reason) {
     claim(null, null);
     connection.closeAfter(OutboundResponse.thenClose(error(code, text), reason));
   }
 
-  private ByteBuf error(ErrorCode code, String text) {
+  private ByteBuf error(ErrorCode code, @Nullable String text) {
     return Frames.errorResponse(allocator(), kind, correlation, code, text);
   }
 
@@ -146,13 +149,13 @@ final class NettyResponder implements Responder {
     connection.send(OutboundResponse.of(frame));
   }
 
-  private void claim(ByteBuf payloadOrNull, Runnable releaseOrNull) {
+  private void claim(@Nullable ByteBuf payload, @Nullable Runnable release) {
     if (!responded.compareAndSet(false, true)) {
-      if (payloadOrNull != null) {
-        payloadOrNull.release();
+      if (payload != null) {
+        payload.release();
       }
-      if (releaseOrNull != null) {
-        releaseOrNull.run();
+      if (release != null) {
+        release.run();
       }
       throw new IllegalStateException(
           kind + " #" + Integer.toUnsignedString(correlation) + " already has a response");

@@ -39,6 +39,7 @@ import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.IntSupplier;
 import jdk.net.ExtendedSocketOptions;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The broker's TCP server. Clients and other brokers share one port.
@@ -74,7 +75,7 @@ public final class NettyServer implements AutoCloseable {
   private final Routes routes;
   private final NetworkMetrics metrics;
   private final NetworkFaults faults;
-  private final PeerTls peerTls;
+  private final @Nullable PeerTls peerTls;
   private final ByteBufAllocator allocator;
   private final FrameBudget clientInBudget;
   private final FrameBudget peerInBudget;
@@ -86,9 +87,9 @@ public final class NettyServer implements AutoCloseable {
   private final Set<NettyConnection> connections = ConcurrentHashMap.newKeySet();
   private final List<Channel> listening = new CopyOnWriteArrayList<>();
   private final ExecutorService tlsReadPool;
-  private volatile ServerTls clientTls;
+  private volatile @Nullable ServerTls clientTls;
   private volatile boolean shuttingDown;
-  private volatile Consumer<Connection> sessionStarter;
+  private volatile @Nullable Consumer<Connection> sessionStarter;
 
   /**
    * Creates a server that does not listen yet.
@@ -101,7 +102,7 @@ public final class NettyServer implements AutoCloseable {
       NetworkMetrics metrics,
       BrokerExecutors executors,
       NetworkFaults faults,
-      PeerTls peerTls) {
+      @Nullable PeerTls peerTls) {
     this(config, routes, metrics, executors, faults, peerTls, ByteBufAllocator.DEFAULT);
   }
 
@@ -111,7 +112,7 @@ public final class NettyServer implements AutoCloseable {
       NetworkMetrics metrics,
       BrokerExecutors executors,
       NetworkFaults faults,
-      PeerTls peerTls,
+      @Nullable PeerTls peerTls,
       ByteBufAllocator allocator) {
     this.peerTls = peerTls;
     this.allocator = allocator;
@@ -133,7 +134,7 @@ public final class NettyServer implements AutoCloseable {
   /**
    * Requires TLS of the clients on all ports, unless {@code tls} is null. Call it before starting.
    */
-  public void requireTls(ServerTls tls) {
+  public void requireTls(@Nullable ServerTls tls) {
     clientTls = tls;
   }
 

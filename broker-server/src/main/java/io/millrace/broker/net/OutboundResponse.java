@@ -3,6 +3,7 @@ package io.millrace.broker.net;
 import io.millrace.broker.log.FetchSlice;
 import io.netty.buffer.ByteBuf;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An encoded response that has not been written yet.
@@ -11,7 +12,7 @@ import java.util.List;
  * @param slices the payload as file ranges; may be empty
  * @param release releases the slices after the write has completed or failed
  * @param bytes the size of the whole frame
- * @param closeReasonOrNull if set, the connection is closed after the write
+ * @param closeReason if set, the connection is closed after the write
  * @param partial whether more parts of the same frame follow
  */
 record OutboundResponse(
@@ -19,7 +20,7 @@ record OutboundResponse(
     List<FetchSlice> slices,
     Runnable release,
     long bytes,
-    CloseReason closeReasonOrNull,
+    @Nullable CloseReason closeReason,
     boolean partial) {
 
   private static final Runnable NOTHING = () -> {};

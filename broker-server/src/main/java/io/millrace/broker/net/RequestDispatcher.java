@@ -17,6 +17,7 @@ import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInboundHandlerAdapter;
 import java.io.IOException;
 import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Checks that a connection may send a request, and calls the request's handler on the event loop.
@@ -78,7 +79,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
       return;
     }
     RequestHandler handler = kind == null ? null : routes.find(kind);
-    if (handler == null) {
+    if (kind == null || handler == null) {
       metrics.unknownApi.increment();
       sendError(
           frame,
@@ -89,7 +90,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     NettyResponder responder = new NettyResponder(connection, kind, frame.correlation());
     connection.requestStarted();
     if (admit(kind, responder)) {
-      call(handler, new RequestContext(connection, frame), responder);
+      call(handler, kind, frame, responder);
     }
   }
 
@@ -138,12 +139,12 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     return false;
   }
 
-  private void call(RequestHandler handler, RequestContext request, NettyResponder responder) {
+  private void call(RequestHandler handler, ApiKind kind, Frame frame, NettyResponder responder) {
     try {
       if (connection.role() == Role.CLIENT) {
-        reserveHeap(request.frame(), responder);
+        reserveHeap(kind, frame, responder);
       }
-      handler.handle(request, responder);
+      handler.handle(new RequestContext(connection, frame), responder);
     } catch (RuntimeException e) {
       responder.fail(e);
     }
@@ -154,10 +155,9 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
    * Limiting the number of requests is not enough: a fetch of 4,096 partitions holds a megabyte
    * while it waits, so the 256 requests of one connection would fill a small heap.
    */
-  private void reserveHeap(Frame frame, NettyResponder responder) {
+  private void reserveHeap(ApiKind kind, Frame frame, NettyResponder responder) {
     Account account = connection.account();
-    long bytes =
-        Math.max(REQUEST_OVERHEAD_BYTES + frame.headerHeapBytes(), scanBytes(frame.kind()));
+    long bytes = Math.max(REQUEST_OVERHEAD_BYTES + frame.headerHeapBytes(), scanBytes(kind));
     if (bytes > requestBudget.maxShare()) {
       throw new RequestRejectedException(
           ErrorCode.MALFORMED_REQUEST,
@@ -198,7 +198,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
   }
 
   private void closeAfterError(
-      int kindCode, int correlation, ErrorCode code, String text, CloseReason reason) {
+      int kindCode, int correlation, ErrorCode code, @Nullable String text, CloseReason reason) {
     connection.closeAfter(
         OutboundResponse.thenClose(
             Frames.errorResponse(connection.channel().alloc(), kindCode, correlation, code, text),

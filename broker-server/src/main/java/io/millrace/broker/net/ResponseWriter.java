@@ -1,5 +1,7 @@
 package io.millrace.broker.net;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.FileRange;
@@ -17,6 +19,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Writes the responses of one connection. Responses that are ready together share one flush, and
@@ -162,7 +165,7 @@ final class ResponseWriter {
               new SliceRegion(range.file(), range.position(), range.length(), this::transferred));
     }
     metrics.fileBytesOut.increment(sliceBytes);
-    return last;
+    return requireNonNull(last); // There is a range, because sliceBytes is positive.
   }
 
   /** Copies file ranges into a new buffer. May be called from any thread. */
@@ -194,19 +197,19 @@ final class ResponseWriter {
     }
   }
 
-  private void finished(OutboundResponse response, Throwable failureOrNull) {
+  private void finished(OutboundResponse response, @Nullable Throwable failure) {
     response.release().run();
     releaseBudget(response);
-    if (failureOrNull != null) {
-      listener.writeFailed(failureOrNull);
+    if (failure != null) {
+      listener.writeFailed(failure);
       return;
     }
     metrics.bytesOut.increment(response.bytes());
     if (!response.partial()) {
       listener.responseSent();
     }
-    if (response.closeReasonOrNull() != null) {
-      listener.closeAfterLast(response.closeReasonOrNull());
+    if (response.closeReason() != null) {
+      listener.closeAfterLast(response.closeReason());
     }
     listener.pendingChanged();
   }

@@ -10,6 +10,7 @@ import java.util.ArrayDeque;
 import java.util.Queue;
 import java.util.function.BooleanSupplier;
 import java.util.function.IntSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Splits a byte stream into frames with a 32-bit size prefix. Unlike Netty's decoder, it reports
@@ -21,7 +22,7 @@ final class SizePrefixDecoder extends ChannelInboundHandlerAdapter {
   private final ByteBuffer prefix = ByteBuffer.allocate(Integer.BYTES);
   private final BooleanSupplier paused;
   private final Queue<ByteBuf> unread = new ArrayDeque<>();
-  private ByteBuf frame;
+  private @Nullable ByteBuf frame;
 
   /**
    * Creates a decoder that starts no new frame while {@code paused} is true. It continues with the
@@ -60,9 +61,12 @@ final class SizePrefixDecoder extends ChannelInboundHandlerAdapter {
   }
 
   /** Returns the next frame, or null if the buffer ends before the frame does. */
-  private ByteBuf readFrame(ChannelHandlerContext ctx, ByteBuf in) {
-    if (frame == null && !beginFrame(ctx, in)) {
-      return null;
+  private @Nullable ByteBuf readFrame(ChannelHandlerContext ctx, ByteBuf in) {
+    if (frame == null) {
+      if (!readPrefix(in)) {
+        return null;
+      }
+      frame = allocateFrame(ctx, in);
     }
     frame.writeBytes(in, Math.min(in.readableBytes(), frame.maxWritableBytes()));
     if (frame.maxWritableBytes() > 0) {
@@ -73,13 +77,18 @@ final class SizePrefixDecoder extends ChannelInboundHandlerAdapter {
     return complete;
   }
 
-  private boolean beginFrame(ChannelHandlerContext ctx, ByteBuf in) {
+  /** Returns whether the size prefix is complete. */
+  private boolean readPrefix(ByteBuf in) {
     while (prefix.hasRemaining()) {
       if (!in.isReadable()) {
         return false;
       }
       prefix.put(in.readByte());
     }
+    return true;
+  }
+
+  private ByteBuf allocateFrame(ChannelHandlerContext ctx, ByteBuf in) {
     long size = Integer.toUnsignedLong(prefix.clear().getInt(0));
     int limit = maxFrameBytes.getAsInt();
     if (size > limit) {
@@ -87,8 +96,7 @@ final class SizePrefixDecoder extends ChannelInboundHandlerAdapter {
           "the frame has %d bytes and the limit is %d. Check the port, login and max.frame.bytes"
               .formatted(size, limit));
     }
-    frame = ctx.alloc().buffer((int) Math.min(size, in.readableBytes()), (int) size);
-    return true;
+    return ctx.alloc().buffer((int) Math.min(size, in.readableBytes()), (int) size);
   }
 
   @Override

@@ -1,6 +1,7 @@
 package io.millrace.broker.net;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.credentials.PeerTls;
@@ -14,6 +15,7 @@ import io.netty.handler.ssl.SniHandler;
 import io.netty.handler.ssl.SslContext;
 import io.netty.handler.ssl.SslHandshakeCompletionEvent;
 import java.util.concurrent.Executor;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Adds the TLS handlers if a connection's first byte starts a TLS handshake, and then removes
@@ -28,12 +30,15 @@ final class TlsDetector extends ChannelInboundHandlerAdapter {
   private static final String NO_TLS = "This port does not use TLS\n";
 
   private final NettyConnection connection;
-  private final PeerTls peerTls;
-  private final ServerTls clientTls;
+  private final @Nullable PeerTls peerTls;
+  private final @Nullable ServerTls clientTls;
   private final Executor readPool;
 
-  /** Either TLS configuration may be null. */
-  TlsDetector(NettyConnection connection, PeerTls peerTls, ServerTls clientTls, Executor readPool) {
+  TlsDetector(
+      NettyConnection connection,
+      @Nullable PeerTls peerTls,
+      @Nullable ServerTls clientTls,
+      Executor readPool) {
     this.connection = connection;
     this.peerTls = peerTls;
     this.clientTls = clientTls;
@@ -62,10 +67,13 @@ final class TlsDetector extends ChannelInboundHandlerAdapter {
     ctx.fireChannelRead(message);
   }
 
-  private SslContext select(String serverName) {
-    boolean peer = peerTls != null && (clientTls == null || PeerTls.SERVER_NAME.equals(serverName));
-    connection.setTransport(peer ? Transport.PEER_TLS : Transport.CLIENT_TLS);
-    return peer ? peerTls.serverContext() : clientTls.context();
+  private SslContext select(@Nullable String serverName) {
+    if (peerTls != null && (clientTls == null || PeerTls.SERVER_NAME.equals(serverName))) {
+      connection.setTransport(Transport.PEER_TLS);
+      return peerTls.serverContext();
+    }
+    connection.setTransport(Transport.CLIENT_TLS);
+    return requireNonNull(clientTls).context(); // Without either, no handshake starts.
   }
 
   /** Logs a failed handshake or an invalid record, and closes the connection. */

@@ -1,5 +1,7 @@
 package io.millrace.broker.partition;
 
+import org.jspecify.annotations.Nullable;
+
 /**
  * The conditions that a producer attaches to a batch.
  *
@@ -8,10 +10,11 @@ package io.millrace.broker.partition;
  * @param retry null unless an earlier attempt may have stored the batch
  * @param partitionCount the count with which the keys were routed, or 0 to ignore barriers
  */
-public record AppendOptions(long expectedTerm, boolean resume, Retry retry, int partitionCount) {
+public record AppendOptions(
+    long expectedTerm, boolean resume, @Nullable Retry retry, int partitionCount) {
 
   /** Creates the options of a producer that does not reroute its records when the topic grows. */
-  public AppendOptions(long expectedTerm, boolean resume, Retry retry) {
+  public AppendOptions(long expectedTerm, boolean resume, @Nullable Retry retry) {
     this(expectedTerm, resume, retry, 0);
   }
 

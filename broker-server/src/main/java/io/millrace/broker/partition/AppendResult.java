@@ -1,5 +1,7 @@
 package io.millrace.broker.partition;
 
+import org.jspecify.annotations.Nullable;
+
 /**
  * The ack or the error for one record batch.
  *
@@ -8,7 +10,8 @@ package io.millrace.broker.partition;
  * @param term the Raft term in which the batch was appended
  * @param duplicate true if an earlier attempt had already stored the batch
  */
-public record AppendResult(PartitionError error, long baseOffset, long term, boolean duplicate) {
+public record AppendResult(
+    @Nullable PartitionError error, long baseOffset, long term, boolean duplicate) {
 
   static AppendResult ack(long baseOffset, long term, boolean duplicate) {
     return new AppendResult(null, baseOffset, term, duplicate);

@@ -1,5 +1,7 @@
 package io.millrace.broker.partition;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.broker.log.PartitionLog;
@@ -11,6 +13,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * One attempt to complete a fetch. It succeeds if it finds {@code minBytes}, if a limit prevents
@@ -27,7 +30,7 @@ final class FetchAttempt {
   private final FetchParams params;
   private final FetchCredit credit;
   private final ReadCheck[] checks;
-  private final FetchSlice[] slices;
+  private final @Nullable FetchSlice[] slices;
   private long bytes;
   private boolean ready;
   private boolean failed;
@@ -131,9 +134,10 @@ final class FetchAttempt {
   }
 
   /** Returns at least one batch of a partition, or null if there is none or reading fails. */
-  private FetchSlice slice(int index, long readableEnd, long maxRecords, long maxBytes) {
+  private @Nullable FetchSlice slice(int index, long readableEnd, long maxRecords, long maxBytes) {
     FetchParams.Target target = params.targets().get(index);
-    PartitionLog log = target.partition().log();
+    Partition partition = readablePartition(target);
+    PartitionLog log = partition.log();
     long position = target.position();
     long end = position + Math.min(maxRecords, readableEnd - position);
     int byteLimit = (int) Math.min(target.maxBytes(), maxBytes);
@@ -156,7 +160,7 @@ final class FetchAttempt {
       }
       slice.release();
     } catch (IOException | RuntimeException e) {
-      checks[index] = new ReadCheck.Failed(target.partition().readFailed(position, e));
+      checks[index] = new ReadCheck.Failed(partition.readFailed(position, e));
       failed = true;
     }
     return null;
@@ -182,12 +186,17 @@ final class FetchAttempt {
   }
 
   private void recordSent(FetchParams.Target target, FetchSlice slice) {
-    Partition partition = target.partition();
+    Partition partition = readablePartition(target);
     long records = slice.nextOffset() - target.position();
     coordinator.metrics.topic(partition.id().topicName()).fetched().add(records, slice.bytes());
     if (!params.group().isEmpty()) {
       partition.groups().fetched(params.group(), target.claimEpoch(), slice.nextOffset());
     }
+  }
+
+  /** A target without a local replica fails its check, so it is never read. */
+  private static Partition readablePartition(FetchParams.Target target) {
+    return requireNonNull(target.partition());
   }
 
   private void releaseSlices() {

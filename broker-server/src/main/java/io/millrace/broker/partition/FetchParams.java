@@ -1,6 +1,7 @@
 package io.millrace.broker.partition;
 
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A fetch from one or more partitions. No size or count may be negative.
@@ -43,7 +44,7 @@ public record FetchParams(
    * @param unreadableOffset a batch to verify because the client failed to decode it, or -1
    */
   public record Target(
-      Partition partition,
+      @Nullable Partition partition,
       long position,
       long lastFetchedTerm,
       int maxBytes,

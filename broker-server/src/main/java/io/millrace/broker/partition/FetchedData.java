@@ -5,6 +5,7 @@ import io.millrace.broker.log.FetchSlice;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The result of a fetch. The batches are regions of segment files, ready for zero-copy transfer.
@@ -18,21 +19,21 @@ public final class FetchedData {
    * @param failure null if the partition is readable
    * @param slice the batches, or null if there are none
    */
-  public record Result(ReadCheck.Failed failure, FetchSlice slice) {}
+  public record Result(ReadCheck.@Nullable Failed failure, @Nullable FetchSlice slice) {}
 
-  private final PartitionError error;
+  private final @Nullable PartitionError error;
   private final List<Result> results;
   private final ByteBudget budget;
   private final AtomicBoolean released = new AtomicBoolean();
 
-  FetchedData(PartitionError error, List<Result> results, ByteBudget budget) {
+  FetchedData(@Nullable PartitionError error, List<Result> results, ByteBudget budget) {
     this.error = error;
     this.results = results;
     this.budget = budget;
   }
 
   /** Returns the error that failed the whole fetch, or null. */
-  public PartitionError error() {
+  public @Nullable PartitionError error() {
     return error;
   }
 

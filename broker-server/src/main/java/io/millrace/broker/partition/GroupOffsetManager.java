@@ -20,6 +20,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Serves the claims and offset commits of consumer groups at a partition's leader.
@@ -47,7 +48,7 @@ public final class GroupOffsetManager {
    * @param lagMillis the age of the oldest unprocessed record
    */
   public record Progress(
-      PartitionError error,
+      @Nullable PartitionError error,
       GroupOffsets offsets,
       long logStartOffset,
       long highWatermark,
@@ -252,7 +253,7 @@ public final class GroupOffsetManager {
     long start = partition.logStartOffset();
     long end = partition.highWatermark();
     long lag = processed == null ? 0 : processed.countUnprocessed(start, end);
-    long age = lag == 0 ? 0 : ageMillis(processed.firstUnprocessed(start));
+    long age = processed == null || lag == 0 ? 0 : ageMillis(processed.firstUnprocessed(start));
     PartitionError error = leading.andThen(partition::checkQuorumContact).errorOrNull();
     return new Progress(error, offsets, start, end, fetchedUpTo(group, offsets), lag, age);
   }
@@ -277,16 +278,15 @@ public final class GroupOffsetManager {
 
   private long fetchedUpTo(String group, GroupOffsets offsets) {
     FetchPosition position = offsets.held() ? fetchPositions.get(group) : null;
-    boolean current =
-        position != null
-            && position.claimEpoch == offsets.fenceEpoch()
-            && position.term == partition.leaderTerm();
-    return current ? position.offset : -1;
+    if (position == null || position.claimEpoch != offsets.fenceEpoch()) {
+      return -1;
+    }
+    return position.term == partition.leaderTerm() ? position.offset : -1;
   }
 
   /** Called on the apply thread. Returns true if the commands may have ended a claim. */
   boolean applied(
-      List<GroupCommand> commands, List<GroupOutcome> outcomes, ProposalCallback local) {
+      List<GroupCommand> commands, List<GroupOutcome> outcomes, @Nullable ProposalCallback local) {
     if (local instanceof Proposal.OfCommand own) {
       own.outcomes.accept(outcomes);
     }

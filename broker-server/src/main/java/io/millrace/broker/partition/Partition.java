@@ -22,6 +22,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * One replica of a partition. It is the state machine of the partition's Raft group and the entry
@@ -63,7 +64,7 @@ public final class Partition implements ReplicaStateMachine {
   private final PartitionMaintenance maintenance;
   private final PartitionExtension extension;
   private final Set<FetchWaiter> waiters = ConcurrentHashMap.newKeySet();
-  private volatile PartitionError stopReason;
+  private volatile @Nullable PartitionError stopReason;
 
   // Written by the apply thread and read by all threads.
   private volatile long highWatermark;
@@ -264,7 +265,7 @@ public final class Partition implements ReplicaStateMachine {
   // Raft state machine
 
   @Override
-  public void apply(long index, long term, ByteBuffer batch, ProposalCallback local) {
+  public void apply(long index, long term, ByteBuffer batch, @Nullable ProposalCallback local) {
     appliedTerm = term;
     if (BatchHeader.isControl(batch, batch.position())) {
       applyControl(index, ControlEntry.decode(batch), local);
@@ -273,7 +274,8 @@ public final class Partition implements ReplicaStateMachine {
     }
   }
 
-  private void applyRecords(long index, long term, ByteBuffer batch, ProposalCallback local) {
+  private void applyRecords(
+      long index, long term, ByteBuffer batch, @Nullable ProposalCallback local) {
     long baseOffset = state.append(BatchHeader.recordCount(batch, batch.position()));
     // Advance the high watermark first, so that a fetch woken by minBytes, or sent after the ack,
     // sees the records.
@@ -282,7 +284,7 @@ public final class Partition implements ReplicaStateMachine {
     sequencer.acknowledge(index, batch, baseOffset, term, local);
   }
 
-  private void applyControl(long index, ControlEntry entry, ProposalCallback local) {
+  private void applyControl(long index, ControlEntry entry, @Nullable ProposalCallback local) {
     if (entry instanceof ControlEntry.Time time) {
       state.advanceLogTime(time.logTimeMillis());
       publishLogTime();

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 
 /** Identifies a partition by topic id and number. It is printed by name, as {@code orders-2}. */
 public record PartitionId(UUID topicId, int partition, String topicName) {
@@ -13,7 +14,7 @@ public record PartitionId(UUID topicId, int partition, String topicName) {
   }
 
   /** Creates an error whose message starts with the name of this partition. */
-  PartitionError error(ErrorCode code, String format, Object... args) {
+  PartitionError error(ErrorCode code, String format, @Nullable Object... args) {
     return new PartitionError(code, this + ": " + format.formatted(args));
   }
 

@@ -6,12 +6,13 @@ import io.millrace.protocol.message.ErrorInfo;
 import java.util.Collection;
 import java.util.List;
 import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 
 /** Finds the partitions with a running replica on this broker. Thread-safe and non-blocking. */
 public interface PartitionLookup {
 
   /** Returns the local replica, or null if there is none. */
-  Partition find(UUID topicId, int partition);
+  @Nullable Partition find(UUID topicId, int partition);
 
   /** Returns all local replicas, both leaders and followers. */
   default Collection<Partition> all() {

@@ -13,6 +13,7 @@ import io.millrace.protocol.batch.ControlType;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -177,7 +178,7 @@ public final class PartitionMaintenance {
    * Returns the latest clean point, or null until its entry is written locally. Until then, the
    * local log may still hold uncommitted records below the point.
    */
-  public CleanPoint cleanPoint() {
+  public @Nullable CleanPoint cleanPoint() {
     CleanPointAt at = cleanPoint;
     return at.index < log.firstIndex() || log.termAt(at.index) == at.term ? at.point : null;
   }

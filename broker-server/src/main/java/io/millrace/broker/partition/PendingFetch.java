@@ -13,6 +13,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -57,7 +58,7 @@ final class PendingFetch implements FetchWaiter {
   private volatile Set<Partition> confirmed = Set.of();
   private volatile boolean parked;
   private volatile boolean expired;
-  private volatile Scheduler.Scheduled timeout;
+  private volatile Scheduler.@Nullable Scheduled timeout;
 
   PendingFetch(FetchCoordinator coordinator, FetchParams params, Consumer<FetchedData> done) {
     this.coordinator = coordinator;

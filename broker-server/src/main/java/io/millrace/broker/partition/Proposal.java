@@ -8,6 +8,7 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A log entry that the {@link Sequencer} has proposed to Raft. Raft calls {@link #failed} only on
@@ -73,15 +74,19 @@ abstract sealed class Proposal implements ProposalCallback {
     static final int MAX_PARKED = 8;
 
     /** Null if the producer is not idempotent. */
-    final BatchId id;
+    final @Nullable BatchId id;
 
     final long createdNanos = System.nanoTime();
 
-    private Consumer<AppendResult> done;
+    private @Nullable Consumer<AppendResult> done;
     private List<Consumer<AppendResult>> parked = List.of();
 
     OfRecords(
-        Sequencer sequencer, ByteBuffer batch, long term, BatchId id, Consumer<AppendResult> done) {
+        Sequencer sequencer,
+        ByteBuffer batch,
+        long term,
+        @Nullable BatchId id,
+        Consumer<AppendResult> done) {
       super(sequencer, batch, term);
       this.id = id;
       this.done = done;
@@ -105,7 +110,7 @@ abstract sealed class Proposal implements ProposalCallback {
     }
 
     /** Removes and returns the original request's callback, or null if it was already removed. */
-    Consumer<AppendResult> takeFirst() {
+    @Nullable Consumer<AppendResult> takeFirst() {
       Consumer<AppendResult> first = done;
       done = null;
       return first;

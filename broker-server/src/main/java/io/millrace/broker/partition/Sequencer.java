@@ -1,5 +1,7 @@
 package io.millrace.broker.partition;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
@@ -19,6 +21,7 @@ import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Decides which entries a leader appends and in what order, and acknowledges them when they commit.
@@ -66,14 +69,14 @@ final class Sequencer {
   private final ReentrantLock orderLock = new ReentrantLock();
 
   /** Collects failures that Raft reports from inside propose. Guarded by the order lock. */
-  private Callbacks failedWhileProposing;
+  private Callbacks failedWhileProposing = new Callbacks();
 
   private final Object stateLock = new Object();
   private final LogClock logClock;
   private final InFlightProposals inFlight;
   private long leaderTerm;
-  private PartitionError stopReason;
-  private CompletableFuture<Void> drained;
+  private @Nullable PartitionError stopReason;
+  private @Nullable CompletableFuture<Void> drained;
 
   /** Written under the state lock. Read without it to reject batches early. */
   private volatile State state = State.NOT_LEADING;
@@ -246,7 +249,7 @@ final class Sequencer {
   }
 
   /** Also tells the producer table, so that it accepts no later batch ahead of this one. */
-  private Admission<AppendResult> reject(BatchId batchId, PartitionError error) {
+  private Admission<AppendResult> reject(@Nullable BatchId batchId, PartitionError error) {
     if (batchId != null && state != State.NOT_LEADING) {
       producers.rejected(batchId);
     }
@@ -256,7 +259,7 @@ final class Sequencer {
   private Status checkState(long expectedTerm) {
     return switch (state) {
       case NOT_LEADING -> PartitionError.notLeader(id, raft);
-      case STOPPED -> stopReason;
+      case STOPPED -> requireNonNull(stopReason);
       case TRANSFERRING -> id.error(ErrorCode.NOT_READY, "leadership is being transferred");
       case OPEN ->
           expectedTerm == ANY_TERM || expectedTerm == leaderTerm
@@ -347,7 +350,7 @@ final class Sequencer {
    * @param local the proposal, if this replica made it
    */
   void acknowledge(
-      long index, ByteBuffer batch, long baseOffset, long term, ProposalCallback local) {
+      long index, ByteBuffer batch, long baseOffset, long term, @Nullable ProposalCallback local) {
     BatchId batchId = BatchId.of(batch, batch.position());
     Proposal.OfRecords proposal =
         local instanceof Proposal.OfRecords own && own.sequencer == this ? own : null;
@@ -379,7 +382,7 @@ final class Sequencer {
     callbacks.run();
   }
 
-  void controlApplied(long index, ProposalCallback local) {
+  void controlApplied(long index, @Nullable ProposalCallback local) {
     if (local instanceof Proposal own && own.sequencer == this) {
       Callbacks callbacks = new Callbacks();
       synchronized (stateLock) {
@@ -550,7 +553,7 @@ final class Sequencer {
 
   private void checkDrained(Callbacks callbacks) {
     if (drained != null && (state != State.TRANSFERRING || inFlight.isEmpty())) {
-      callbacks.<Void>add(drained::complete, null);
+      callbacks.add(future -> future.complete(null), drained);
       drained = null;
     }
   }

@@ -1,6 +1,7 @@
 package io.millrace.broker.partition;
 
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Whether a check or an operation of a partition succeeded: either {@link #OK} or a {@link
@@ -29,7 +30,7 @@ public sealed interface Status permits Status.Ok, PartitionError {
   }
 
   /** Returns the error, or null after a success, for a result in which the error is optional. */
-  default PartitionError errorOrNull() {
+  default @Nullable PartitionError errorOrNull() {
     return this instanceof PartitionError error ? error : null;
   }
 }

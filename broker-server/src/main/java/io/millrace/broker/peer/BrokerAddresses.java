@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The addresses of other brokers, from their handshakes, the metadata and the configuration. Any of
@@ -22,7 +23,7 @@ public final class BrokerAddresses implements PeerNetwork.AddressBook {
   }
 
   @Override
-  public InetSocketAddress addressOf(int brokerId, int attempt) {
+  public @Nullable InetSocketAddress addressOf(int brokerId, int attempt) {
     List<HostPort> candidates =
         Stream.of(announced.get(brokerId), registered.get(brokerId), configured.get(brokerId))
             .filter(address -> address != null && address.port() != 0)

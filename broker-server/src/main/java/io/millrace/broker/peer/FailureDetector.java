@@ -1,10 +1,13 @@
 package io.millrace.broker.peer;
 
+import static java.util.Objects.requireNonNull;
+
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -101,7 +104,7 @@ public final class FailureDetector implements AutoCloseable {
   private final Pinger pinger;
   private final LongSupplier nanoClock;
   private final int silenceMillis;
-  private volatile Listener listener; // Null unless the detector is running.
+  private volatile @Nullable Listener listener; // Null unless the detector is running.
   private final Map<Integer, Peer> peers = new ConcurrentHashMap<>();
   private long lastTickNanos;
 
@@ -130,7 +133,7 @@ public final class FailureDetector implements AutoCloseable {
   /** Handles a ping and the acknowledgement that it carries. */
   void pinged(int brokerId, long peerEpoch, long sentNanos, long seenEpoch, long seenNanos) {
     heard(brokerId);
-    Peer peer = peers.get(brokerId);
+    Peer peer = requireNonNull(peers.get(brokerId));
     synchronized (peer) {
       if (peer.seenEpoch != 0 && peerEpoch != peer.seenEpoch) {
         peer.upNanos = peer.heardNanos; // It restarted so fast that it was never reported as down.
@@ -149,7 +152,7 @@ public final class FailureDetector implements AutoCloseable {
   /** Records a completed handshake on the control connection. */
   void connected(int brokerId) {
     heard(brokerId);
-    Peer peer = peers.get(brokerId);
+    Peer peer = requireNonNull(peers.get(brokerId));
     synchronized (peer) {
       peer.lastWorkingNanos = peer.heardNanos;
       transition(brokerId, peer, State.UP, "");

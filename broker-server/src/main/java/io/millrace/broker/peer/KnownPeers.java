@@ -11,6 +11,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -58,7 +59,7 @@ public final class KnownPeers implements PeerNetwork.PeerCheck {
   }
 
   @Override
-  public String checkIncarnation(int brokerId, String incarnation) {
+  public @Nullable String checkIncarnation(int brokerId, String incarnation) {
     Registration known = registrations.get(brokerId);
     if (known == null || known.incarnation().equals(incarnation)) {
       return null;
@@ -77,8 +78,10 @@ public final class KnownPeers implements PeerNetwork.PeerCheck {
   public long registrationIndex() {
     LocalBroker self = directory.identity();
     Registration own = registrations.get(self.id());
-    boolean registered = own != null && own.incarnation().equals(self.incarnation().toString());
-    return registered && directory.joins() ? own.metadataIndex() : 0;
+    if (own == null || !own.incarnation().equals(self.incarnation().toString())) {
+      return 0;
+    }
+    return directory.joins() ? own.metadataIndex() : 0;
   }
 
   /** Applies the registration that an authenticated peer presents. Does not block. */

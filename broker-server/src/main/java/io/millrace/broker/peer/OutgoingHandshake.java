@@ -18,6 +18,7 @@ import io.netty.handler.ssl.SslHandler;
 import java.net.InetSocketAddress;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The initiator's side of the peer handshake: PEER_HELLO exchanges identities and nonces, and
@@ -38,6 +39,8 @@ final class OutgoingHandshake {
   private final ClusterSecret secret;
   private final PeerNetwork.PeerCheck check;
   private final PeerHelloRequest hello;
+
+  @SuppressWarnings("NullAway.Init") // Set by onHelloResponse.
   private PeerTranscript transcript;
 
   OutgoingHandshake(
@@ -69,19 +72,18 @@ final class OutgoingHandshake {
   /**
    * Starts the handshake.
    *
-   * @param tlsOrNull if present, its certificate must identify the peer
+   * @param tls if present, its certificate must identify the peer
    * @param onComplete called once with an error message, or with null on success
    */
-  void begin(SslHandler tlsOrNull, Sender sender, Consumer<String> onComplete) {
-    if (tlsOrNull == null) {
+  void begin(@Nullable SslHandler tls, Sender sender, Consumer<@Nullable String> onComplete) {
+    if (tls == null) {
       exchange(sender, onComplete);
       return;
     }
-    tlsOrNull
-        .handshakeFuture()
+    tls.handshakeFuture()
         .addListener(
             done -> {
-              String error = checkTls(tlsOrNull, done.cause());
+              String error = checkTls(tls, done.cause());
               if (error == null) {
                 exchange(sender, onComplete);
               } else {
@@ -90,14 +92,14 @@ final class OutgoingHandshake {
             });
   }
 
-  private String checkTls(SslHandler tls, Throwable failureOrNull) {
-    return failureOrNull == null
+  private @Nullable String checkTls(SslHandler tls, @Nullable Throwable failure) {
+    return failure == null
         ? PeerTls.checkName(PeerTls.peerNames(tls), brokerId)
         : "TLS handshake failed (%s); check peer.tls.* on both brokers"
-            .formatted(PeerTls.rootCause(failureOrNull));
+            .formatted(PeerTls.rootCause(failure));
   }
 
-  private void exchange(Sender sender, Consumer<String> onComplete) {
+  private void exchange(Sender sender, Consumer<@Nullable String> onComplete) {
     sender.send(
         ApiKind.PEER_HELLO,
         hello,
@@ -112,7 +114,7 @@ final class OutgoingHandshake {
             }));
   }
 
-  private void prove(Sender sender, Consumer<String> onComplete) {
+  private void prove(Sender sender, Consumer<@Nullable String> onComplete) {
     sender.send(
         ApiKind.PEER_PROOF,
         proof(),
@@ -120,7 +122,7 @@ final class OutgoingHandshake {
   }
 
   private static PeerNetwork.ResponseHandler handler(
-      Function<Frame, String> check, Consumer<String> onComplete) {
+      Function<Frame, @Nullable String> check, Consumer<@Nullable String> onComplete) {
     return new PeerNetwork.ResponseHandler() {
       @Override
       public void onResponse(Frame frame) {
@@ -147,7 +149,7 @@ final class OutgoingHandshake {
   }
 
   /** Checks the response to PEER_HELLO. */
-  String onHelloResponse(PeerHelloResponse response) {
+  @Nullable String onHelloResponse(PeerHelloResponse response) {
     if (response.getContext().hasError()) {
       return error(response.getContext());
     }
@@ -169,7 +171,7 @@ final class OutgoingHandshake {
   }
 
   /** Checks the response to PEER_PROOF. */
-  String onProofResponse(PeerProofResponse response) {
+  @Nullable String onProofResponse(PeerProofResponse response) {
     if (response.getContext().hasError()) {
       return error(response.getContext());
     }

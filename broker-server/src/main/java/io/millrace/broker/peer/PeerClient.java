@@ -9,6 +9,7 @@ import io.millrace.protocol.message.PeerChannel;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufUtil;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /** Sends typed requests to other brokers. Thread-safe and non-blocking. */
 public record PeerClient(PeerNetwork network) {
@@ -28,7 +29,7 @@ public record PeerClient(PeerNetwork network) {
       PeerChannel channel,
       ApiKind kind,
       Message header,
-      ByteBuf payload,
+      @Nullable ByteBuf payload,
       Parser<M> parser,
       long timeoutMillis) {
     Call<M> call = new Call<>(parser, new CompletableFuture<>());

@@ -3,6 +3,7 @@ package io.millrace.broker.peer;
 import com.google.protobuf.Message;
 import io.millrace.broker.common.Backoff;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.PeerCredentials;
 import io.millrace.broker.credentials.PeerTls;
 import io.millrace.protocol.frame.ApiKind;
@@ -36,6 +37,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.IntConsumer;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -88,7 +90,7 @@ final class PeerConnection {
   private final AtomicInteger correlations = new AtomicInteger();
   private final Map<Integer, InFlight> inFlight = new ConcurrentHashMap<>();
   private volatile State state = State.DISCONNECTED;
-  private volatile Channel channel;
+  private volatile @Nullable Channel channel;
   private final Backoff backoff = new Backoff(INITIAL_BACKOFF_MILLIS, MAX_BACKOFF_MILLIS);
   private int failedAttempts;
   private long responses; // Event loop only.
@@ -97,7 +99,7 @@ final class PeerConnection {
 
   private static final class InFlight {
     final PeerNetwork.ResponseHandler handler;
-    volatile Timeout timeout;
+    volatile @Nullable Timeout timeout;
 
     InFlight(PeerNetwork.ResponseHandler handler) {
       this.handler = handler;
@@ -174,7 +176,7 @@ final class PeerConnection {
   void send(
       ApiKind kind,
       Message header,
-      ByteBuf payload,
+      @Nullable ByteBuf payload,
       long timeoutNanos,
       PeerNetwork.ResponseHandler handler)
       throws PeerRequestException {
@@ -195,7 +197,7 @@ final class PeerConnection {
       Channel target,
       ApiKind kind,
       Message header,
-      ByteBuf payload,
+      @Nullable ByteBuf payload,
       long timeoutNanos,
       PeerNetwork.ResponseHandler handler) {
     int correlation = correlations.incrementAndGet();
@@ -254,7 +256,8 @@ final class PeerConnection {
     if (state != State.DISCONNECTED) {
       return;
     }
-    if (shared.credentials().secret() == null) {
+    ClusterSecret secret = shared.credentials().secret();
+    if (secret == null) {
       retryLater("this broker has no cluster secret; set cluster.secret.file");
       return;
     }
@@ -288,7 +291,7 @@ final class PeerConnection {
               } else if (state == State.CLOSED) {
                 connected.channel().close();
               } else {
-                handshake(connected.channel());
+                handshake(connected.channel(), secret);
               }
             });
   }
@@ -300,12 +303,11 @@ final class PeerConnection {
     return cause instanceof ConnectException && !(cause instanceof ConnectTimeoutException);
   }
 
-  private void handshake(Channel opened) {
+  private void handshake(Channel opened, ClusterSecret secret) {
     channel = opened;
     transitionTo(State.HANDSHAKING, opened.remoteAddress().toString());
     long timeoutNanos = TimeUnit.MILLISECONDS.toNanos(HANDSHAKE_TIMEOUT_MILLIS);
-    new OutgoingHandshake(
-            shared.identity(), brokerId, channelType, shared.credentials().secret(), shared.check())
+    new OutgoingHandshake(shared.identity(), brokerId, channelType, secret, shared.check())
         .begin(
             opened.pipeline().get(SslHandler.class),
             (kind, request, handler) -> write(opened, kind, request, null, timeoutNanos, handler),
@@ -384,7 +386,7 @@ final class PeerConnection {
   private final class Initializer extends ChannelInitializer<SocketChannel> {
     @Override
     protected void initChannel(SocketChannel created) {
-      if (shared.credentials().requiresTls()) {
+      if (shared.credentials().tls() != null) {
         SslHandler tls = shared.credentials().tls().newClient(created.alloc());
         tls.setHandshakeTimeoutMillis(TLS_TIMEOUT_MILLIS);
         created.pipeline().addLast(tls);

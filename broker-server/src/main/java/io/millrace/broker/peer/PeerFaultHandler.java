@@ -15,6 +15,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.IntSupplier;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Applies {@link NetworkFaults} to one connection, after the frame decoder. It drops inbound
@@ -25,7 +26,7 @@ import java.util.function.LongSupplier;
  */
 public final class PeerFaultHandler extends ChannelDuplexHandler {
 
-  private record Delayed(Object message, ChannelPromise promiseOrNull, long dueNanos) {}
+  private record Delayed(Object message, @Nullable ChannelPromise promise, long dueNanos) {}
 
   private final NetworkFaults faults;
   private final IntSupplier peer;
@@ -134,13 +135,16 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
     }
 
     void add(
-        ChannelHandlerContext ctx, Object message, ChannelPromise promiseOrNull, long delayNanos) {
+        ChannelHandlerContext ctx,
+        Object message,
+        @Nullable ChannelPromise promise,
+        long delayNanos) {
       long due = nanoClock.getAsLong() + delayNanos;
       if (!queue.isEmpty() && due - lastDueNanos < 0) {
         due = lastDueNanos;
       }
       lastDueNanos = due;
-      queue.add(new Delayed(message, promiseOrNull, due));
+      queue.add(new Delayed(message, promise, due));
       scheduleNext(ctx);
     }
 
@@ -173,7 +177,7 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
         Delayed next = queue.poll();
         delivered = true;
         if (outbound) {
-          ctx.write(next.message(), next.promiseOrNull());
+          ctx.write(next.message(), next.promise());
         } else {
           ctx.fireChannelRead(next.message());
         }
@@ -189,8 +193,8 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
     void discard() {
       for (Delayed next = queue.poll(); next != null; next = queue.poll()) {
         ReferenceCountUtil.release(next.message());
-        if (next.promiseOrNull() != null) {
-          next.promiseOrNull().tryFailure(new ClosedChannelException());
+        if (next.promise() != null) {
+          next.promise().tryFailure(new ClosedChannelException());
         }
       }
     }

@@ -22,6 +22,7 @@ import java.util.function.BooleanSupplier;
 import java.util.function.IntConsumer;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -39,7 +40,7 @@ public final class PeerNetwork implements AutoCloseable {
   /** Looks up where a broker listens. */
   public interface AddressBook {
     /** Returns the address to try after the given number of failures, or null if none is known. */
-    InetSocketAddress addressOf(int brokerId, int attempt);
+    @Nullable InetSocketAddress addressOf(int brokerId, int attempt);
   }
 
   /**
@@ -61,7 +62,7 @@ public final class PeerNetwork implements AutoCloseable {
   @FunctionalInterface
   public interface PeerCheck {
     /** Returns the reason for rejecting the peer, or null. */
-    String checkIncarnation(int brokerId, String incarnation);
+    @Nullable String checkIncarnation(int brokerId, String incarnation);
   }
 
   /**
@@ -240,7 +241,7 @@ public final class PeerNetwork implements AutoCloseable {
       PeerChannel channel,
       ApiKind kind,
       Message header,
-      ByteBuf payload,
+      @Nullable ByteBuf payload,
       long timeoutMillis,
       ResponseHandler handler)
       throws PeerRequestException {

@@ -14,6 +14,7 @@ import java.util.concurrent.Semaphore;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -135,7 +136,7 @@ final class Checkpointer {
   }
 
   /** Returns null if no checkpoint can be taken at this index. */
-  private Checkpoint capture(long index, long term) {
+  private @Nullable Checkpoint capture(long index, long term) {
     // A majority can commit an entry before the local log has written it. In that case, wait for
     // the next batch of entries.
     if (stopped || index <= writtenIndex || log.lastIndex() < index || log.termAt(index) != term) {

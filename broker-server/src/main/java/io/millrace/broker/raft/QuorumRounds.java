@@ -4,6 +4,7 @@ import io.millrace.broker.common.Scheduler;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Lets concurrent reads share the heartbeat rounds of {@link RaftGroup#confirmLeadership}.
@@ -39,7 +40,7 @@ final class QuorumRounds {
   private final Executor executor;
   private final Scheduler scheduler;
   private boolean running; // guarded by this
-  private CompletableFuture<Long> next; // guarded by this
+  private @Nullable CompletableFuture<Long> next; // guarded by this
 
   QuorumRounds(Sender sender, Executor executor, Scheduler scheduler) {
     this.sender = sender;

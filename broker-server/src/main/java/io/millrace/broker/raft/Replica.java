@@ -28,6 +28,7 @@ import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -69,9 +70,16 @@ public final class Replica implements RaftGroup {
   private final LeaderPatience patience;
   private final QuorumRounds rounds;
   private final StateMachineFactory factory;
+
+  @SuppressWarnings("NullAway.Init") // Set by startNode.
   private ReplicaStateMachine stateMachine;
+
+  @SuppressWarnings("NullAway.Init") // Set by startNode.
   private StateMachineBridge bridge;
+
+  @SuppressWarnings("NullAway.Init") // Set by startNode.
   private ReplicaRetention retention;
+
   private volatile int leader;
   private volatile long leaderTerm;
   private volatile boolean hasLed;
@@ -138,7 +146,8 @@ public final class Replica implements RaftGroup {
     }
   }
 
-  private void startNode(CheckpointStore checkpoints, Checkpoint checkpoint) throws IOException {
+  private void startNode(CheckpointStore checkpoints, @Nullable Checkpoint checkpoint)
+      throws IOException {
     JRaftRuntime.ensureStarted();
     JRaftRuntime.registerEndpoint(spec.self().getEndpoint());
     stateMachine = factory.create(this, log);
@@ -480,7 +489,7 @@ public final class Replica implements RaftGroup {
   }
 
   /** Returns the group's configuration, or null if this replica is not the leader. */
-  public GroupMembers groupMembers() {
+  public @Nullable GroupMembers groupMembers() {
     return members.leaderView(leaderTerm, jraftAppliedIndex());
   }
 

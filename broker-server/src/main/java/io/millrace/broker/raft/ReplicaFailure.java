@@ -7,6 +7,7 @@ import java.io.IOException;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -72,7 +73,7 @@ final class ReplicaFailure {
     fail(reason, null, () -> {});
   }
 
-  private void fail(String reason, Exception cause, HealthChange health) {
+  private void fail(String reason, @Nullable Exception cause, HealthChange health) {
     if (!failed.compareAndSet(false, true)) {
       return;
     }

@@ -21,6 +21,7 @@ import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -52,6 +53,8 @@ public final class ReplicaMembers {
   private final ConfigurationHistory configurations;
   private final PeerNetwork network;
   private final int electionTimeoutMillis;
+
+  @SuppressWarnings("NullAway.Init") // Set by setReplicators.
   private volatile ReplicatorGroup replicators;
 
   /** The {@code term} supplier avoids the node's own getter, which takes the node lock. */
@@ -208,7 +211,7 @@ public final class ReplicaMembers {
   }
 
   /** Returns the broker's newest voter, or null. An older one is about to be removed. */
-  private PeerId voterOn(int brokerId) {
+  private @Nullable PeerId voterOn(int brokerId) {
     return voters().stream()
         .filter(peer -> PeerIds.brokerOf(peer) == brokerId)
         .max(Comparator.comparingInt(PeerId::getIdx))
@@ -268,7 +271,7 @@ public final class ReplicaMembers {
   }
 
   /** Returns the configuration, or null if {@code term} is 0 (not the leader). */
-  GroupMembers leaderView(long term, long appliedIndex) {
+  @Nullable GroupMembers leaderView(long term, long appliedIndex) {
     ConfigurationAt newest = configurations.newest();
     if (term == 0 || newest == null) {
       return null;
@@ -290,7 +293,7 @@ public final class ReplicaMembers {
    *     still complete a change that was reported as failed.
    */
   public void change(
-      Collection<PeerId> voters, Collection<PeerId> learners, Consumer<String> done) {
+      Collection<PeerId> voters, Collection<PeerId> learners, Consumer<@Nullable String> done) {
     LOG.info("{}: changing voters to {} and learners to {}", spec.displayName(), voters, learners);
     try {
       node.changePeers(

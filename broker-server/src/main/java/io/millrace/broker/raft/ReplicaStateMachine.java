@@ -2,6 +2,7 @@ package io.millrace.broker.raft;
 
 import com.google.protobuf.ByteString;
 import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The replicated state machine of a Raft group: a partition or the cluster metadata.
@@ -22,7 +23,7 @@ public interface ReplicaStateMachine {
    * @param local the callback passed to {@link RaftGroup#propose}, or null if the entry was
    *     proposed on another broker or is being replayed
    */
-  void apply(long index, long term, ByteBuffer batch, ProposalCallback local);
+  void apply(long index, long term, ByteBuffer batch, @Nullable ProposalCallback local);
 
   /** Called after a series of {@link #apply} calls, so that waiters can be woken once. */
   void applyBatchEnd(long lastIndex);

@@ -1,5 +1,7 @@
 package io.millrace.broker.replica;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataDirectoryException;
@@ -71,7 +73,7 @@ public final class BrokerStorage {
         new CompactedFile(disk, directory.resolve(CompactedFile.NAME)).close();
       }
     } catch (LogFormatException e) {
-      throw new DataDirectoryException(e.getMessage());
+      throw new DataDirectoryException(requireNonNull(e.getMessage()));
     } catch (IOException e) {
       // One unreadable replica must not stop the broker. It reports the error when it starts.
       LOG.warn("Failed to check the format versions in {}", directory, e);

@@ -16,6 +16,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.IntPredicate;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -76,7 +77,7 @@ public final class LeaderTransfers implements AutoCloseable {
   private void transferMetadata(boolean canVote) {
     Replica metadata = replicas.running(MetadataGroup.NAME);
     Integer to = metadata == null || !metadata.isLeader() ? null : successor(metadata, canVote);
-    if (to != null) {
+    if (metadata != null && to != null) {
       metadata.transferLeadership(to);
     }
   }
@@ -153,7 +154,7 @@ public final class LeaderTransfers implements AutoCloseable {
           replicas.running(
               ReplicaId.groupName(partition.id().topicId(), partition.id().partition()));
       Integer to = replica == null || !replica.isLeader() ? null : successor(replica, canVote);
-      if (to != null) {
+      if (replica != null && to != null) {
         transfer(partition, replica, to);
         led.add(partition);
       }
@@ -167,7 +168,7 @@ public final class LeaderTransfers implements AutoCloseable {
    * @param canVote whether this broker can vote in the election
    * @return the broker id, or null if no voter could be elected
    */
-  private Integer successor(Replica replica, boolean canVote) {
+  private @Nullable Integer successor(Replica replica, boolean canVote) {
     List<Integer> members = replica.memberBrokers();
     List<Integer> voters = members.stream().filter(b -> b != brokerId && canLead.test(b)).toList();
     List<Integer> candidates = voters.stream().filter(replica::canTransferTo).toList();

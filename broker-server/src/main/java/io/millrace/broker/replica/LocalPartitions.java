@@ -40,6 +40,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Creates and removes this broker's partition replicas for the reconciler, and looks up the {@link
@@ -94,7 +95,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   }
 
   @Override
-  public Partition find(UUID topicId, int partition) {
+  public @Nullable Partition find(UUID topicId, int partition) {
     return serving.get(new RaftGroupId(topicId, partition));
   }
 
@@ -120,7 +121,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
               + partition);
     }
     LeaderDirectory.Leader leader = leaders.leader(topicId, partition);
-    if (topic.partition(partition).onBroker(brokerId) != null && leader.broker() == 0) {
+    if (topic.existingPartition(partition).onBroker(brokerId) != null && leader.broker() == 0) {
       return Errors.info(
           ErrorCode.NOT_READY,
           topic.name()
@@ -139,7 +140,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   }
 
   /** Returns the topic name of a Raft group, or null if the group is not a local partition. */
-  public String topicOf(String groupName) {
+  public @Nullable String topicOf(String groupName) {
     return topicNames.get(groupName);
   }
 
@@ -149,7 +150,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   }
 
   /** Returns the partition of a Raft group, or null if its replica is not running. */
-  public Partition byGroup(String groupName) {
+  public @Nullable Partition byGroup(String groupName) {
     ReplicaId id = idOf(groupName);
     return id == null ? null : find(id.topicId(), id.partition());
   }
@@ -257,7 +258,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   }
 
   /** Returns the local replica of a Raft group, or null if none was started. */
-  public ReplicaId idOf(String groupName) {
+  public @Nullable ReplicaId idOf(String groupName) {
     return started.get(groupName);
   }
 

@@ -1,5 +1,7 @@
 package io.millrace.broker.replica;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryPoint;
@@ -93,7 +95,8 @@ final class LogFlusher {
       }
     }
     try {
-      hardState.saveRecoveryPoints(changed.keySet(), group -> changed.get(group).recoveryPoint());
+      hardState.saveRecoveryPoints(
+          changed.keySet(), group -> requireNonNull(changed.get(group)).recoveryPoint());
     } catch (IOException e) {
       LOG.error("Failed to save recovery points: {}", e.getMessage());
     }

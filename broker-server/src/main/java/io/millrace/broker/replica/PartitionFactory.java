@@ -21,7 +21,10 @@ final class PartitionFactory implements StateMachineFactory {
   private final LeaderDirectory leaders;
   private final Map<RaftGroupId, Partition> serving;
   private final Runnable onLogChange;
+
+  @SuppressWarnings("NullAway.Init") // Set by create.
   private volatile Partition partition;
+
   private long logStartOffset; // State machine thread only.
 
   /** {@code onLogChange} runs when the log start offset advances or a segment rolls. */

@@ -1,5 +1,7 @@
 package io.millrace.broker.replica;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -17,6 +19,7 @@ import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardState;
 import io.millrace.broker.raft.storage.HardStateStore;
 import java.io.IOException;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -106,7 +109,7 @@ record ReplicaLoader(Disk disk, HardStateStore hardState, ReplicaSpec spec, bool
     } catch (CorruptLogException e) {
       throw corrupt(e);
     } catch (LogFormatException e) {
-      throw new ReplicaNotStartedException(e.getMessage());
+      throw new ReplicaNotStartedException(requireNonNull(e.getMessage()));
     } catch (LogFailedException e) {
       // After power loss the stored recovery point can precede acknowledged entries, even with
       // fsync=always. Truncating to it is therefore not enough.
@@ -127,7 +130,7 @@ record ReplicaLoader(Disk disk, HardStateStore hardState, ReplicaSpec spec, bool
     hardState.saveVote(spec.groupId(), 0, "");
   }
 
-  private Checkpoint selectCheckpoint(CheckpointStore store, PartitionLog log)
+  private @Nullable Checkpoint selectCheckpoint(CheckpointStore store, PartitionLog log)
       throws IOException, ReplicaNotStartedException {
     for (CheckpointStore.CorruptFile corrupt : store.corruptFiles()) {
       LOG.warn("{}: ignoring {}: {}", spec.displayName(), corrupt.file(), corrupt.reason());

@@ -1,5 +1,7 @@
 package io.millrace.broker.replica;
 
+import static java.util.Objects.requireNonNull;
+
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import io.millrace.broker.common.ControlLoop;
@@ -43,6 +45,7 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -205,7 +208,7 @@ public final class ReplicaManager implements AutoCloseable {
       markForRebuild(slot, reason);
       closeFiles(slot);
       try {
-        newRepair(slot.spec, slot.factory).discardLog(StoredHealth.STORED_NO_VOTE, reason);
+        newRepair(slot.spec, slot.factory()).discardLog(StoredHealth.STORED_NO_VOTE, reason);
       } finally {
         restartOrRepair(slot);
       }
@@ -281,7 +284,7 @@ public final class ReplicaManager implements AutoCloseable {
 
   private void abandonPeers(ReplicaSlot slot) {
     try {
-      slot.repair.proceedWithoutPeers();
+      requireNonNull(slot.repair).proceedWithoutPeers();
     } catch (IOException e) {
       LOG.error("{}: failed to persist the accepted data loss", slot.spec.displayName(), e);
     }
@@ -333,7 +336,7 @@ public final class ReplicaManager implements AutoCloseable {
     try {
       slot.replica = loadAndStart(slot);
     } catch (ReplicaNotStartedException e) {
-      slot.reason = e.getMessage();
+      slot.reason = requireNonNull(e.getMessage());
       if (stateOf(slot).isHealthy()) {
         LOG.error("{}: the replica cannot start: {}", slot.spec.displayName(), slot.reason);
         slot.state = State.OFFLINE;
@@ -358,19 +361,19 @@ public final class ReplicaManager implements AutoCloseable {
   private Replica loadAndStart(ReplicaSlot slot) throws IOException, ReplicaNotStartedException {
     var loader = new ReplicaLoader(context.disk(), hardState, slot.spec, context.rebooted());
     var listener =
-        new ReplicaLogListener(hardState, slot.spec, slot.factory::segmentClosed, fsyncs);
+        new ReplicaLogListener(hardState, slot.spec, slot.factory()::segmentClosed, fsyncs);
     ReplicaFiles files = loader.load(listener, context.rebooted() && !slot.powerLossHandled);
     Consumer<String> onFailure =
         reason -> transition(slot, State.RUNNING, 0, () -> replicaFailed(slot, reason));
     try {
-      return Replica.start(context, slot.spec, files, slot.factory, onFailure);
+      return Replica.start(context, slot.spec, files, slot.factory(), onFailure);
     } catch (CorruptLogException e) {
       throw loader.corrupt(e);
     }
   }
 
   private void replicaFailed(ReplicaSlot slot, String reason) {
-    PartitionLog log = slot.replica.log();
+    PartitionLog log = requireNonNull(slot.replica).log();
     slot.reason = reason;
     slot.recordUptime(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - slot.startedNanos));
     closeFiles(slot);
@@ -414,7 +417,7 @@ public final class ReplicaManager implements AutoCloseable {
     }
     slot.reason = state.reason();
     slot.powerLossHandled = true;
-    slot.repair = newRepair(slot.spec, slot.factory);
+    slot.repair = newRepair(slot.spec, slot.factory());
     slot.state = State.REPAIRING;
     scheduleRepair(slot, slot.repair, 0);
   }
@@ -510,7 +513,7 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   /** Returns the running replica of a Raft group, or null. */
-  public Replica running(String group) {
+  public @Nullable Replica running(String group) {
     ReplicaSlot slot = slots.get(group);
     return slot == null ? null : slot.replica;
   }
@@ -522,13 +525,13 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   /** Returns the repair in progress for a Raft group, or null. */
-  public RepairJob repair(String group) {
+  public @Nullable RepairJob repair(String group) {
     ReplicaSlot slot = slots.get(group);
     return slot == null ? null : slot.repair;
   }
 
   /** Returns the log that peers may copy from, or null if it is not open. */
-  public ReplicaSource.Source source(String group) {
+  public ReplicaSource.@Nullable Source source(String group) {
     Replica replica = running(group);
     if (replica != null) {
       return ReplicaSource.Source.ofRunning(replica);
@@ -575,10 +578,10 @@ public final class ReplicaManager implements AutoCloseable {
    */
   public record View(
       ReplicaSpec spec,
-      Replica running,
+      @Nullable Replica running,
       StoredHealth health,
       String reason,
-      RepairJob repair,
+      @Nullable RepairJob repair,
       String lastRepairReason) {}
 
   public List<View> views() {

@@ -1,10 +1,13 @@
 package io.millrace.broker.replica;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.common.Backoff;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.StateMachineFactory;
 import io.millrace.broker.replica.repair.RepairJob;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The state of one Raft group on this broker across restarts of its replica. Only {@link
@@ -29,17 +32,17 @@ final class ReplicaSlot {
   final ReplicaSpec spec;
 
   /** Null for a placeholder, which only reports why a replica was not started. */
-  final StateMachineFactory factory;
+  private final @Nullable StateMachineFactory factory;
 
   final Backoff restartBackoff = new Backoff(MIN_RESTART_DELAY_MILLIS, MAX_RESTART_DELAY_MILLIS);
 
   volatile State state = State.STARTING;
 
   /** Set only while running. */
-  volatile Replica replica;
+  volatile @Nullable Replica replica;
 
   /** Set only while repairing. */
-  volatile RepairJob repair;
+  volatile @Nullable RepairJob repair;
 
   /** Why the replica is not running. */
   volatile String reason = "starting";
@@ -55,13 +58,18 @@ final class ReplicaSlot {
 
   long startedNanos;
 
-  ReplicaSlot(ReplicaSpec spec, StateMachineFactory factory) {
+  ReplicaSlot(ReplicaSpec spec, @Nullable StateMachineFactory factory) {
     this.spec = spec;
     this.factory = factory;
   }
 
   boolean isPlaceholder() {
     return factory == null;
+  }
+
+  /** Returns the factory of a slot that is not a placeholder. A placeholder never starts. */
+  StateMachineFactory factory() {
+    return requireNonNull(factory);
   }
 
   /** Resets the backoff if the replica ran long enough for its failure to count as a new one. */

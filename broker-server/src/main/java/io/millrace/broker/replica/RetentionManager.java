@@ -28,6 +28,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -88,7 +89,7 @@ public final class RetentionManager implements AutoCloseable {
   private final AtomicBoolean metadataChanged = new AtomicBoolean();
 
   /** The metadata whose settings have been applied, or null. */
-  private MetadataState applied;
+  private @Nullable MetadataState applied;
 
   private boolean tooManySegments;
 

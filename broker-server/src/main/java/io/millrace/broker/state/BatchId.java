@@ -2,6 +2,7 @@ package io.millrace.broker.state;
 
 import io.millrace.protocol.batch.BatchHeader;
 import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
 
 /** Identifies a batch of an idempotent producer. A retry has the same id. */
 public record BatchId(long producerId, short epoch, int firstSequence, int lastSequence) {
@@ -9,7 +10,7 @@ public record BatchId(long producerId, short epoch, int firstSequence, int lastS
   /**
    * Reads the id from the batch header at {@code pos}, or returns null if it has no producer id.
    */
-  public static BatchId of(ByteBuffer batch, int pos) {
+  public static @Nullable BatchId of(ByteBuffer batch, int pos) {
     long producerId = BatchHeader.producerId(batch, pos);
     if (producerId == BatchHeader.NO_PRODUCER_ID) {
       return null;

@@ -8,6 +8,7 @@ import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The replicated producer state: each producer's epoch, latest batches and last log time. Only log
@@ -36,7 +37,7 @@ final class CommittedProducers {
   /** Ordered by each producer's last batch, and therefore by log time. */
   private final Map<Long, Producer> byLastBatch = new LinkedHashMap<>();
 
-  Producer get(long producerId) {
+  @Nullable Producer get(long producerId) {
     return byLastBatch.get(producerId);
   }
 

@@ -14,6 +14,7 @@ import java.util.Map;
 import java.util.NavigableSet;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The claims and committed offsets of all consumer groups in one partition.
@@ -56,7 +57,7 @@ public final class ConsumerGroupTable {
   }
 
   /** Returns the group's state, or null if the group is unknown. */
-  public GroupOffsets get(String group) {
+  public @Nullable GroupOffsets get(String group) {
     return groups.get(group);
   }
 

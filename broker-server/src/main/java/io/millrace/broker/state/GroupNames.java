@@ -1,6 +1,7 @@
 package io.millrace.broker.state;
 
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 
 /** Validates consumer group names. */
 public final class GroupNames {
@@ -12,7 +13,7 @@ public final class GroupNames {
   private GroupNames() {}
 
   /** Returns an error message, or null if the name is valid. */
-  public static String validate(String name) {
+  public static @Nullable String validate(String name) {
     if (name.isEmpty() || name.length() > MAX_CHARS) {
       return "Group name has " + name.length() + " characters; it must have 1 to " + MAX_CHARS;
     }

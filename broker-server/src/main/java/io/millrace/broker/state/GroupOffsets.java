@@ -4,6 +4,7 @@ import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.message.CommitCommand;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.broker.state.message.GroupImage;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The state of one consumer group in one partition.
@@ -20,7 +21,7 @@ public record GroupOffsets(
     long fenceEpoch,
     String member,
     boolean held,
-    ProcessedOffsets processed,
+    @Nullable ProcessedOffsets processed,
     String metadata,
     long commitTimeMillis,
     String owner) {

@@ -8,6 +8,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Producer state that only the leader has: in-flight batches, and any rejected batch that must be
@@ -52,7 +53,7 @@ final class PendingProducers<H> {
       return draining;
     }
 
-    H find(BatchId id) {
+    @Nullable H find(BatchId id) {
       for (Pending<H> batch : pending) {
         if (batch.id.equals(id)) {
           return batch.handle;
@@ -90,7 +91,7 @@ final class PendingProducers<H> {
         }
       };
 
-  PendingState<H> get(long producerId) {
+  @Nullable PendingState<H> get(long producerId) {
     PendingState<H> state = busy.get(producerId);
     return state != null ? state : idle.get(producerId);
   }
@@ -132,7 +133,7 @@ final class PendingProducers<H> {
   }
 
   /** Removes an in-flight batch and returns its handle, or returns null. */
-  H applied(BatchId id) {
+  @Nullable H applied(BatchId id) {
     PendingState<H> state = busy.get(id.producerId());
     if (state == null) {
       return null;

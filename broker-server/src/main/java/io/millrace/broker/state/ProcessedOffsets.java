@@ -2,6 +2,7 @@ package io.millrace.broker.state;
 
 import java.util.Arrays;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An immutable set of processed offsets: all offsets below {@link #offset}, plus ranges above it.
@@ -43,7 +44,7 @@ public final class ProcessedOffsets {
   }
 
   /** Returns null if the ranges are valid, or else the problem. Adjacent ranges are allowed. */
-  public static String validate(long offset, List<Long> ranges) {
+  public static @Nullable String validate(long offset, List<Long> ranges) {
     if (offset < 0) {
       return "offset " + offset + " is negative";
     }

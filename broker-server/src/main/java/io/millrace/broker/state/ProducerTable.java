@@ -5,6 +5,7 @@ import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.message.ProducerImage;
 import io.millrace.common.ErrorCode;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Checks the sequence numbers of idempotent producers (KIP-98), so that their batches are stored
@@ -97,23 +98,28 @@ public final class ProducerTable<H> {
         : decideKnown(id, resume, Sequences.next(last));
   }
 
-  private BatchWindow window(BatchId id, CommittedProducers.Producer producer) {
+  private @Nullable BatchWindow window(BatchId id, CommittedProducers.@Nullable Producer producer) {
     return producer != null && producer.epoch() == id.epoch() ? producer.window() : null;
   }
 
   /** Returns the last in-flight or stored sequence of the producer's epoch, or NONE. */
-  private int lastSequence(BatchId id, BatchWindow window, PendingProducers.PendingState<H> state) {
+  private int lastSequence(
+      BatchId id, @Nullable BatchWindow window, PendingProducers.@Nullable PendingState<H> state) {
     int last = state == null ? Sequences.NONE : state.lastSequence(id.epoch());
     return last == Sequences.NONE && window != null ? window.newestSequence() : last;
   }
 
-  private Decision<H> duplicate(
-      BatchId id, BatchWindow window, PendingProducers.PendingState<H> state) {
+  /** Returns the decision for a retry of an in-flight or stored batch, or null for any other. */
+  private @Nullable Decision<H> duplicate(
+      BatchId id, @Nullable BatchWindow window, PendingProducers.@Nullable PendingState<H> state) {
     H pending = state == null ? null : state.find(id);
     if (pending != null) {
       return new Decision.DuplicatePending<>(pending);
     }
-    int age = window == null ? -1 : window.find(id.firstSequence(), id.lastSequence());
+    if (window == null) {
+      return null;
+    }
+    int age = window.find(id.firstSequence(), id.lastSequence());
     return age < 0 ? null : new Decision.Duplicate<>(window.baseOffset(age), window.term(age));
   }
 
@@ -190,7 +196,7 @@ public final class ProducerTable<H> {
   }
 
   /** Records a committed batch and returns its in-flight handle, or null. */
-  public H applied(BatchId id, long baseOffset, long term, long logTime) {
+  public @Nullable H applied(BatchId id, long baseOffset, long term, long logTime) {
     committed.applied(id, baseOffset, term, logTime);
     H handle = pendingProducers.applied(id);
     charge();

@@ -1,11 +1,13 @@
 package io.millrace.broker.state;
 
+import org.jspecify.annotations.Nullable;
+
 /** A log entry that this broker cannot apply. Skipping it would make the replicas diverge. */
 public final class UnknownControlEntryException extends RuntimeException {
 
   private static final long serialVersionUID = 1L;
 
-  UnknownControlEntryException(String message, Throwable cause) {
+  UnknownControlEntryException(String message, @Nullable Throwable cause) {
     super(message, cause);
   }
 }

@@ -2,6 +2,7 @@ package io.millrace.protocol.batch;
 
 import io.millrace.common.Compression;
 import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The fixed part of a record batch: Kafka's v2 format byte for byte, big endian.
@@ -185,7 +186,7 @@ public record BatchHeader(
   }
 
   /** Returns null if the codec is unknown. */
-  public Compression compression() {
+  public @Nullable Compression compression() {
     return Compression.of(attributes & CODEC_MASK);
   }
 

@@ -1,5 +1,7 @@
 package io.millrace.protocol.batch;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.FailureHeaderNames;
@@ -87,7 +89,7 @@ public final class BatchValidator {
       decompressedBytes = records.remaining();
       maxTimestamp = checkRecords(header, records, limits);
     } catch (InvalidBatchException e) {
-      throw invalid(e.getMessage());
+      throw invalid(requireNonNull(e.getMessage()));
     } catch (MillraceException e) {
       throw new InvalidBatchException(
           e.code(), "the broker cannot validate the batch: " + e.getMessage());

@@ -7,6 +7,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Builds one record batch. Records are encoded directly into a growing array, which becomes the
@@ -55,7 +56,8 @@ public final class BatchWriter {
   }
 
   /** Returns an upper bound on the size of a batch that contains only this record. */
-  public static long singleRecordBatchBytes(byte[] key, byte[] value, List<Header> headers) {
+  public static long singleRecordBatchBytes(
+      byte @Nullable [] key, byte @Nullable [] value, List<Header> headers) {
     long body = 1L + Varints.MAX_LONG_BYTES + Varints.size(0) + contentBytes(key, value, headers);
     return BatchHeader.SIZE + Varints.size(body) + body;
   }
@@ -68,13 +70,13 @@ public final class BatchWriter {
    * @throws IllegalArgumentException if the timestamp is less than -1 or the record exceeds 2 GiB
    */
   public boolean tryAppend(
-      long timestamp, byte[] keyOrNull, byte[] valueOrNull, List<Header> headers) {
-    int at = beginRecord(timestamp, recordCount, contentBytes(keyOrNull, valueOrNull, headers));
+      long timestamp, byte @Nullable [] key, byte @Nullable [] value, List<Header> headers) {
+    int at = beginRecord(timestamp, recordCount, contentBytes(key, value, headers));
     if (at < 0) {
       return false;
     }
-    at = writeBytes(at, keyOrNull);
-    at = writeBytes(at, valueOrNull);
+    at = writeBytes(at, key);
+    at = writeBytes(at, value);
     at = Varints.write(buf, at, headers.size());
     for (int i = 0; i < headers.size(); i++) {
       Header header = headers.get(i);
@@ -238,7 +240,8 @@ public final class BatchWriter {
     }
   }
 
-  private static long contentBytes(byte[] key, byte[] value, List<Header> headers) {
+  private static long contentBytes(
+      byte @Nullable [] key, byte @Nullable [] value, List<Header> headers) {
     long bytes = fieldBytes(key) + fieldBytes(value);
     bytes += Varints.size(headers.size());
     for (int i = 0; i < headers.size(); i++) {
@@ -249,11 +252,11 @@ public final class BatchWriter {
     return bytes;
   }
 
-  private static long fieldBytes(byte[] bytes) {
+  private static long fieldBytes(byte @Nullable [] bytes) {
     return bytes == null ? Varints.size(-1) : Varints.size(bytes.length) + (long) bytes.length;
   }
 
-  private int writeBytes(int position, byte[] bytes) {
+  private int writeBytes(int position, byte @Nullable [] bytes) {
     if (bytes == null) {
       return Varints.write(buf, position, -1);
     }

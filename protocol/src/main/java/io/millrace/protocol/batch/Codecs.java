@@ -9,6 +9,7 @@ import java.nio.ByteBuffer;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Compresses and decompresses records. Decompression uses memory proportional to the caller's
@@ -20,7 +21,7 @@ import java.util.concurrent.ConcurrentHashMap;
 public final class Codecs {
 
   /** Keeps a load failure, because the JVM reports its real cause only the first time. */
-  private record Loaded(Codec codec, LinkageError failure) {}
+  private record Loaded(@Nullable Codec codec, @Nullable LinkageError failure) {}
 
   private static final Map<Compression, Loaded> LOADED = new ConcurrentHashMap<>();
 
@@ -49,7 +50,7 @@ public final class Codecs {
               compression, cause.toString().replace('\n', ' '), remedy),
           loaded.failure);
     }
-    return loaded.codec;
+    return Objects.requireNonNull(loaded.codec);
   }
 
   private static Loaded load(Compression compression) {
@@ -140,7 +141,7 @@ public final class Codecs {
   }
 
   private static InvalidBatchException unreadable(
-      BatchHeader header, String text, Exception cause) {
+      BatchHeader header, String text, @Nullable Exception cause) {
     return new InvalidBatchException(ErrorCode.UNREADABLE_BATCH, text, header.nextOffset(), cause);
   }
 }

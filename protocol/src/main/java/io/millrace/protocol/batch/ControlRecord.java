@@ -1,6 +1,7 @@
 package io.millrace.protocol.batch;
 
 import com.google.protobuf.ByteString;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The content of a control batch.
@@ -12,7 +13,7 @@ import com.google.protobuf.ByteString;
 public record ControlRecord(short version, short code, ByteString value) {
 
   /** Returns null if the code is unknown. */
-  public ControlType type() {
+  public @Nullable ControlType type() {
     return ControlType.of(code);
   }
 }

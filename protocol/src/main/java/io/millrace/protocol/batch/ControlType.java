@@ -1,5 +1,7 @@
 package io.millrace.protocol.batch;
 
+import org.jspecify.annotations.Nullable;
+
 /**
  * The types of control batches. Codes are stored on disk and never reused; 1040 to 1059 are
  * reserved for transactions. A replica stops at an unknown type, because skipping it would let
@@ -43,7 +45,7 @@ public enum ControlType {
   }
 
   /** Returns null if the code is unknown. */
-  public static ControlType of(int code) {
+  public static @Nullable ControlType of(int code) {
     int index = code - FIRST_CODE;
     return index >= 0 && index < BY_CODE.length ? BY_CODE[index] : null;
   }

@@ -8,6 +8,7 @@ import java.util.zip.CRC32;
 import java.util.zip.DataFormatException;
 import java.util.zip.GZIPOutputStream;
 import java.util.zip.Inflater;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Gzip (RFC 1952), including concatenated members. {@code GZIPInputStream} is unsuitable because it
@@ -42,7 +43,7 @@ final class GzipCodec implements Codec {
   }
 
   @Override
-  public ByteBuffer decompress(byte[] bytes, int from, int length, int maxBytes)
+  public @Nullable ByteBuffer decompress(byte[] bytes, int from, int length, int maxBytes)
       throws IOException {
     ByteBuffer in = ByteBuffer.wrap(bytes, from, length).order(ByteOrder.LITTLE_ENDIAN);
     BoundedBytes out = BoundedBytes.forOutputOf(length, maxBytes);

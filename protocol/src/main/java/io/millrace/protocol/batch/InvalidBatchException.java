@@ -1,6 +1,7 @@
 package io.millrace.protocol.batch;
 
 import io.millrace.common.ErrorCode;
+import org.jspecify.annotations.Nullable;
 
 /** A batch is corrupt, malformed or too large. {@link #code} tells which. */
 public final class InvalidBatchException extends Exception {
@@ -17,7 +18,7 @@ public final class InvalidBatchException extends Exception {
     this(code, text, UNKNOWN_OFFSET, null);
   }
 
-  InvalidBatchException(ErrorCode code, String text, long nextOffset, Throwable cause) {
+  InvalidBatchException(ErrorCode code, String text, long nextOffset, @Nullable Throwable cause) {
     super(text, cause);
     this.code = code;
     this.nextOffset = nextOffset;

@@ -7,6 +7,7 @@ import java.io.OutputStream;
 import java.nio.ByteBuffer;
 import net.jpountz.lz4.LZ4FrameInputStream;
 import net.jpountz.lz4.LZ4FrameOutputStream;
+import org.jspecify.annotations.Nullable;
 
 /** The LZ4 frame format with independent blocks. */
 final class Lz4Codec implements Codec {
@@ -20,7 +21,7 @@ final class Lz4Codec implements Codec {
   }
 
   @Override
-  public ByteBuffer decompress(byte[] source, int from, int length, int maxBytes)
+  public @Nullable ByteBuffer decompress(byte[] source, int from, int length, int maxBytes)
       throws IOException {
     // Read a single frame, as Kafka does. Each further frame could allocate new block buffers.
     try (InputStream lz4 =

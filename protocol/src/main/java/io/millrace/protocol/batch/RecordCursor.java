@@ -1,8 +1,11 @@
 package io.millrace.protocol.batch;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Iterates over the records of a batch without copying them, so that a broker can filter records in
@@ -16,7 +19,7 @@ public final class RecordCursor {
   private int remaining;
   private long offset;
   private long timestamp;
-  private ByteBuffer key;
+  private @Nullable ByteBuffer key;
   private boolean hasValue;
   private int contentStart;
 
@@ -59,7 +62,7 @@ public final class RecordCursor {
   }
 
   /** Returns a new view of the key, or null. */
-  public ByteBuffer key() {
+  public @Nullable ByteBuffer key() {
     return key == null ? null : key.duplicate();
   }
 
@@ -74,6 +77,6 @@ public final class RecordCursor {
   }
 
   public Compression compression() {
-    return header.compression();
+    return requireNonNull(header.compression()); // The constructor rejects an unknown codec.
   }
 }

@@ -7,6 +7,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Reads the fields of uncompressed records, checking every length against the remaining bytes.
@@ -106,7 +107,7 @@ public final class RecordParser {
   }
 
   /** Returns null for length -1. */
-  public byte[] readBytes(int length) throws InvalidBatchException {
+  public byte @Nullable [] readBytes(int length) throws InvalidBatchException {
     if (length == -1) {
       return null;
     }

@@ -3,6 +3,7 @@ package io.millrace.protocol.batch;
 import io.millrace.common.Header;
 import java.util.Arrays;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A decoded record. Key and value may be null, and the caller owns the arrays.
@@ -10,10 +11,14 @@ import java.util.List;
  * @param timestamp epoch milliseconds, or -1 for none
  */
 public record RecordView(
-    long offset, long timestamp, byte[] key, byte[] value, List<Header> headers) {
+    long offset,
+    long timestamp,
+    byte @Nullable [] key,
+    byte @Nullable [] value,
+    List<Header> headers) {
 
   @Override
-  public boolean equals(Object other) {
+  public boolean equals(@Nullable Object other) {
     return other instanceof RecordView that
         && offset == that.offset
         && timestamp == that.timestamp

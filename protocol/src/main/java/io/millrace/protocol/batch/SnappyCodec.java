@@ -3,6 +3,7 @@ package io.millrace.protocol.batch;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
+import org.jspecify.annotations.Nullable;
 import org.xerial.snappy.Snappy;
 import org.xerial.snappy.SnappyError;
 
@@ -51,7 +52,7 @@ final class SnappyCodec implements Codec {
   }
 
   @Override
-  public ByteBuffer decompress(byte[] source, int from, int length, int maxBytes)
+  public @Nullable ByteBuffer decompress(byte[] source, int from, int length, int maxBytes)
       throws IOException {
     int end = from + length;
     BoundedBytes out = BoundedBytes.forOutputOf(length, maxBytes);

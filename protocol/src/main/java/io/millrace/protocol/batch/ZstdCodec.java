@@ -4,6 +4,7 @@ import com.github.luben.zstd.Zstd;
 import com.github.luben.zstd.ZstdException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
 
 /** Zstandard (RFC 8878). */
 final class ZstdCodec implements Codec {
@@ -19,7 +20,7 @@ final class ZstdCodec implements Codec {
   }
 
   @Override
-  public ByteBuffer decompress(byte[] source, int from, int length, int maxBytes)
+  public @Nullable ByteBuffer decompress(byte[] source, int from, int length, int maxBytes)
       throws IOException {
     long stated = Zstd.getFrameContentSize(source, from, length);
     if (stated > maxBytes) {

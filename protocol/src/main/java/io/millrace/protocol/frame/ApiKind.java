@@ -104,6 +104,7 @@ import io.millrace.protocol.message.UserAlterRequest;
 import io.millrace.protocol.message.UserAlterResponse;
 import io.millrace.protocol.message.UserListRequest;
 import io.millrace.protocol.message.UserListResponse;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The request kinds and their header types. Clients use codes below 100, and brokers use the rest.
@@ -194,7 +195,7 @@ public enum ApiKind {
   }
 
   /** Returns the kind with this code, or null. */
-  public static ApiKind of(int code) {
+  public static @Nullable ApiKind of(int code) {
     return code >= 0 && code < BY_CODE.length ? BY_CODE[code] : null;
   }
 }

@@ -5,6 +5,7 @@ import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.ResponseContext;
+import org.jspecify.annotations.Nullable;
 
 /** Converts between the public error types and their wire form. */
 public final class Errors {
@@ -15,7 +16,7 @@ public final class Errors {
   private Errors() {}
 
   /** Returns the wire form of an error. The text should give the value, limit and remedy. */
-  public static ErrorInfo info(ErrorCode code, String text) {
+  public static ErrorInfo info(ErrorCode code, @Nullable String text) {
     String shown = text == null ? "" : text;
     if (shown.length() > MAX_TEXT_CHARS) {
       int half = MAX_TEXT_CHARS / 2; // The remedy is at the end.

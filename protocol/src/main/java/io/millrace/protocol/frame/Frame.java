@@ -1,5 +1,7 @@
 package io.millrace.protocol.frame;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.DiscardUnknownFieldsParser;
 import com.google.protobuf.Message;
@@ -7,6 +9,7 @@ import com.google.protobuf.Parser;
 import io.netty.buffer.ByteBuf;
 import io.netty.util.ReferenceCounted;
 import java.io.IOException;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A received frame. It holds one reference to its buffer, and the receiver must release it exactly
@@ -57,7 +60,7 @@ public final class Frame implements ReferenceCounted {
   }
 
   /** Returns the request kind, or null if this version does not know it. */
-  public ApiKind kind() {
+  public @Nullable ApiKind kind() {
     return ApiKind.of(kindCode);
   }
 
@@ -91,7 +94,8 @@ public final class Frame implements ReferenceCounted {
    */
   public long headerHeapBytes() throws MalformedFrameException {
     try {
-      return 2L * headerBytes + (long) HEAP_BYTES_PER_ELEMENT * countElements(kind().request());
+      int count = countElements(requireNonNull(kind()).request());
+      return 2L * headerBytes + (long) HEAP_BYTES_PER_ELEMENT * count;
     } catch (IOException e) {
       throw unparsable(e);
     }

@@ -19,6 +19,7 @@ import io.netty.handler.codec.ByteToMessageDecoder;
 import java.util.List;
 import java.util.function.BooleanSupplier;
 import java.util.function.IntSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Splits a byte stream into {@link Frame}s, which are slices of the receive buffer.
@@ -105,7 +106,7 @@ public final class FrameDecoder extends ByteToMessageDecoder {
     }
   }
 
-  private Frame next(ByteBuf in) {
+  private @Nullable Frame next(ByteBuf in) {
     int start = in.readerIndex();
     int available = in.readableBytes();
     if (pendingFrameBytes > 0 && available < pendingFrameBytes) {

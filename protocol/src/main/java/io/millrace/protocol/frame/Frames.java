@@ -11,6 +11,7 @@ import io.netty.util.ReferenceCountUtil;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
 
 /** Encodes frames in the {@link FrameFormat}. The caller owns the returned buffers. */
 public final class Frames {
@@ -26,8 +27,8 @@ public final class Frames {
       boolean response,
       int correlation,
       Message header,
-      ByteBuf payloadOrNull) {
-    return encode(alloc, kind.code(), response, correlation, header, payloadOrNull);
+      @Nullable ByteBuf payload) {
+    return encode(alloc, kind.code(), response, correlation, header, payload);
   }
 
   private static ByteBuf encode(
@@ -36,23 +37,23 @@ public final class Frames {
       boolean response,
       int correlation,
       Message header,
-      ByteBuf payloadOrNull) {
-    ByteBuf prefix = null;
+      @Nullable ByteBuf payload) {
+    ByteBuf prefix;
     try {
-      int payloadBytes = payloadOrNull == null ? 0 : payloadOrNull.readableBytes();
+      int payloadBytes = payload == null ? 0 : payload.readableBytes();
       prefix = prefix(alloc, kindCode, response, correlation, header, payloadBytes);
-      if (payloadBytes == 0) {
-        ReferenceCountUtil.release(payloadOrNull);
+      if (payload == null || payloadBytes == 0) {
+        ReferenceCountUtil.release(payload);
         return prefix;
       }
     } catch (RuntimeException e) {
-      ReferenceCountUtil.release(payloadOrNull);
+      ReferenceCountUtil.release(payload);
       throw e;
     }
     return alloc
-        .compositeBuffer(Math.max(2, 1 + payloadOrNull.nioBufferCount()))
+        .compositeBuffer(Math.max(2, 1 + payload.nioBufferCount()))
         .addComponent(true, prefix)
-        .addFlattenedComponents(true, payloadOrNull);
+        .addFlattenedComponents(true, payload);
   }
 
   /** Encodes a frame up to its payload. The caller must then write exactly {@code payloadBytes}. */
@@ -68,13 +69,21 @@ public final class Frames {
 
   /** Encodes a response that contains only an error. */
   public static ByteBuf errorResponse(
-      ByteBufAllocator alloc, ApiKind kind, int correlation, ErrorCode code, String text) {
+      ByteBufAllocator alloc,
+      ApiKind kind,
+      int correlation,
+      ErrorCode code,
+      @Nullable String text) {
     return errorResponse(alloc, kind.code(), correlation, code, text);
   }
 
   /** Encodes an error response for a request kind that may be unknown. */
   public static ByteBuf errorResponse(
-      ByteBufAllocator alloc, int kindCode, int correlation, ErrorCode code, String text) {
+      ByteBufAllocator alloc,
+      int kindCode,
+      int correlation,
+      ErrorCode code,
+      @Nullable String text) {
     ResponseContext context =
         ResponseContext.newBuilder().setError(Errors.info(code, text)).build();
     return errorResponse(alloc, kindCode, correlation, context);

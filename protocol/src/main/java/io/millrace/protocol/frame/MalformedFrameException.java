@@ -2,6 +2,7 @@ package io.millrace.protocol.frame;
 
 import io.millrace.common.ErrorCode;
 import io.netty.handler.codec.DecoderException;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Invalid framing, or a header that cannot be parsed.
@@ -22,7 +23,7 @@ public final class MalformedFrameException extends DecoderException {
   private MalformedFrameException(
       ErrorCode code,
       String text,
-      Throwable cause,
+      @Nullable Throwable cause,
       boolean boundaryLost,
       boolean requestKnown,
       int kindCode,

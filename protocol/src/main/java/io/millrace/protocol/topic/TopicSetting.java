@@ -19,6 +19,7 @@ import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The table of topic settings, after Kafka's {@code LogConfig}. It drives the broker's validation,
@@ -127,7 +128,7 @@ public enum TopicSetting {
    * @param applies whether the setting has any effect on a topic
    */
   private record Default(
-      String rule,
+      @Nullable String rule,
       Function<TopicSettingsOrBuilder, Object> value,
       Predicate<TopicSettingsOrBuilder> applies) {
 
@@ -145,13 +146,14 @@ public enum TopicSetting {
   }
 
   private final String key;
-  private final String kafkaName;
+  private final @Nullable String kafkaName;
   private final Range range;
   private final Default fallback;
   private final String description;
   private final FieldDescriptor field;
 
-  TopicSetting(String key, String kafkaName, Range range, Default fallback, String description) {
+  TopicSetting(
+      String key, @Nullable String kafkaName, Range range, Default fallback, String description) {
     this.key = key;
     this.kafkaName = kafkaName;
     this.range = range;
@@ -176,7 +178,11 @@ public enum TopicSetting {
         "unknown setting '%.100s'; use one of %s".formatted(key, keys));
   }
 
-  /** Returns the settings that a topic runs with. Those without an effect on it are absent. */
+  /**
+   * Returns the settings that a topic runs with: its overrides, and the defaults for the rest. A
+   * setting that has no effect on the topic is absent, such as the fsync interval with {@code
+   * fsync=always}.
+   */
   public static TopicSettings effective(TopicSettings overrides) {
     TopicSettings.Builder topic = overrides.toBuilder();
     for (TopicSetting setting : values()) {
@@ -220,7 +226,7 @@ public enum TopicSetting {
   }
 
   /** Returns the Kafka config with the same meaning, or null. */
-  public String kafkaName() {
+  public @Nullable String kafkaName() {
     return kafkaName;
   }
 
@@ -233,7 +239,7 @@ public enum TopicSetting {
   }
 
   /** Describes how the default follows from other settings, or returns null if it is constant. */
-  public String defaultRule() {
+  public @Nullable String defaultRule() {
     return fallback.rule();
   }
 

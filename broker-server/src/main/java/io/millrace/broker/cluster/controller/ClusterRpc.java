@@ -27,13 +27,13 @@ import io.netty.buffer.Unpooled;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /** The broker-to-broker requests used for cluster management. Thread-safe and non-blocking. */
 public final class ClusterRpc implements MetadataForwarder, LeaderAnnouncer.Sender, LeaderMover {
 
   private static final long ANNOUNCEMENT_TIMEOUT_MILLIS = 2000;
   private static final long TRANSFER_TIMEOUT_MILLIS = 5000;
-  private static final long STATE_TIMEOUT_MILLIS = 2000;
 
   private final PeerNetwork network;
   private final Function<LeaderBalancePlanner.Move, CompletableFuture<LeaderMover.Result>>
@@ -68,7 +68,8 @@ public final class ClusterRpc implements MetadataForwarder, LeaderAnnouncer.Send
         .handle(ClusterRpc::toResult);
   }
 
-  private static MetadataResult toResult(MetadataCommandResponse response, Throwable failure) {
+  private static MetadataResult toResult(
+      MetadataCommandResponse response, @Nullable Throwable failure) {
     if (failure != null) {
       if (failure.getCause() instanceof PeerRequestException e && e.certainlyNotSent()) {
         throw new MillraceException(ErrorCode.UNREACHABLE, e.getMessage());
@@ -124,7 +125,12 @@ public final class ClusterRpc implements MetadataForwarder, LeaderAnnouncer.Send
   }
 
   private <M extends Message> CompletableFuture<M> request(
-      int brokerId, ApiKind kind, Message header, ByteBuf payload, Parser<M> parser, long timeout) {
+      int brokerId,
+      ApiKind kind,
+      Message header,
+      @Nullable ByteBuf payload,
+      Parser<M> parser,
+      long timeout) {
     return new PeerClient(network)
         .call(brokerId, PeerChannel.PEER_CONTROL, kind, header, payload, parser, timeout)
         .thenApply(PeerClient.Response::header);

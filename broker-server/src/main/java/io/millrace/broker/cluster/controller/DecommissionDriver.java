@@ -92,7 +92,7 @@ public final class DecommissionDriver {
 
   /** Returns whether a partition is being reassigned and its leader and target voters are up. */
   private boolean isProgressing(MetadataState state, RaftGroupId key) {
-    PartitionEntry group = state.group(key);
+    PartitionEntry group = state.existingGroup(key);
     return !key.isMetadata()
         && group.isChanging()
         && up.test(leaders.leader(key.topicId(), key.partition()).broker())

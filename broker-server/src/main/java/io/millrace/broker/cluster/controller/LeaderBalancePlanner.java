@@ -1,5 +1,7 @@
 package io.millrace.broker.cluster.controller;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import java.util.Collection;
 import java.util.HashMap;
@@ -56,7 +58,7 @@ public final class LeaderBalancePlanner {
     if (to == partition.leader()) {
       return 0;
     }
-    int difference = counts.get(partition.leader()) - counts.getOrDefault(to, 0);
+    int difference = requireNonNull(counts.get(partition.leader())) - counts.getOrDefault(to, 0);
     boolean preferred = to == partition.replicas().get(0);
     boolean fromPreferred = partition.leader() == partition.replicas().get(0);
     if (difference >= 2) {

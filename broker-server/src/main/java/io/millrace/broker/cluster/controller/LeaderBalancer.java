@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.function.BooleanSupplier;
 import java.util.function.IntPredicate;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -46,12 +47,12 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   private final Scheduler scheduler;
 
   private final Map<RaftGroupId, Long> pausedUntil = new HashMap<>();
-  private LeaderBalancePlanner.Move moving;
+  private LeaderBalancePlanner.@Nullable Move moving;
   private long movingSince;
   private long lastChange;
   private boolean wasActive;
   private boolean closed;
-  private Scheduler.Scheduled tick;
+  private Scheduler.@Nullable Scheduled tick;
 
   /**
    * Creates a balancer.
@@ -122,7 +123,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
     mover.move(next).whenComplete((result, failure) -> handleResult(next, result, failure));
   }
 
-  private LeaderBalancePlanner.Move nextMove(long now) {
+  private LeaderBalancePlanner.@Nullable Move nextMove(long now) {
     if (!active.getAsBoolean()) {
       wasActive = false;
       moving = null;
@@ -134,7 +135,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
       lastChange = now;
     }
     if (moving != null && now - movingSince >= MOVE_TIMEOUT_MILLIS) {
-      abandonTransfer("no new leader was announced within " + MOVE_TIMEOUT_MILLIS + " ms");
+      abandonTransfer(moving, "no new leader was announced within " + MOVE_TIMEOUT_MILLIS + " ms");
     }
     if (moving != null || now - lastChange < QUIET_MILLIS) {
       return null;
@@ -169,23 +170,23 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   }
 
   private void handleResult(
-      LeaderBalancePlanner.Move move, LeaderMover.Result result, Throwable failure) {
+      LeaderBalancePlanner.Move move, LeaderMover.Result result, @Nullable Throwable failure) {
     FatalErrorHandler.reportIfError(failure);
     synchronized (this) {
       if (!move.equals(moving)) {
         return;
       }
       if (failure != null) {
-        abandonTransfer(String.valueOf(failure));
+        abandonTransfer(move, String.valueOf(failure));
       } else if (!result.started()) {
-        abandonTransfer(result.reason());
+        abandonTransfer(move, result.reason());
       }
     }
   }
 
-  private void abandonTransfer(String reason) {
-    LOG.info("Failed to transfer leadership of {}: {}", group.state().nameOf(moving.key()), reason);
-    pausedUntil.put(moving.key(), scheduler.nowMillis() + FAILED_PAUSE_MILLIS);
+  private void abandonTransfer(LeaderBalancePlanner.Move move, String reason) {
+    LOG.info("Failed to transfer leadership of {}: {}", group.state().nameOf(move.key()), reason);
+    pausedUntil.put(move.key(), scheduler.nowMillis() + FAILED_PAUSE_MILLIS);
     moving = null;
   }
 

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /** The operations that {@link MembershipDriver} performs on local Raft groups. Thread-safe. */
 public interface LedRaftGroups {
@@ -37,7 +38,7 @@ public interface LedRaftGroups {
   record MemberState(RaftMember replica, boolean running, long membersIndex, long membersTerm) {}
 
   /** Returns null unless this broker leads the group. */
-  LeaderState leaderState(RaftGroupId key);
+  @Nullable LeaderState leaderState(RaftGroupId key);
 
   /** Queries the brokers' replicas. Brokers that do not respond in time are omitted. */
   CompletableFuture<List<MemberState>> queryMembers(RaftGroupId key, Collection<Integer> brokers);

@@ -123,7 +123,7 @@ public final class MembershipDriver {
     }
     boolean any = false;
     for (RaftGroupId key : state.groupKeys()) {
-      RaftMember survivor = state.group(key).soleSurvivor();
+      RaftMember survivor = state.existingGroup(key).soleSurvivor();
       if (survivor != null && survivor.broker() == self && groups.leaderState(key) == null) {
         groups.forceSingleVoter(key, survivor);
         any = true;
@@ -135,7 +135,7 @@ public final class MembershipDriver {
   private List<Work> pendingWork(MetadataState state) {
     List<Work> pending = new ArrayList<>();
     for (RaftGroupId key : state.groupKeys()) {
-      PartitionEntry target = state.group(key);
+      PartitionEntry target = state.existingGroup(key);
       LedRaftGroups.LeaderState leader = groups.leaderState(key);
       if (leader != null
           && target.changeTerm() <= leader.term()
@@ -192,7 +192,8 @@ public final class MembershipDriver {
       }
       return false;
     }
-    if (inFlight.remove(key) != null && step.outcome().isDone()) {
+    inFlight.remove(key);
+    if (step != null && step.outcome().isDone()) {
       String failure = await(step.outcome(), 0, "the change failed");
       if (!failure.isEmpty()) {
         LOG.info(

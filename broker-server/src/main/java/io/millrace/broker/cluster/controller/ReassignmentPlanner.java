@@ -39,7 +39,7 @@ public final class ReassignmentPlanner {
     state.brokers().stream().filter(b -> !b.draining()).forEach(b -> destinations.add(b.id()));
     for (TopicEntry topic : state.topics()) {
       for (int p = 0; p < topic.partitions().size(); p++) {
-        List<Integer> brokers = topic.partition(p).voterBrokers();
+        List<Integer> brokers = topic.existingPartition(p).voterBrokers();
         brokers.forEach(b -> replicas.merge(b, 1, Integer::sum));
         leaders.merge(brokers.get(0), 1, Integer::sum);
         if (topics.isEmpty() || topics.contains(topic.name())) {
@@ -87,7 +87,7 @@ public final class ReassignmentPlanner {
     }
     List<Integer> present = group.voterBrokers();
     List<Integer> voters = new ArrayList<>(present);
-    voters.removeIf(id -> state.broker(id) != null && state.broker(id).draining());
+    voters.removeIf(id -> state.broker(id) != null && state.existingBroker(id).draining());
     if (voters.size() < present.size()) {
       // A target cannot name an initial voter that never registered.
       voters.removeIf(id -> state.broker(id) == null);
@@ -114,9 +114,9 @@ public final class ReassignmentPlanner {
   private void moveOffDrainingBrokers(long maxNewMoves) {
     long started = 0;
     for (Map.Entry<RaftGroupId, List<Integer>> target : targets.entrySet()) {
-      boolean changes = state.group(target.getKey()).isChanging();
+      boolean changes = state.existingGroup(target.getKey()).isChanging();
       if ((changes || started < maxNewMoves)
-          && moveOffDrainingBrokers(target.getKey())
+          && moveOffDrainingBrokers(target.getValue())
           && !changes) {
         started++;
       }
@@ -124,14 +124,13 @@ public final class ReassignmentPlanner {
   }
 
   /** Moves one partition off draining brokers, and returns whether it changed. */
-  private boolean moveOffDrainingBrokers(RaftGroupId key) {
-    List<Integer> brokers = targets.get(key);
+  private boolean moveOffDrainingBrokers(List<Integer> brokers) {
     boolean moves = false;
     for (int broker : List.copyOf(brokers)) {
       Optional<Integer> to =
           destinations.contains(broker) ? Optional.empty() : leastLoaded(brokers);
       if (to.isPresent()) {
-        replace(key, brokers.indexOf(broker), to.get());
+        replace(brokers, brokers.indexOf(broker), to.get());
         moves = true;
       }
     }
@@ -168,8 +167,8 @@ public final class ReassignmentPlanner {
           // Skip partitions that are already being reassigned.
           if (position >= 0
               && !brokers.contains(to)
-              && !state.group(target.getKey()).isChanging()) {
-            replace(target.getKey(), position, to);
+              && !state.existingGroup(target.getKey()).isChanging()) {
+            replace(brokers, position, to);
             return true;
           }
         }
@@ -178,8 +177,7 @@ public final class ReassignmentPlanner {
     return false;
   }
 
-  private void replace(RaftGroupId key, int position, int to) {
-    List<Integer> brokers = targets.get(key);
+  private void replace(List<Integer> brokers, int position, int to) {
     int leaderBefore = brokers.get(0);
     int from = brokers.set(position, to);
     replicas.merge(from, -1, Integer::sum);
@@ -198,7 +196,8 @@ public final class ReassignmentPlanner {
   private Map<RaftGroupId, List<Integer>> plan() {
     Map<RaftGroupId, List<Integer>> plan = new TreeMap<>(targets);
     // Reordering the same brokers is not a move.
-    plan.entrySet().removeIf(e -> state.group(e.getKey()).voterBrokers().containsAll(e.getValue()));
+    plan.entrySet()
+        .removeIf(e -> state.existingGroup(e.getKey()).voterBrokers().containsAll(e.getValue()));
     return plan;
   }
 }

@@ -2,6 +2,7 @@ package io.millrace.broker.cluster.metadata;
 
 import io.millrace.broker.config.HostPort;
 import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A registered broker.
@@ -20,7 +21,7 @@ public record BrokerEntry(
     String version,
     int maxFeatureLevel,
     boolean draining,
-    HostPort kafkaAddress,
+    @Nullable HostPort kafkaAddress,
     int maxPartitions) {
 
   /** The broker was registered before it had a limit, and has not started since. */
@@ -37,7 +38,7 @@ public record BrokerEntry(
   }
 
   /** Parses a stored address, which is empty if there is none. */
-  static HostPort parseAddress(String text) {
+  static @Nullable HostPort parseAddress(String text) {
     return text.isEmpty() ? null : HostPort.parse(text);
   }
 }

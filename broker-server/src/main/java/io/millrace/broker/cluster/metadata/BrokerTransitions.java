@@ -1,5 +1,7 @@
 package io.millrace.broker.cluster.metadata;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.cluster.message.ForgetBroker;
 import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.message.SetDraining;
@@ -31,14 +33,15 @@ final class BrokerTransitions {
     }
     UUID incarnation = Uuids.of(command.getIncarnation());
     BrokerEntry previous = state.broker(id);
-    boolean replacesDirectory = previous != null && !previous.incarnation().equals(incarnation);
-    if (replacesDirectory && !command.getJoins()) {
+    BrokerEntry replaced =
+        previous == null || previous.incarnation().equals(incarnation) ? null : previous;
+    if (replaced != null && !command.getJoins()) {
       throw new CommandRejectedException(
           ErrorCode.INCARNATION_MISMATCH,
           "broker %d is registered with data directory %s, not %s; restore that directory,"
               + " or format an empty one with `broker format --join`",
           id,
-          previous.incarnation(),
+          replaced.incarnation(),
           incarnation);
     }
     for (BrokerEntry other : state.brokers()) {
@@ -63,11 +66,11 @@ final class BrokerTransitions {
             BrokerEntry.parseAddress(command.getKafkaAddress()),
             command.getMaxPartitions());
     requireFeatureLevel(broker, state.featureLevel(), ErrorCode.UNSUPPORTED_VERSION);
-    if (replacesDirectory) {
+    if (replaced != null) {
       for (RaftGroupId group : state.groupKeys()) {
-        draft.putGroup(group, replaceReplicas(state.group(group), previous, broker));
+        draft.putGroup(group, replaceReplicas(state.existingGroup(group), replaced, broker));
       }
-      removeFromTombstones(state, draft, previous);
+      removeFromTombstones(state, draft, replaced);
     }
     draft.brokers.put(id, broker);
     if (draft.metadataGroup == null) {
@@ -77,7 +80,7 @@ final class BrokerTransitions {
       draft.metadataGroup = initialMetadataGroup(state, command.getBootstrapVotersList());
     }
     draft.metadataGroup = addMetadataReplica(draft.metadataGroup, broker, command.getJoins());
-    return draft.metadataGroup.onBroker(id).idx();
+    return requireNonNull(draft.metadataGroup.onBroker(id)).idx();
   }
 
   static void requireFeatureLevel(BrokerEntry broker, int level, ErrorCode errorCode) {
@@ -137,20 +140,21 @@ final class BrokerTransitions {
       PartitionEntry group, BrokerEntry broker, boolean joins) {
     ReplicaEntry own = group.onBroker(broker.id());
     List<ReplicaEntry> replicas = new ArrayList<>(group.replicas());
-    boolean initialVoter = own != null && own.incarnation().equals(ReplicaEntry.NO_DIRECTORY);
-    if (initialVoter && !joins) {
-      return group.with(
-          new ReplicaEntry(own.broker(), broker.incarnation(), own.idx(), true, own.role()));
-    }
-    if (initialVoter) {
+    Role role = Role.LEARNER;
+    if (own != null && own.incarnation().equals(ReplicaEntry.NO_DIRECTORY)) {
+      // An initial voter registers for the first time.
+      if (!joins) {
+        return group.with(
+            new ReplicaEntry(own.broker(), broker.incarnation(), own.idx(), true, own.role()));
+      }
       // The original directory was lost before it registered, but it may have voted.
       replicas.remove(own);
       replicas.add(own.withRole(Role.LEAVING));
+      role = Role.VOTER;
     } else if (own != null && own.isOn(broker.id(), broker.incarnation()) && !own.isLeaving()) {
       return group;
     }
     int idx = group.lastIdx() + 1;
-    Role role = initialVoter ? Role.VOTER : Role.LEARNER;
     replicas.add(0, new ReplicaEntry(broker.id(), broker.incarnation(), idx, false, role));
     replicas.sort(BY_ROLE);
     return group.withReplicas(replicas).withLastIdx(idx);
@@ -165,7 +169,7 @@ final class BrokerTransitions {
     if (command.getDraining()) {
       requireEnoughBrokersWithout(state, id);
     }
-    draft.brokers.put(id, state.broker(id).draining(command.getDraining()));
+    draft.brokers.put(id, state.existingBroker(id).draining(command.getDraining()));
   }
 
   private static void requireEnoughBrokersWithout(MetadataState state, int id) {
@@ -197,7 +201,7 @@ final class BrokerTransitions {
           "broker %d is still in service; run `broker decommission %d` first", id, id);
     }
     for (RaftGroupId groupId : state.groupKeys()) {
-      PartitionEntry group = state.group(groupId);
+      PartitionEntry group = state.existingGroup(groupId);
       List<ReplicaEntry> replicas = new ArrayList<>(group.replicas());
       // Only the broker's metadata learner may be left at this point.
       if (replicas.stream().anyMatch(r -> r.broker() == id && r.role() != Role.LEARNER)) {

@@ -1,7 +1,10 @@
 package io.millrace.broker.cluster.metadata;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.common.ErrorCode;
 import java.util.Locale;
+import org.jspecify.annotations.Nullable;
 
 /** A metadata command is invalid or conflicts with the current state. Nothing was changed. */
 public final class CommandRejectedException extends RuntimeException {
@@ -11,13 +14,13 @@ public final class CommandRejectedException extends RuntimeException {
   private final ErrorCode code;
 
   /** Creates a rejection whose message is built with {@link String#format}. */
-  public CommandRejectedException(ErrorCode code, String format, Object... args) {
+  public CommandRejectedException(ErrorCode code, String format, @Nullable Object... args) {
     super(String.format(Locale.ROOT, format, args), null, false, false);
     this.code = code;
   }
 
   /** Creates a rejection that has no more specific error code. */
-  public CommandRejectedException(String format, Object... args) {
+  public CommandRejectedException(String format, @Nullable Object... args) {
     this(ErrorCode.REJECTED, format, args);
   }
 
@@ -38,5 +41,11 @@ public final class CommandRejectedException extends RuntimeException {
 
   public ErrorCode code() {
     return code;
+  }
+
+  /** Returns the reason for the rejection, which is never null. */
+  @Override
+  public String getMessage() {
+    return requireNonNull(super.getMessage());
   }
 }

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.NavigableMap;
 import java.util.TreeMap;
 import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The replicated state of a consumer group: its members and their target assignments.
@@ -31,7 +32,7 @@ public record ConsumerGroupEntry(
     NavigableMap<String, MemberEntry> members,
     NavigableMap<UUID, Integer> topics,
     List<Subscription> subscriptions,
-    ClassicGroupImage classic,
+    @Nullable ClassicGroupImage classic,
     String owner) {
 
   public ConsumerGroupEntry {
@@ -48,7 +49,7 @@ public record ConsumerGroupEntry(
   }
 
   /** Returns the static member with this instance id, or null. */
-  public MemberEntry byInstance(String instance) {
+  public @Nullable MemberEntry byInstance(String instance) {
     if (!instance.isEmpty()) {
       for (MemberEntry member : members.values()) {
         if (member.instance().equals(instance)) {
@@ -75,8 +76,8 @@ public record ConsumerGroupEntry(
    * @param current the current state, or null for a new group
    * @return the new state, or null if the update expected another epoch
    */
-  public static ConsumerGroupEntry apply(
-      ConsumerGroupEntry current, long index, UpdateGroup command) {
+  public static @Nullable ConsumerGroupEntry apply(
+      @Nullable ConsumerGroupEntry current, long index, UpdateGroup command) {
     if (command.getExpectedEpoch() != (current == null ? 0 : current.epoch())) {
       return null;
     }

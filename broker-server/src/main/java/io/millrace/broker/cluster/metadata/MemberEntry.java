@@ -3,8 +3,8 @@ package io.millrace.broker.cluster.metadata;
 import io.millrace.broker.cluster.metadata.message.MemberImage;
 import io.millrace.broker.cluster.metadata.message.OwnedTopicImage;
 import io.millrace.broker.common.Uuids;
-import java.util.ArrayList;
 import java.util.Collections;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
@@ -86,23 +86,15 @@ public record MemberEntry(
   }
 
   private static List<OwnedTopicImage> toImages(SortedMap<GroupPartition, Long> partitions) {
-    List<OwnedTopicImage> images = new ArrayList<>();
-    OwnedTopicImage.Builder topic = null;
-    UUID topicId = null;
+    Map<UUID, OwnedTopicImage.Builder> topics = new LinkedHashMap<>();
     for (Map.Entry<GroupPartition, Long> each : partitions.entrySet()) {
-      if (!each.getKey().topicId().equals(topicId)) {
-        if (topic != null) {
-          images.add(topic.build());
-        }
-        topicId = each.getKey().topicId();
-        topic = OwnedTopicImage.newBuilder().setTopicId(Uuids.toBytes(topicId));
-      }
+      OwnedTopicImage.Builder topic =
+          topics.computeIfAbsent(
+              each.getKey().topicId(),
+              id -> OwnedTopicImage.newBuilder().setTopicId(Uuids.toBytes(id)));
       topic.addPartitions(each.getKey().partition()).addEpochs(each.getValue());
     }
-    if (topic != null) {
-      images.add(topic.build());
-    }
-    return images;
+    return topics.values().stream().map(OwnedTopicImage.Builder::build).toList();
   }
 
   private static NavigableMap<GroupPartition, Long> of(List<OwnedTopicImage> images) {

@@ -113,7 +113,7 @@ public final class MetadataCommands {
       if (state.broker(id) == null) {
         throw new IllegalArgumentException("there is no broker " + id + " in this cluster");
       }
-      ByteString incarnation = Uuids.toBytes(state.broker(id).incarnation());
+      ByteString incarnation = Uuids.toBytes(state.existingBroker(id).incarnation());
       replicas.add(AssignedReplica.newBuilder().setBroker(id).setIncarnation(incarnation).build());
     }
     return replicas;

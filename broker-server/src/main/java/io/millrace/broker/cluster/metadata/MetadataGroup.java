@@ -20,6 +20,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.IntConsumer;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -49,7 +50,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
 
   private final List<Listener> listeners = new CopyOnWriteArrayList<>();
   private final Object proposeLock = new Object();
-  private volatile RaftGroup raft;
+  private volatile @Nullable RaftGroup raft;
   private volatile MetadataState initial = MetadataState.EMPTY;
   private volatile IntConsumer onUnknownField = field -> {};
   // Written by the apply thread, and reset when the replica restarts.
@@ -58,7 +59,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
   private volatile MetadataState state = MetadataState.EMPTY;
   private volatile long startedTerm;
   private volatile int leader;
-  private volatile String failure;
+  private volatile @Nullable String failure;
   // Whether the current apply batch changed the state. Apply thread only.
   private boolean changed;
 
@@ -168,7 +169,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
   }
 
   /** Returns the reason why the replica stopped, or null. */
-  public String failure() {
+  public @Nullable String failure() {
     return failure;
   }
 
@@ -198,7 +199,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
   }
 
   @Override
-  public void apply(long index, long term, ByteBuffer batch, ProposalCallback local) {
+  public void apply(long index, long term, ByteBuffer batch, @Nullable ProposalCallback local) {
     MetadataCommand command = commandOf(index, batch);
     if (command == null) {
       return;
@@ -226,7 +227,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
   }
 
   /** Decodes an entry, or returns null for a no-op. */
-  private static MetadataCommand commandOf(long index, ByteBuffer batch) {
+  private static @Nullable MetadataCommand commandOf(long index, ByteBuffer batch) {
     try {
       ControlRecord record = ControlBatch.decode(batch);
       if (record.version() == ControlBatch.KEY_VERSION && record.type() == ControlType.NO_OP) {

@@ -113,7 +113,7 @@ public final class MetadataLimits {
       counter.limit.check(value);
       return;
     }
-    int max = state.broker(counter.broker).maxPartitions();
+    int max = state.existingBroker(counter.broker).maxPartitions();
     if (max != BrokerEntry.UNKNOWN_LIMIT) {
       counter.limit.check(value, max, " of broker " + counter.broker);
     }

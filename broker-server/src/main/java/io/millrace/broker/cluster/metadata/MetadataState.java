@@ -1,5 +1,7 @@
 package io.millrace.broker.cluster.metadata;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.cluster.message.MetadataCommand;
@@ -18,6 +20,7 @@ import java.util.Objects;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An immutable snapshot of the cluster metadata: brokers, topics, replica assignments, tombstones,
@@ -53,7 +56,7 @@ public final class MetadataState {
   private final NavigableMap<UUID, DeletedTopic> deleted;
   private final NavigableMap<String, ConsumerGroupEntry> groups;
   private final MetadataParts parts;
-  private final PartitionEntry metadataGroup;
+  private final @Nullable PartitionEntry metadataGroup;
   private final List<AcceptedLoss> losses;
 
   /** The state after a command, and the command's result. */
@@ -71,8 +74,13 @@ public final class MetadataState {
     NavigableMap<UUID, DeletedTopic> deleted = new TreeMap<>();
     NavigableMap<String, ConsumerGroupEntry> groups = new TreeMap<>();
     MetadataParts parts = MetadataParts.NONE;
-    PartitionEntry metadataGroup;
+    @Nullable PartitionEntry metadataGroup;
     List<AcceptedLoss> losses = new ArrayList<>();
+
+    @Nullable TopicEntry topic(UUID id) {
+      String name = namesById.get(id);
+      return name == null ? null : topics.get(name);
+    }
 
     void putTopic(TopicEntry topic) {
       topics.put(topic.name(), topic);
@@ -88,7 +96,7 @@ public final class MetadataState {
       if (key.isMetadata()) {
         metadataGroup = group;
       } else {
-        putTopic(topics.get(namesById.get(key.topicId())).with(key.partition(), group));
+        putTopic(requireNonNull(topic(key.topicId())).with(key.partition(), group));
       }
     }
 
@@ -203,8 +211,13 @@ public final class MetadataState {
   }
 
   /** Returns the broker, or null if it is not registered. */
-  public BrokerEntry broker(int id) {
+  public @Nullable BrokerEntry broker(int id) {
     return brokers.get(id);
+  }
+
+  /** Returns a broker that the caller knows to be registered. */
+  public BrokerEntry existingBroker(int id) {
+    return requireNonNull(broker(id));
   }
 
   /** Returns the topics, sorted by name. */
@@ -213,14 +226,24 @@ public final class MetadataState {
   }
 
   /** Returns the topic, or null. */
-  public TopicEntry topic(String name) {
+  public @Nullable TopicEntry topic(String name) {
     return topics.get(name);
   }
 
   /** Returns the topic, or null. */
-  public TopicEntry topic(UUID id) {
+  public @Nullable TopicEntry topic(UUID id) {
     String name = namesById.get(id);
     return name == null ? null : topics.get(name);
+  }
+
+  /** Returns a topic that the caller knows to exist. */
+  public TopicEntry existingTopic(String name) {
+    return requireNonNull(topic(name));
+  }
+
+  /** Returns a topic that the caller knows to exist. */
+  public TopicEntry existingTopic(UUID id) {
+    return requireNonNull(topic(id));
   }
 
   /** Returns the tombstones of deleted topics, sorted by id. */
@@ -229,7 +252,7 @@ public final class MetadataState {
   }
 
   /** Returns the topic's tombstone, or null. */
-  public DeletedTopic deleted(UUID id) {
+  public @Nullable DeletedTopic deleted(UUID id) {
     return deleted.get(id);
   }
 
@@ -241,7 +264,7 @@ public final class MetadataState {
   /**
    * Returns the target membership of the metadata group, or null until an initial voter registers.
    */
-  public PartitionEntry metadataGroup() {
+  public @Nullable PartitionEntry metadataGroup() {
     return metadataGroup;
   }
 
@@ -251,12 +274,17 @@ public final class MetadataState {
   }
 
   /** Returns the target membership of a Raft group, or null if it does not exist. */
-  public PartitionEntry group(RaftGroupId key) {
+  public @Nullable PartitionEntry group(RaftGroupId key) {
     if (key.isMetadata()) {
       return metadataGroup;
     }
     TopicEntry topic = topic(key.topicId());
     return topic == null ? null : topic.partition(key.partition());
+  }
+
+  /** Returns the target membership of a Raft group that the caller knows to exist. */
+  public PartitionEntry existingGroup(RaftGroupId key) {
+    return requireNonNull(group(key));
   }
 
   /** Lists all Raft groups: the metadata group, then the partitions by topic name and number. */
@@ -274,7 +302,7 @@ public final class MetadataState {
   }
 
   /** Returns the name of a topic or tombstone, or null. */
-  public String topicName(UUID id) {
+  public @Nullable String topicName(UUID id) {
     DeletedTopic tombstone = deleted(id);
     return tombstone != null ? tombstone.name() : namesById.get(id);
   }
@@ -308,7 +336,7 @@ public final class MetadataState {
 
   /** Returns the replication factor of a partition. */
   int replicasOf(RaftGroupId key) {
-    return topic(key.topicId()).settings().getReplicas();
+    return existingTopic(key.topicId()).settings().getReplicas();
   }
 
   /** Serializes the state. Equal states produce equal bytes. */

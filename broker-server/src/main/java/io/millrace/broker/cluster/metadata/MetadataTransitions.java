@@ -124,10 +124,10 @@ final class MetadataTransitions {
         throw new CommandRejectedException(
             errorCode, "broker %d is not registered with the assigned data directory; retry", id);
       }
-      if (brokers.contains(state.broker(id))) {
+      if (brokers.contains(state.existingBroker(id))) {
         throw new CommandRejectedException(errorCode, "broker %d is named twice", id);
       }
-      brokers.add(state.broker(id));
+      brokers.add(state.existingBroker(id));
     }
     return brokers;
   }
@@ -198,10 +198,10 @@ final class MetadataTransitions {
     }
     List<DeletedTopic.Remaining> remaining = new ArrayList<>();
     for (int p = 0; p < topic.partitions().size(); p++) {
-      for (ReplicaEntry replica : topic.partition(p).replicas()) {
+      for (ReplicaEntry replica : topic.existingPartition(p).replicas()) {
         remaining.add(new DeletedTopic.Remaining(p, replica));
       }
-      for (ReplicaEntry replica : topic.partition(p).removed()) {
+      for (ReplicaEntry replica : topic.existingPartition(p).removed()) {
         remaining.add(new DeletedTopic.Remaining(p, replica));
       }
       String group = ReplicaId.groupName(topic.id(), p);

@@ -4,6 +4,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The target membership of a Raft group. Only {@code replicas} matters until the group is
@@ -26,7 +27,7 @@ public record PartitionEntry(
     long changeTerm,
     List<Integer> previousBrokers,
     List<ReplicaEntry> removed,
-    RaftMember soleSurvivor) {
+    @Nullable RaftMember soleSurvivor) {
 
   static final Comparator<ReplicaEntry> BY_NAME =
       Comparator.comparingInt(ReplicaEntry::broker).thenComparingInt(ReplicaEntry::idx);
@@ -51,7 +52,7 @@ public record PartitionEntry(
   }
 
   /** Returns the newest replica on a broker, or null. */
-  public ReplicaEntry onBroker(int broker) {
+  public @Nullable ReplicaEntry onBroker(int broker) {
     ReplicaEntry found = null;
     for (ReplicaEntry replica : replicas) {
       if (replica.broker() == broker && (found == null || replica.idx() > found.idx())) {
@@ -62,7 +63,7 @@ public record PartitionEntry(
   }
 
   /** Returns the replica, or null. */
-  public ReplicaEntry replica(int broker, int idx) {
+  public @Nullable ReplicaEntry replica(int broker, int idx) {
     for (ReplicaEntry replica : replicas) {
       if (replica.broker() == broker && replica.idx() == idx) {
         return replica;
@@ -127,7 +128,7 @@ public record PartitionEntry(
         replicas, initialVoters, lastIdx, changeTerm, previousBrokers, newRemoved, soleSurvivor);
   }
 
-  PartitionEntry withSoleSurvivor(RaftMember survivor) {
+  PartitionEntry withSoleSurvivor(@Nullable RaftMember survivor) {
     return new PartitionEntry(
         replicas, initialVoters, lastIdx, changeTerm, previousBrokers, removed, survivor);
   }

@@ -3,6 +3,7 @@ package io.millrace.broker.cluster.metadata;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.common.Uuids;
 import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 
 /** Identifies a Raft group: either a partition or the metadata group. */
 public record RaftGroupId(UUID topicId, int partition) implements Comparable<RaftGroupId> {
@@ -12,7 +13,7 @@ public record RaftGroupId(UUID topicId, int partition) implements Comparable<Raf
   /**
    * Decodes an id, or returns null if it is malformed. An empty topic id means the metadata group.
    */
-  public static RaftGroupId of(ByteString topicId, int partition) {
+  public static @Nullable RaftGroupId of(ByteString topicId, int partition) {
     if (topicId.isEmpty()) {
       return METADATA;
     }

@@ -47,7 +47,7 @@ final class ReassignmentTransitions {
     List<BrokerEntry> brokers =
         MetadataTransitions.resolve(state, target.getReplicasList(), ErrorCode.REJECTED);
     for (BrokerEntry broker : brokers) {
-      if (broker.draining() && !isAssigned(state.group(id), broker)) {
+      if (broker.draining() && !isAssigned(state.existingGroup(id), broker)) {
         throw new CommandRejectedException(
             "broker %d is being decommissioned and takes no new replicas", broker.id());
       }
@@ -68,16 +68,17 @@ final class ReassignmentTransitions {
 
   /** Restores the previous assignment, unless one of its brokers has been forgotten since. */
   private static void cancel(MetadataState state, Draft draft, RaftGroupId id) {
-    List<Integer> previous = state.group(id).previousBrokers();
+    List<Integer> previous = state.existingGroup(id).previousBrokers();
     if (!previous.isEmpty() && previous.stream().allMatch(b -> state.broker(b) != null)) {
-      draft.putGroup(id, reassign(state, id, previous.stream().map(state::broker).toList()));
+      List<BrokerEntry> brokers = previous.stream().map(state::existingBroker).toList();
+      draft.putGroup(id, reassign(state, id, brokers));
     }
   }
 
   /** Makes the brokers the target voters. Existing replicas keep their idx. */
   private static PartitionEntry reassign(
       MetadataState state, RaftGroupId id, List<BrokerEntry> brokers) {
-    PartitionEntry group = state.group(id);
+    PartitionEntry group = state.existingGroup(id);
     List<ReplicaEntry> replicas = new ArrayList<>();
     List<ReplicaEntry> others = new ArrayList<>(group.replicas());
     int lastIdx = group.lastIdx();
@@ -105,7 +106,7 @@ final class ReassignmentTransitions {
     for (GroupTerm claim : command.getGroupsList()) {
       RaftGroupId id = RaftGroupId.of(claim.getTopicId(), claim.getPartition());
       PartitionEntry group = id == null ? null : state.group(id);
-      if (group != null && claim.getTerm() > group.changeTerm()) {
+      if (id != null && group != null && claim.getTerm() > group.changeTerm()) {
         // The group has a leader again, which completes any unsafe recovery.
         draft.putGroup(id, group.withChangeTerm(claim.getTerm()).withSoleSurvivor(null));
       }
@@ -115,7 +116,7 @@ final class ReassignmentTransitions {
   static void replicasLeft(MetadataState state, Draft draft, ReplicasLeft command) {
     GroupTerm leader = command.getGroup();
     RaftGroupId id = state.requireGroup(leader.getTopicId(), leader.getPartition());
-    PartitionEntry group = state.group(id);
+    PartitionEntry group = state.existingGroup(id);
     if (leader.getTerm() != group.changeTerm()) {
       throw new CommandRejectedException(
           ErrorCode.STALE_TERM,
@@ -146,7 +147,7 @@ final class ReassignmentTransitions {
       draft.losses.removeIf(loss -> loss.group().equals(id.groupName()));
       return;
     }
-    PartitionEntry group = state.group(id);
+    PartitionEntry group = state.existingGroup(id);
     ReplicaName name = command.getSurvivor();
     ReplicaEntry survivor = group.replica(name.getBroker(), name.getIdx());
     if (survivor == null) {

@@ -82,9 +82,8 @@ final class ReplicaTransitions {
   }
 
   private static void update(Draft draft, ReplicaId id, UnaryOperator<PartitionEntry> change) {
-    String name = draft.namesById.get(id.topicId());
-    PartitionEntry partition =
-        name == null ? null : draft.topics.get(name).partition(id.partition());
+    TopicEntry topic = draft.topic(id.topicId());
+    PartitionEntry partition = topic == null ? null : topic.partition(id.partition());
     if (partition != null) {
       draft.putGroup(id.group(), change.apply(partition));
     }

@@ -1,10 +1,13 @@
 package io.millrace.broker.cluster.metadata;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.TopicSetting;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A topic with its settings and replica assignments.
@@ -53,8 +56,13 @@ public record TopicEntry(
   }
 
   /** Returns the partition, or null. */
-  public PartitionEntry partition(int number) {
+  public @Nullable PartitionEntry partition(int number) {
     return number >= 0 && number < partitions.size() ? partitions.get(number) : null;
+  }
+
+  /** Returns a partition that the caller knows to exist. */
+  public PartitionEntry existingPartition(int number) {
+    return requireNonNull(partition(number));
   }
 
   TopicEntry with(TopicSettings changedOverrides) {

@@ -8,6 +8,7 @@ import io.millrace.protocol.topic.TopicSetting;
 import java.util.Set;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Validates topic names, counts and combinations of settings; {@link TopicSetting} has the range of
@@ -165,7 +166,10 @@ public final class TopicSettingsRules {
         settings.getSegmentMillis(), settings.getMaxCompactionLagMillis());
   }
 
-  /** Returns the size at which segments roll. A larger one than the retention size defeats that. */
+  /**
+   * Returns the size at which segments roll, which is at most the retention size. Retention deletes
+   * only whole segments, so it could not keep a partition below the size of one.
+   */
   public static long rollBytes(TopicSettings settings) {
     return SegmentDefaults.smallerLimit(settings.getSegmentBytes(), settings.getRetentionBytes());
   }
@@ -183,7 +187,7 @@ public final class TopicSettingsRules {
     }
   }
 
-  private static CommandRejectedException invalid(String format, Object... args) {
+  private static CommandRejectedException invalid(String format, @Nullable Object... args) {
     return new CommandRejectedException(ErrorCode.INVALID_SETTING, format, args);
   }
 

@@ -1,5 +1,7 @@
 package io.millrace.broker.log.compacted;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.log.compacted.message.Chunk;
 import io.millrace.broker.log.compacted.message.CompactedFooter;
 import io.millrace.broker.log.segment.SegmentHeader;
@@ -10,6 +12,7 @@ import io.millrace.protocol.message.CompactedInfo;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.zip.CRC32C;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Packs records into the batches and chunks of a new {@link CompactedFile}. Offsets, timestamps,
@@ -27,8 +30,8 @@ public final class CompactedFileWriter {
   private final CompactedInfo.Builder info;
   private final CRC32C digest = new CRC32C();
   private final ByteBuffer digestFields = ByteBuffer.allocate(2 * Long.BYTES);
-  private Chunk.Builder chunk;
-  private BatchWriter batch;
+  private Chunk.@Nullable Builder chunk;
+  private @Nullable BatchWriter batch;
   private long baseOffset;
 
   /**
@@ -58,13 +61,13 @@ public final class CompactedFileWriter {
         chunk != null && logTime / chunkMillis == chunk.getLogTimeMillis() / chunkMillis;
     if (!sameInterval || !tryAppend(record)) {
       flushBatch();
-      if (!sameInterval || chunk.getBytes() >= chunkBytes) {
+      if (!sameInterval || chunk().getBytes() >= chunkBytes) {
         chunk = footer.addChunksBuilder().setBaseOffset(baseOffset).setPosition(info.getBytes());
       }
       startBatch(record);
     }
-    chunk.setLogTimeMillis(Math.max(chunk.getLogTimeMillis(), logTime));
-    chunk.setMaxTimestamp(Math.max(chunk.getMaxTimestamp(), record.timestamp()));
+    chunk().setLogTimeMillis(Math.max(chunk().getLogTimeMillis(), logTime));
+    chunk().setMaxTimestamp(Math.max(chunk().getMaxTimestamp(), record.timestamp()));
     info.setRecords(info.getRecords() + 1);
     if (record.isTombstone() && record.offset() >= info.getTombstoneHorizon()) {
       info.setTombstones(info.getTombstones() + 1);
@@ -73,9 +76,14 @@ public final class CompactedFileWriter {
     digest.update(record.content());
   }
 
+  /** Returns the current chunk. The first record starts both a chunk and a batch. */
+  private Chunk.Builder chunk() {
+    return requireNonNull(chunk);
+  }
+
   private boolean tryAppend(RecordCursor record) {
     long delta = record.offset() - baseOffset;
-    return delta < Integer.MAX_VALUE && batch.tryAppend(record, (int) delta);
+    return delta < Integer.MAX_VALUE && requireNonNull(batch).tryAppend(record, (int) delta);
   }
 
   private void startBatch(RecordCursor record) throws IOException {
@@ -97,7 +105,7 @@ public final class CompactedFileWriter {
     BatchHeader.patch(bytes, baseOffset, SegmentHeader.NO_TERM);
     output.append(bytes);
     baseOffset = BatchHeader.nextOffset(bytes, 0);
-    chunk.setEndOffset(baseOffset).setBytes(chunk.getBytes() + bytes.remaining());
+    chunk().setEndOffset(baseOffset).setBytes(chunk().getBytes() + bytes.remaining());
     info.setBytes(info.getBytes() + bytes.remaining());
   }
 

@@ -1,5 +1,7 @@
 package io.millrace.broker.log.compacted;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
@@ -16,6 +18,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -41,7 +44,7 @@ public final class CompactedPrefix {
 
   /** An operation on the current file. */
   public interface Read<T> {
-    T from(CompactedFile file) throws IOException;
+    @Nullable T from(CompactedFile file) throws IOException;
   }
 
   /** The log that continues this prefix. */
@@ -53,19 +56,21 @@ public final class CompactedPrefix {
   }
 
   private final Disk disk;
+  private final Path directory;
   private final Path path;
   private final Path temporary;
   private final LogIdentity identity;
   private final Owner owner;
   private final ReentrantLock writeLock = new ReentrantLock();
-  private volatile CompactedFile current;
+  private volatile @Nullable CompactedFile current;
   private volatile long copiedUntilNanos = System.nanoTime();
   private boolean closed;
-  private CorruptLogException corruption;
+  private @Nullable CorruptLogException corruption;
 
   /** Creates the object without touching its files. */
   public CompactedPrefix(Disk disk, Path directory, LogIdentity identity, Owner owner) {
     this.disk = disk;
+    this.directory = directory;
     this.path = directory.resolve(CompactedFile.NAME);
     this.temporary = directory.resolve(CompactedFile.NAME + AtomicFile.TEMPORARY_SUFFIX);
     this.identity = identity;
@@ -83,7 +88,7 @@ public final class CompactedPrefix {
       current = open(path);
       truncateTo(logEndOffset);
     } catch (CompactedFile.CorruptException e) {
-      quarantine(e.getMessage());
+      quarantine(requireNonNull(e.getMessage()));
     }
   }
 
@@ -127,7 +132,7 @@ public final class CompactedPrefix {
    *
    * @throws CorruptLogException if the file is corrupt; the replica must stop
    */
-  public <T> T read(Read<T> read) throws IOException {
+  public <T> @Nullable T read(Read<T> read) throws IOException {
     CompactedFile file = acquire();
     if (file == null) {
       return null;
@@ -138,14 +143,14 @@ public final class CompactedPrefix {
       }
       return read.from(file);
     } catch (CompactedFile.CorruptException e) {
-      failIfCurrent(file, e.getMessage());
+      failIfCurrent(file, requireNonNull(e.getMessage()));
       throw e;
     } finally {
       file.handle().release();
     }
   }
 
-  private synchronized CompactedFile acquire() throws IOException {
+  private synchronized @Nullable CompactedFile acquire() throws IOException {
     if (current != null) {
       checkUsable();
       current.handle().acquire();
@@ -188,10 +193,10 @@ public final class CompactedPrefix {
 
   private void quarantine(String reason) throws IOException {
     LOG.warn("Quarantining {}: {}", path, reason);
-    new Quarantine(disk, path.getParent()).move(path);
+    new Quarantine(disk, directory).move(path);
   }
 
-  private void setCurrent(CompactedFile file) {
+  private void setCurrent(@Nullable CompactedFile file) {
     if (current != null) {
       current.close();
     }
@@ -246,7 +251,7 @@ public final class CompactedPrefix {
 
     public void append(ByteBuffer bytes) throws IOException {
       checkUsable();
-      if (disk.usableBytes(path.getParent()) - bytes.remaining() < minFreeBytes) {
+      if (disk.usableBytes(directory) - bytes.remaining() < minFreeBytes) {
         throw new IOException("the disk is full after " + position + " bytes of " + temporary);
       }
       file.write(bytes.duplicate(), position);

@@ -10,6 +10,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Lists and verifies the segments of one log, and defines when they form a continuous log. Callers
@@ -51,7 +52,7 @@ public record LogInspector(Disk disk, Path directory, LogIdentity identity, Thro
    * @param newest whether no segment follows
    */
   public static List<String> continuityProblems(
-      SegmentReport previous, SegmentReport segment, boolean newest) {
+      @Nullable SegmentReport previous, SegmentReport segment, boolean newest) {
     List<String> problems = new ArrayList<>();
     if (!newest && segment.footer() == null) {
       problems.add("the segment has no valid footer but is not the newest");

@@ -19,6 +19,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Drives a {@link SegmentScanner} over a whole segment file and resumes after corruption. {@link
@@ -31,20 +32,20 @@ public final class SegmentReader implements Closeable {
 
   private final DiskFile file;
   private final Throttler throttler;
-  private final SegmentHeader header;
+  private final @Nullable SegmentHeader header;
   private final SegmentName name;
   private final IndexFile index;
   private final long size;
   private SegmentCursor cursor;
   private SegmentScanner scanner;
   private EpochTable epochs = EpochTable.EMPTY;
-  private SegmentFooter footer;
+  private @Nullable SegmentFooter footer;
   private boolean headerPending;
   private boolean ended;
   private int nextIndexEntry;
 
   /** The invalid data at the cursor, extending to the end of the file; null if there is none. */
-  private CorruptRange corruption;
+  private @Nullable CorruptRange corruption;
 
   /**
    * Whether batches were skipped, so that the cursor's totals cannot be compared with the footer.
@@ -61,10 +62,11 @@ public final class SegmentReader implements Closeable {
     SegmentHeader.ReadResult start = SegmentHeader.read(file, log);
     throttler.beforeRead(start.bytes());
     header = start.header();
-    name = header == null ? SegmentName.parse(log) : header.name();
-    if (name == null) {
+    SegmentName found = header == null ? SegmentName.parse(log) : header.name();
+    if (found == null) {
       throw new LogFormatException(log + " is not a segment file: " + start.problem());
     }
+    name = found;
     String baseName = log.getFileName().toString().replaceFirst("\\.log$", "");
     // Read the index first, so that it never refers to data beyond the size.
     index = IndexFile.open(disk, log.resolveSibling(baseName + ".idx"), name);
@@ -102,7 +104,7 @@ public final class SegmentReader implements Closeable {
   }
 
   /** Returns the next verified batch, or null at the end or at {@link #corruption}. */
-  public StoredBatch next() throws IOException {
+  public @Nullable StoredBatch next() throws IOException {
     if (headerPending) {
       headerPending = false;
       return new StoredBatch(
@@ -153,7 +155,7 @@ public final class SegmentReader implements Closeable {
    *
    * @return the skipped range, or null if the reader has reached the end of the file
    */
-  public CorruptRange skipCorruption() throws IOException {
+  public @Nullable CorruptRange skipCorruption() throws IOException {
     CorruptRange range = corruption;
     corruption = null;
     if (range == null || scanner.footer() != null) {
@@ -245,12 +247,12 @@ public final class SegmentReader implements Closeable {
   }
 
   /** Returns the header, or null if it is unreadable. */
-  public SegmentHeader header() {
+  public @Nullable SegmentHeader header() {
     return header;
   }
 
   /** Returns the footer once it has been read, otherwise null. */
-  public SegmentFooter footer() {
+  public @Nullable SegmentFooter footer() {
     return footer;
   }
 

@@ -7,6 +7,7 @@ import io.millrace.broker.log.segment.SegmentHeader;
 import io.millrace.broker.log.segment.SegmentName;
 import java.nio.file.Path;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The result of verifying a segment file.
@@ -26,12 +27,12 @@ public record SegmentReport(
     Path log,
     long fileBytes,
     SegmentName name,
-    SegmentHeader header,
-    SegmentFooter footer,
+    @Nullable SegmentHeader header,
+    @Nullable SegmentFooter footer,
     long nextIndex,
     long nextOffset,
     List<ValidRange> valid,
     List<CorruptRange> corrupt,
     EpochTable epochs,
-    RecoveryPointSlot recoveryPoint,
-    String indexProblem) {}
+    @Nullable RecoveryPointSlot recoveryPoint,
+    @Nullable String indexProblem) {}

@@ -1,5 +1,7 @@
 package io.millrace.broker.log.inspect;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.Throttler;
 import io.millrace.broker.log.segment.IndexEntry;
@@ -16,6 +18,7 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Divides a segment file into valid and corrupt ranges, and compares it with its index. Repair
@@ -31,17 +34,17 @@ public final class SegmentVerifier {
   private final IndexFile index;
   private final Deque<ValidRange> valid = new ArrayDeque<>();
   private final List<CorruptRange> corrupt = new ArrayList<>();
-  private StoredBatch termStart;
+  private @Nullable StoredBatch termStart;
 
   private boolean comparingIndex;
   private int indexOrdinal;
-  private String indexProblem;
+  private @Nullable String indexProblem;
 
   /** The batch of the last index entry that matched the log. */
-  private StoredBatch lastConfirmed;
+  private @Nullable StoredBatch lastConfirmed;
 
   /** Describes an intact index entry that differs from the log. Either of them may be wrong. */
-  private String indexConflict;
+  private @Nullable String indexConflict;
 
   private SegmentVerifier(SegmentReader reader) {
     this.reader = reader;
@@ -150,7 +153,8 @@ public final class SegmentVerifier {
     comparingIndex = false;
     if (termDecreased && !reader.skippedByLength()) {
       // The terms stay low, so the preceding higher term may be the corrupt one.
-      boolean confirmed = lastConfirmed != null && lastConfirmed.position() > termStart.position();
+      boolean confirmed =
+          lastConfirmed != null && lastConfirmed.position() > requireNonNull(termStart).position();
       invalidateSince(
           confirmed ? lastConfirmed : termStart,
           range.reason() + " at position " + range.position());
@@ -174,7 +178,7 @@ public final class SegmentVerifier {
   }
 
   /** Marks the last valid range as corrupt from a batch on, or entirely if the batch is null. */
-  private void invalidateSince(StoredBatch batch, String reason) {
+  private void invalidateSince(@Nullable StoredBatch batch, String reason) {
     ValidRange last = valid.pollLast();
     if (last == null) {
       return;

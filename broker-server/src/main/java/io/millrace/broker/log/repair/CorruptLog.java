@@ -14,6 +14,7 @@ import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A read-only snapshot of a log that is too corrupt to open. Replicas that are corrupt in different
@@ -27,7 +28,7 @@ public final class CorruptLog implements ReadableLog, AutoCloseable {
   private final List<SegmentRepair.Gap> gaps = new ArrayList<>();
   private EpochTable epochs = EpochTable.EMPTY;
   private SegmentName end;
-  private SegmentReader reader; // guarded by this
+  private @Nullable SegmentReader reader; // guarded by this
   private boolean closed; // guarded by this
 
   private CorruptLog(LogInspector inspector, List<SegmentName> segments, long suspectIndex)
@@ -53,7 +54,8 @@ public final class CorruptLog implements ReadableLog, AutoCloseable {
    *
    * @param suspectIndex an entry whose segment is verified even if it has a footer, or 0
    */
-  public static CorruptLog scan(LogInspector inspector, long suspectIndex) throws IOException {
+  public static @Nullable CorruptLog scan(LogInspector inspector, long suspectIndex)
+      throws IOException {
     List<SegmentName> segments = inspector.segments();
     return segments.isEmpty() ? null : new CorruptLog(inspector, segments, suspectIndex);
   }
@@ -125,7 +127,7 @@ public final class CorruptLog implements ReadableLog, AutoCloseable {
   }
 
   @Override
-  public synchronized ByteBuffer read(long index) throws IOException {
+  public synchronized @Nullable ByteBuffer read(long index) throws IOException {
     if (closed || !contains(index)) {
       return null;
     }

@@ -13,6 +13,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -39,7 +40,7 @@ public final class LogSalvage {
    * @param reason the first problem found, or null if the log is intact
    * @param quarantined the new locations of the removed segments
    */
-  public record Result(String reason, List<Path> quarantined) {}
+  public record Result(@Nullable String reason, List<Path> quarantined) {}
 
   private final LogInspector inspector;
   private final Disk disk;

@@ -1,5 +1,7 @@
 package io.millrace.broker.log.repair;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.Quarantine;
@@ -23,6 +25,7 @@ import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Restores a corrupt or missing segment. Valid batches are kept and the rest is fetched from
@@ -65,7 +68,7 @@ public final class SegmentRepair {
    */
   public record Plan(
       SegmentReport report,
-      SegmentHeader header,
+      @Nullable SegmentHeader header,
       List<Gap> gaps,
       SegmentName end,
       long witnessIndex,
@@ -147,7 +150,7 @@ public final class SegmentRepair {
    * @return null if the entry precedes all segments
    * @throws LogFormatException if a file belongs to another log or a newer version
    */
-  public Plan plan(long index) throws IOException {
+  public @Nullable Plan plan(long index) throws IOException {
     List<SegmentName> names = inspector.segments();
     int at = LogInspector.floor(names, index);
     if (at < 0) {
@@ -168,7 +171,7 @@ public final class SegmentRepair {
   /**
    * Plans to restore the entries from {@code start} to the first segment. Null if there are none.
    */
-  public Plan planMissingPrefix(SegmentName start) throws IOException {
+  public @Nullable Plan planMissingPrefix(SegmentName start) throws IOException {
     List<SegmentName> names = inspector.segments();
     if (names.isEmpty() || names.get(0).firstIndex() <= start.firstIndex()) {
       return null;
@@ -200,7 +203,8 @@ public final class SegmentRepair {
   }
 
   /** Returns null if the log time at the start of the segment is unknown. */
-  private SegmentHeader reconstructHeader(List<SegmentName> names, int at) throws IOException {
+  private @Nullable SegmentHeader reconstructHeader(List<SegmentName> names, int at)
+      throws IOException {
     SegmentName name = names.get(at);
     if (at == 0) {
       return name.firstIndex() == 1 ? new SegmentHeader(inspector.identity(), name, -1) : null;
@@ -211,16 +215,17 @@ public final class SegmentRepair {
         : new SegmentHeader(inspector.identity(), name, previous.footer().lastLogTime());
   }
 
-  private Plan planClosed(SegmentReport report, SegmentHeader header, SegmentName next)
+  private Plan planClosed(
+      SegmentReport report, @Nullable SegmentHeader header, @Nullable SegmentName next)
       throws IOException {
     SegmentFooter footer = report.footer();
     boolean nextIsMissing =
         next == null || footer != null && footer.lastIndex() + 1 < next.firstIndex();
-    SegmentName end = nextIsMissing ? footer.nextSegment() : next;
+    SegmentName end = nextIsMissing ? requireNonNull(footer).nextSegment() : requireNonNull(next);
     List<Gap> gaps = gaps(report, end);
     if (!gaps.isEmpty()) {
       long nextTerm = next == null ? 0 : firstTerm(next);
-      if (nextTerm != 0) {
+      if (next != null && nextTerm != 0) {
         return new Plan(report, header, gaps, end, next.firstIndex(), nextTerm, false);
       }
       for (ValidRange range : report.valid()) {
@@ -235,7 +240,7 @@ public final class SegmentRepair {
   }
 
   /** The true end of the active segment is unknown, so the plan stops at its last valid entry. */
-  private static Plan planActive(SegmentReport report, SegmentHeader header) {
+  private static Plan planActive(SegmentReport report, @Nullable SegmentHeader header) {
     if (report.valid().isEmpty()) {
       return new Plan(report, header, List.of(), report.name(), 0, 0, true);
     }
@@ -293,16 +298,18 @@ public final class SegmentRepair {
    * Writes, verifies and installs the segment. If several files are missing, each call restores
    * one.
    *
+   * @param plan a plan with a known header
    * @return null on success, otherwise why verification failed; the log is then unchanged
    */
-  public String rebuild(Plan plan, EntrySource source) throws IOException, InterruptedException {
+  public @Nullable String rebuild(Plan plan, EntrySource source)
+      throws IOException, InterruptedException {
     Path log = plan.report.log();
     Path unverified = log.resolveSibling(log.getFileName() + UNVERIFIED);
     try {
       SegmentFooter footer;
       try (DiskFile target = disk.open(unverified, true)) {
         target.truncate(0);
-        append(target, plan.header.encode());
+        append(target, requireNonNull(plan.header).encode());
         footer = disk.exists(log) ? merge(plan, source, target) : recreate(plan, source, target);
         if (footer != null) {
           append(target, footer.encode());
@@ -324,7 +331,7 @@ public final class SegmentRepair {
   /**
    * Writes the old file's valid ranges and the fetched gaps. Returns the footer to keep, or null.
    */
-  private SegmentFooter merge(Plan plan, EntrySource source, DiskFile target)
+  private @Nullable SegmentFooter merge(Plan plan, EntrySource source, DiskFile target)
       throws IOException, InterruptedException {
     SegmentReport report = plan.report;
     boolean refetchAll = plan.gaps.contains(Gap.between(report.name(), plan.end));
@@ -351,7 +358,8 @@ public final class SegmentRepair {
       throws IOException, InterruptedException {
     SegmentName name = plan.report.name();
     SegmentCursor cursor =
-        SegmentCursor.afterHeader(name, (int) target.size(), plan.header.logTime(), 0);
+        SegmentCursor.afterHeader(
+            name, (int) target.size(), requireNonNull(plan.header).logTime(), 0);
     EpochTable epochs = EpochTable.EMPTY;
     while (cursor.index() < plan.nextIndex()) {
       ByteBuffer batch = source.batch(cursor.index());
@@ -389,7 +397,8 @@ public final class SegmentRepair {
     file.write(bytes.duplicate(), file.size());
   }
 
-  private static String problemWith(SegmentReport result, Plan plan, SegmentFooter footer) {
+  private static @Nullable String problemWith(
+      SegmentReport result, Plan plan, @Nullable SegmentFooter footer) {
     for (CorruptRange range : result.corrupt()) {
       if (!plan.isInTail(range)) {
         return range.toString();

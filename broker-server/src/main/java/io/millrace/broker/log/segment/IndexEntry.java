@@ -2,6 +2,7 @@ package io.millrace.broker.log.segment;
 
 import io.millrace.protocol.batch.Crc32c;
 import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The state of a segment just before one batch. A scan can start here without reading anything
@@ -62,7 +63,7 @@ public record IndexEntry(
   }
 
   /** Decodes the entry at an absolute position. Returns null if it is corrupt. */
-  public static IndexEntry read(ByteBuffer source, int at) {
+  public static @Nullable IndexEntry read(ByteBuffer source, int at) {
     byte kind = source.get(at + 56);
     if (source.getInt(at + CRC_FIELD) != Crc32c.of(source, at, CRC_FIELD)
         || kind < RECORDS

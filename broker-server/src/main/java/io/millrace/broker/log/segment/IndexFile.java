@@ -10,6 +10,7 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The format of an index file, and a reader that tolerates a missing or corrupt one. Not
@@ -37,15 +38,15 @@ public final class IndexFile implements Closeable {
   private static final int HEADER_BYTES = 28;
   private static final int READ_AHEAD_ENTRIES = 256;
 
-  private final DiskFile file;
-  private String problem;
-  private RecoveryPointSlot recoveryPoint;
+  private final @Nullable DiskFile file;
+  private @Nullable String problem;
+  private @Nullable RecoveryPointSlot recoveryPoint;
   private long entryBytes;
-  private List<IndexEntry> chunk = List.of();
+  private List<@Nullable IndexEntry> chunk = List.of();
   private int chunkStart;
 
   /** Reads the header of an open file; null stands for a missing file. */
-  IndexFile(DiskFile file, SegmentName name) throws IOException {
+  IndexFile(@Nullable DiskFile file, SegmentName name) throws IOException {
     this.file = file;
     ByteBuffer header = ByteBuffer.allocate(ENTRIES_OFFSET);
     if (file == null) {
@@ -79,8 +80,8 @@ public final class IndexFile implements Closeable {
   }
 
   /** Returns the recovery point stored in a segment's index, or null. */
-  public static RecoveryPointSlot readRecoveryPoint(Disk disk, Path directory, SegmentName name)
-      throws IOException {
+  public static @Nullable RecoveryPointSlot readRecoveryPoint(
+      Disk disk, Path directory, SegmentName name) throws IOException {
     try (IndexFile index = open(disk, name.index(directory), name)) {
       return index.recoveryPoint;
     }
@@ -116,10 +117,11 @@ public final class IndexFile implements Closeable {
   }
 
   /** Reads {@code count} entries. Corrupt or missing ones are null. */
-  static List<IndexEntry> readEntries(DiskFile file, int from, int count) throws IOException {
+  static List<@Nullable IndexEntry> readEntries(DiskFile file, int from, int count)
+      throws IOException {
     ByteBuffer bytes = ByteBuffer.allocate(count * IndexEntry.BYTES);
     file.readFully(bytes, entryPosition(from)); // Unread bytes stay zero, which is never valid.
-    List<IndexEntry> entries = new ArrayList<>(count);
+    List<@Nullable IndexEntry> entries = new ArrayList<>(count);
     for (int i = 0; i < count; i++) {
       entries.add(IndexEntry.read(bytes, i * IndexEntry.BYTES));
     }
@@ -127,12 +129,12 @@ public final class IndexFile implements Closeable {
   }
 
   /** Returns why the file is unusable, or null. */
-  public String problem() {
+  public @Nullable String problem() {
     return problem;
   }
 
   /** Returns the newer of the two slots, or null if neither is valid. */
-  public RecoveryPointSlot recoveryPoint() {
+  public @Nullable RecoveryPointSlot recoveryPoint() {
     return recoveryPoint;
   }
 
@@ -142,8 +144,8 @@ public final class IndexFile implements Closeable {
   }
 
   /** Returns an entry, or null if it is corrupt or out of range. */
-  public IndexEntry entry(int ordinal) throws IOException {
-    if (ordinal < 0 || ordinal >= entryBytes / IndexEntry.BYTES) {
+  public @Nullable IndexEntry entry(int ordinal) throws IOException {
+    if (file == null || ordinal < 0 || ordinal >= entryBytes / IndexEntry.BYTES) {
       return null;
     }
     if (ordinal < chunkStart || ordinal >= chunkStart + chunk.size()) {

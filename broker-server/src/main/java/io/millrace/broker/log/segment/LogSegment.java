@@ -27,7 +27,10 @@ public final class LogSegment {
   private final SegmentName name;
   private final FileCache.Handle log;
   private volatile SegmentIndex index;
+
+  @SuppressWarnings("NullAway.Init") // Set by markClosed, and read only for a closed segment.
   private volatile IndexEntry end;
+
   private volatile long fileBytes;
   private volatile boolean closed;
   private volatile boolean synced;

@@ -2,6 +2,7 @@ package io.millrace.broker.log.segment;
 
 import io.millrace.protocol.batch.Crc32c;
 import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A recovery point as stored in an index file. Two slots are written alternately, so a torn write
@@ -32,7 +33,7 @@ public record RecoveryPointSlot(
   }
 
   /** Returns null if the slot is empty or torn. */
-  public static RecoveryPointSlot decode(ByteBuffer source, int at) {
+  public static @Nullable RecoveryPointSlot decode(ByteBuffer source, int at) {
     if (source.getInt(at + CRC_FIELD) != Crc32c.of(source, at, CRC_FIELD)
         || source.getLong(at) == 0) {
       return null;
@@ -45,7 +46,8 @@ public record RecoveryPointSlot(
         source.getInt(at + 28) != 0);
   }
 
-  static RecoveryPointSlot newer(RecoveryPointSlot a, RecoveryPointSlot b) {
+  static @Nullable RecoveryPointSlot newer(
+      @Nullable RecoveryPointSlot a, @Nullable RecoveryPointSlot b) {
     return a == null || b != null && b.sequence > a.sequence ? b : a;
   }
 

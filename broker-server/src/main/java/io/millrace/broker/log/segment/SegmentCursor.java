@@ -3,6 +3,7 @@ package io.millrace.broker.log.segment;
 import io.millrace.protocol.batch.BatchHeader;
 import java.nio.ByteBuffer;
 import java.util.zip.CRC32C;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A position between two batches of a segment, with running totals of everything before it.
@@ -94,7 +95,7 @@ public final class SegmentCursor {
   }
 
   /** Explains why the loaded header cannot be the next batch, or returns null. */
-  public String mismatch() {
+  public @Nullable String mismatch() {
     String problem = headerProblem(header, 0);
     if (problem == null && BatchHeader.baseOffset(header, 0) != offset) {
       return "base offset " + BatchHeader.baseOffset(header, 0) + ", expected " + offset;
@@ -103,7 +104,7 @@ public final class SegmentCursor {
   }
 
   /** Explains why a batch header is not valid anywhere in a log, or returns null. */
-  public static String headerProblem(ByteBuffer batch, int at) {
+  public static @Nullable String headerProblem(ByteBuffer batch, int at) {
     long size = BatchHeader.sizeInBytes(batch, at);
     if (BatchHeader.magic(batch, at) != BatchHeader.MAGIC) {
       return "invalid magic " + BatchHeader.magic(batch, at);
@@ -125,7 +126,7 @@ public final class SegmentCursor {
    * @param batchLogTime the log time that the batch sets, or -1
    * @return the index entry for the batch, or null if the sparse index skips it
    */
-  public IndexEntry advance(long batchLogTime) {
+  public @Nullable IndexEntry advance(long batchLogTime) {
     boolean control = BatchHeader.isControl(header, 0);
     byte kind = control ? IndexEntry.CONTROL : IndexEntry.RECORDS;
     term = headerTerm();

@@ -8,6 +8,7 @@ import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.batch.InvalidBatchException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The last batch of a closed segment. It summarizes the segment so that startup need not scan it.
@@ -72,7 +73,7 @@ public record SegmentFooter(
   }
 
   /** Returns null if the batch is intact but is not a footer of a known version. */
-  public static SegmentFooter decode(ByteBuffer batch) throws InvalidBatchException {
+  public static @Nullable SegmentFooter decode(ByteBuffer batch) throws InvalidBatchException {
     ControlRecord control = ControlBatch.decode(batch);
     ByteBuffer value = control.value().asReadOnlyByteBuffer().slice();
     if (control.type() != ControlType.SEGMENT_FOOTER
@@ -125,7 +126,7 @@ public record SegmentFooter(
   }
 
   /** Returns the footer at the end of a file, or null if there is no intact one. */
-  public static At find(DiskFile file, long size) throws IOException {
+  public static @Nullable At find(DiskFile file, long size) throws IOException {
     ByteBuffer tail = ByteBuffer.allocate(TAIL_BYTES);
     if (size < BatchHeader.SIZE + TAIL_BYTES || !file.readFully(tail, size - TAIL_BYTES)) {
       return null;

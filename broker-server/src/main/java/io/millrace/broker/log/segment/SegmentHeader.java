@@ -11,6 +11,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.UUID;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The first batch of a segment file, which identifies the log it belongs to. It is a control batch
@@ -43,10 +44,11 @@ public record SegmentHeader(LogIdentity identity, SegmentName name, long logTime
    *
    * @param header null if there is no valid header
    * @param bytes size of the header batch, or 0
-   * @param problem why there is no valid header, or null
+   * @param problem why there is no valid header; empty if there is one
    * @param incomplete whether the file ends inside the header, as after a crash during creation
    */
-  public record ReadResult(SegmentHeader header, int bytes, String problem, boolean incomplete) {}
+  public record ReadResult(
+      @Nullable SegmentHeader header, int bytes, String problem, boolean incomplete) {}
 
   public ByteBuffer encode() {
     byte[] cluster = identity.clusterId().getBytes(StandardCharsets.UTF_8);
@@ -85,13 +87,13 @@ public record SegmentHeader(LogIdentity identity, SegmentName name, long logTime
     }
     try {
       SegmentHeader header = decode(ControlBatch.decode(batch.limit((int) bytes)), path);
-      return header == null ? missing : new ReadResult(header, (int) bytes, null, false);
+      return header == null ? missing : new ReadResult(header, (int) bytes, "", false);
     } catch (InvalidBatchException e) {
       return new ReadResult(null, 0, "corrupt segment header: " + e.getMessage(), false);
     }
   }
 
-  private static SegmentHeader decode(ControlRecord control, Path path) {
+  private static @Nullable SegmentHeader decode(ControlRecord control, Path path) {
     ByteBuffer value = control.value().asReadOnlyByteBuffer();
     if (control.type() != ControlType.SEGMENT_HEADER || value.remaining() < FIXED_BYTES) {
       return null;

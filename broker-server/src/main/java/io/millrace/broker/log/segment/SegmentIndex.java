@@ -1,5 +1,7 @@
 package io.millrace.broker.log.segment;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.FileCache;
 import java.io.IOException;
@@ -8,6 +10,7 @@ import java.nio.file.NoSuchFileException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.ToLongFunction;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The sparse index of a segment in an open log. It maps Raft indexes, offsets and timestamps to
@@ -53,7 +56,8 @@ public final class SegmentIndex {
   }
 
   /** Opens an existing index for writing and discards all but its first entries. */
-  public synchronized void resume(int keptEntries, RecoveryPointSlot slot) throws IOException {
+  public synchronized void resume(int keptEntries, @Nullable RecoveryPointSlot slot)
+      throws IOException {
     file.pin(false);
     if (file.apply(DiskFile::size) > IndexFile.entryPosition(keptEntries)) {
       file.truncate(IndexFile.entryPosition(keptEntries));
@@ -62,7 +66,7 @@ public final class SegmentIndex {
     initialize(keptEntries, slot);
   }
 
-  private void initialize(int entries, RecoveryPointSlot slot) {
+  private void initialize(int entries, @Nullable RecoveryPointSlot slot) {
     cached.clear();
     firstCached = entries;
     flushedEntries = entries;
@@ -155,7 +159,7 @@ public final class SegmentIndex {
     }
     while (low < high) {
       int middle = (low + high) >>> 1;
-      if (field.applyAsLong(entry(middle)) <= key) {
+      if (field.applyAsLong(requireNonNull(entry(middle))) <= key) {
         low = middle + 1;
       } else {
         high = middle;
@@ -165,7 +169,7 @@ public final class SegmentIndex {
   }
 
   /** Returns an entry, or null if the ordinal is out of range. */
-  public IndexEntry entry(int ordinal) throws IOException {
+  public @Nullable IndexEntry entry(int ordinal) throws IOException {
     synchronized (this) {
       if (ordinal < 0 || ordinal >= count()) {
         return null;

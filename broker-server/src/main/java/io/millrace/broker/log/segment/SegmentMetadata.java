@@ -4,6 +4,7 @@ import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import java.io.IOException;
 import java.nio.file.Path;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The parts of a segment that can be read without scanning it.
@@ -18,9 +19,9 @@ public record SegmentMetadata(
     SegmentName name,
     long size,
     SegmentHeader.ReadResult start,
-    SegmentFooter.At end,
+    SegmentFooter.@Nullable At end,
     boolean hasBadBlocks,
-    RecoveryPointSlot recoveryPoint) {
+    @Nullable RecoveryPointSlot recoveryPoint) {
 
   /**
    * Reads the metadata of a segment.
@@ -47,7 +48,8 @@ public record SegmentMetadata(
   }
 
   /** Explains why a header does not have the expected name and identity, or returns null. */
-  public static String mismatch(SegmentHeader header, SegmentName name, LogIdentity identity) {
+  public static @Nullable String mismatch(
+      SegmentHeader header, SegmentName name, LogIdentity identity) {
     if (!header.identity().equals(identity)) {
       return "the segment belongs to " + header.identity() + ", expected " + identity;
     }

@@ -10,6 +10,7 @@ import java.util.Objects;
 import java.util.function.Predicate;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The name of a segment's files: {@code <baseOffset>.<firstIndex>.log} and {@code .idx}, with 20
@@ -21,7 +22,7 @@ public record SegmentName(long baseOffset, long firstIndex) {
   private static final Pattern PATTERN = Pattern.compile("(\\d{20})\\.(\\d{20})\\.(log|idx)");
 
   /** Returns null if the file is not named like a segment or an index. */
-  public static SegmentName parse(Path file) {
+  public static @Nullable SegmentName parse(Path file) {
     Matcher matcher = PATTERN.matcher(file.getFileName().toString());
     if (!matcher.matches()) {
       return null;

@@ -9,6 +9,7 @@ import io.millrace.protocol.batch.InvalidBatchException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.zip.CRC32C;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Iterates over the batches of an untrusted segment file, validating each against a {@link
@@ -41,9 +42,9 @@ public final class SegmentScanner {
   private final CRC32C crc = new CRC32C();
   private final ByteBuffer buffer;
   private long bufferStart;
-  private String reason;
-  private IndexEntry indexEntry;
-  private SegmentFooter footer;
+  private String reason = "";
+  private @Nullable IndexEntry indexEntry;
+  private @Nullable SegmentFooter footer;
   private long footerEnd;
 
   /** Scans from the cursor to file position {@code end}. */
@@ -158,12 +159,12 @@ public final class SegmentScanner {
   }
 
   /** Returns the index entry for the last log entry, or null if the sparse index skips it. */
-  public IndexEntry indexEntry() {
+  public @Nullable IndexEntry indexEntry() {
     return indexEntry;
   }
 
   /** Returns the footer once it is reached, even if its CRC chain differs; otherwise null. */
-  public SegmentFooter footer() {
+  public @Nullable SegmentFooter footer() {
     return footer;
   }
 

@@ -11,6 +11,7 @@ import com.google.protobuf.Message;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.GroupConfiguration;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A JRaft snapshot storage that holds only an index, a term and a configuration, in memory.
@@ -29,10 +30,10 @@ public final class CheckpointSnapshotStorage implements SnapshotStorage {
   /** A placeholder required by JRaft. */
   public static final String URI = "millrace:checkpoint";
 
-  private volatile SnapshotMeta last;
+  private volatile @Nullable SnapshotMeta last;
 
   /** Creates the storage from the replica's checkpoint, which may be null. */
-  public CheckpointSnapshotStorage(Checkpoint checkpoint) {
+  public CheckpointSnapshotStorage(@Nullable Checkpoint checkpoint) {
     this.last = checkpoint == null ? null : metaOf(checkpoint);
   }
 
@@ -52,7 +53,7 @@ public final class CheckpointSnapshotStorage implements SnapshotStorage {
 
   /** Returns null only while the log is complete, in which case no follower needs a snapshot. */
   @Override
-  public SnapshotReader open() {
+  public @Nullable SnapshotReader open() {
     SnapshotMeta meta = last;
     return meta == null ? null : new Reader(meta);
   }
@@ -63,12 +64,12 @@ public final class CheckpointSnapshotStorage implements SnapshotStorage {
   }
 
   @Override
-  public SnapshotReader copyFrom(String uri, SnapshotCopierOptions options) {
+  public @Nullable SnapshotReader copyFrom(String uri, SnapshotCopierOptions options) {
     return null;
   }
 
   @Override
-  public SnapshotCopier startToCopyFrom(String uri, SnapshotCopierOptions options) {
+  public @Nullable SnapshotCopier startToCopyFrom(String uri, SnapshotCopierOptions options) {
     return null;
   }
 
@@ -89,7 +90,7 @@ public final class CheckpointSnapshotStorage implements SnapshotStorage {
   }
 
   /** Builds snapshot metadata. {@code members} is the configuration at the index, or null. */
-  public static SnapshotMeta meta(long index, long term, GroupConfiguration members) {
+  public static SnapshotMeta meta(long index, long term, @Nullable GroupConfiguration members) {
     SnapshotMeta.Builder meta =
         SnapshotMeta.newBuilder().setLastIncludedIndex(index).setLastIncludedTerm(term);
     if (members != null) {
@@ -138,7 +139,7 @@ public final class CheckpointSnapshotStorage implements SnapshotStorage {
     }
 
     @Override
-    public Message getFileMeta(String fileName) {
+    public @Nullable Message getFileMeta(String fileName) {
       return null;
     }
 
@@ -183,7 +184,7 @@ public final class CheckpointSnapshotStorage implements SnapshotStorage {
     }
 
     @Override
-    public Message getFileMeta(String fileName) {
+    public @Nullable Message getFileMeta(String fileName) {
       return null;
     }
 

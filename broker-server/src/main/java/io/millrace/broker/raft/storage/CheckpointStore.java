@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Stores the two newest checkpoints of a replica. A checkpoint is a snapshot of the state machine
@@ -86,10 +87,10 @@ public final class CheckpointStore {
   }
 
   /** Returns the checkpoint in a file, or null if the file is missing or corrupt. */
-  private Checkpoint read(Path path) throws IOException {
+  private @Nullable Checkpoint read(Path path) throws IOException {
     ByteBuffer body = FileHeader.readBody(disk, path, MAGIC, FORMAT_VERSION);
     Checkpoint checkpoint = body == null ? null : ChecksummedRecord.read(body, Checkpoint.parser());
-    if (checkpoint != null && !body.hasRemaining()) {
+    if (body != null && checkpoint != null && !body.hasRemaining()) {
       return checkpoint;
     }
     if (disk.exists(path)) {
@@ -117,7 +118,7 @@ public final class CheckpointStore {
    * Returns the log's last fsynced position (which may be null), advanced to the newest checkpoint
    * if that is later. The log is always fsynced before a checkpoint is written.
    */
-  public RecoveryPoint durablePoint(RecoveryPoint lastSynced) {
+  public RecoveryPoint durablePoint(@Nullable RecoveryPoint lastSynced) {
     long index = newestIndex();
     return lastSynced != null && lastSynced.index() >= index
         ? lastSynced

@@ -5,6 +5,7 @@ import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
 import io.millrace.protocol.batch.Crc32c;
 import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The framing of protobuf messages in checkpoint and hard state files.
@@ -32,7 +33,7 @@ final class ChecksummedRecord {
   }
 
   /** Reads the next record. If it is invalid, returns null and leaves the position unchanged. */
-  static <M extends Message> M read(ByteBuffer source, Parser<M> parser) {
+  static <M extends Message> @Nullable M read(ByteBuffer source, Parser<M> parser) {
     int start = source.position();
     int length = source.remaining() < HEADER_BYTES ? 0 : source.getInt(start);
     if (length <= 0 || length > source.remaining() - HEADER_BYTES) {

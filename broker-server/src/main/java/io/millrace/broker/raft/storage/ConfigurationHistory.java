@@ -18,6 +18,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An in-memory index of the configuration entries in a Raft log. JRaft appends one per election and
@@ -46,12 +47,12 @@ public final class ConfigurationHistory {
   }
 
   /** Returns the configuration in effect at an index, or null if unknown. */
-  public synchronized GroupConfiguration effectiveAt(long index) {
+  public synchronized @Nullable GroupConfiguration effectiveAt(long index) {
     Map.Entry<Long, ConfigurationAt> last = byIndex.floorEntry(index);
     return last == null ? null : last.getValue().getConfiguration();
   }
 
-  synchronized ConfigurationAt at(long index) {
+  synchronized @Nullable ConfigurationAt at(long index) {
     return byIndex.get(index);
   }
 
@@ -61,7 +62,7 @@ public final class ConfigurationHistory {
   }
 
   /** Returns the latest configuration, or null if there is none. */
-  public synchronized ConfigurationAt newest() {
+  public synchronized @Nullable ConfigurationAt newest() {
     Map.Entry<Long, ConfigurationAt> last = byIndex.lastEntry();
     return last == null ? null : last.getValue();
   }
@@ -135,11 +136,11 @@ public final class ConfigurationHistory {
         new Configuration(peers(stored.getOldPeersList()), peers(stored.getOldLearnersList())));
   }
 
-  private static List<PeerId> orNull(List<PeerId> peers) {
+  private static @Nullable List<PeerId> orNull(List<PeerId> peers) {
     return peers.isEmpty() ? null : peers;
   }
 
-  private static List<String> names(Collection<PeerId> peers) {
+  private static List<String> names(@Nullable Collection<PeerId> peers) {
     return peers == null ? List.of() : peers.stream().map(PeerId::toString).toList();
   }
 

@@ -6,6 +6,7 @@ import io.millrace.protocol.batch.Crc32c;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The header of checkpoint and hard state files. Its layout is the same in every format version.
@@ -55,7 +56,8 @@ final class FileHeader {
    * @return null if the file is missing or its header is invalid
    * @throws IOException if the read fails or the file has a different format version
    */
-  static ByteBuffer readBody(Disk disk, Path path, int magic, int version) throws IOException {
+  static @Nullable ByteBuffer readBody(Disk disk, Path path, int magic, int version)
+      throws IOException {
     if (!disk.exists(path)) {
       return null;
     }

@@ -3,6 +3,7 @@ package io.millrace.broker.raft.storage;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.message.GroupRecord;
 import io.millrace.broker.raft.message.StoredHealth;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The persistent state of a replica apart from its log: Raft's {@code currentTerm} and {@code
@@ -57,7 +58,7 @@ public record HardState(GroupRecord record) {
   }
 
   /** Returns the position up to which the log is known to be fsynced, or null. */
-  public RecoveryPoint recoveryPoint() {
+  public @Nullable RecoveryPoint recoveryPoint() {
     return record.getRecoveryIndex() == 0
         ? null
         : new RecoveryPoint(

@@ -23,7 +23,10 @@ public final class HardStateMetaStorage implements RaftMetaStorage {
   private final String group;
   private volatile long term;
   private volatile PeerId votedFor = PeerId.emptyPeer();
+
+  @SuppressWarnings("NullAway.Init") // Set by init.
   private NodeImpl node;
+
   private boolean failed;
 
   public HardStateMetaStorage(HardStateStore store, String group) {

@@ -1,5 +1,7 @@
 package io.millrace.broker.raft.storage;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.PartitionLog;
@@ -22,6 +24,7 @@ import java.util.concurrent.CompletionException;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -70,8 +73,13 @@ public final class HardStateStore implements AutoCloseable {
   private final Set<String> dirtyGroups = new HashSet<>();
 
   private final Thread writer;
+
+  @SuppressWarnings("NullAway.Init") // Set by load.
   private HardStateFile a;
+
+  @SuppressWarnings("NullAway.Init") // Set by load.
   private HardStateFile b;
+
   private long sequence;
   private boolean needsRewrite; // Writer thread only.
   private String lastError = ""; // Writer thread only.
@@ -327,8 +335,8 @@ public final class HardStateStore implements AutoCloseable {
     try {
       durable.join();
     } catch (CompletionException e) {
-      throw new IOException(
-          "cannot persist Raft hard state: " + e.getCause().getMessage(), e.getCause());
+      Throwable cause = requireNonNull(e.getCause());
+      throw new IOException("cannot persist Raft hard state: " + cause.getMessage(), cause);
     }
   }
 
@@ -361,7 +369,7 @@ public final class HardStateStore implements AutoCloseable {
     }
     dirtyGroups.retainAll(states.keySet());
     for (String group : dirtyGroups) {
-      batch.add(new Change(states.get(group).toBuilder(), new CompletableFuture<>()));
+      batch.add(new Change(state(group).record().toBuilder(), new CompletableFuture<>()));
     }
     batch.addAll(queue);
     queue.clear();
@@ -487,7 +495,7 @@ public final class HardStateStore implements AutoCloseable {
     needsRewrite = false;
   }
 
-  private static void closeReplaced(HardStateFile old) {
+  private static void closeReplaced(@Nullable HardStateFile old) {
     try {
       if (old != null) {
         old.close();
@@ -501,7 +509,7 @@ public final class HardStateStore implements AutoCloseable {
     return directory.resolve(name + NEW_SUFFIX);
   }
 
-  private void deleteTemporaryFiles(HardStateFile freshA, IOException cause) {
+  private void deleteTemporaryFiles(@Nullable HardStateFile freshA, IOException cause) {
     try {
       if (freshA != null) {
         freshA.close();

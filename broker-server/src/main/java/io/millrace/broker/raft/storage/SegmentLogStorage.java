@@ -18,6 +18,7 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -51,7 +52,7 @@ public final class SegmentLogStorage implements LogStorage {
 
   private final String name;
   private final PartitionLog log;
-  private final Checkpoint checkpoint;
+  private final @Nullable Checkpoint checkpoint;
   private final ConfigurationHistory configurations;
   private final Runnable onWritten;
   private final Consumer<Exception> onFailure;
@@ -71,7 +72,7 @@ public final class SegmentLogStorage implements LogStorage {
   public SegmentLogStorage(
       String name,
       PartitionLog log,
-      Checkpoint checkpoint,
+      @Nullable Checkpoint checkpoint,
       ConfigurationHistory configurations,
       Runnable onWritten,
       Consumer<Exception> onFailure) {
@@ -141,7 +142,7 @@ public final class SegmentLogStorage implements LogStorage {
 
   /** Also finds entries that are awaiting deletion, because the caller's bounds may be stale. */
   @Override
-  public LogEntry getEntry(long index) {
+  public @Nullable LogEntry getEntry(long index) {
     // Read this before the term: a configuration is evicted only after its entry is deleted.
     ConfigurationAt configuration = configurations.at(index);
     long term = getTerm(index);
@@ -163,7 +164,7 @@ public final class SegmentLogStorage implements LogStorage {
   }
 
   /** Returns the batch of a data entry, or null if the log is closed or a failure was reported. */
-  ByteBuffer readData(long index) {
+  @Nullable ByteBuffer readData(long index) {
     try {
       ByteBuffer batch = log.read(index);
       if (batch == null) {

@@ -1,11 +1,14 @@
 package io.millrace.broker.raft.storage;
 
+import static java.util.Objects.requireNonNull;
+
 import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
 import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.entity.LogId;
 import com.alipay.sofa.jraft.error.LogEntryCorruptedException;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A JRaft log entry that reads its data lazily, because JRaft fetches entries on every heartbeat
@@ -17,9 +20,10 @@ import java.nio.ByteBuffer;
 final class StoredEntry extends LogEntry {
 
   private final SegmentLogStorage storage;
-  private ByteBuffer data;
+  private @Nullable ByteBuffer data;
 
-  StoredEntry(SegmentLogStorage storage, long index, long term, ConfigurationAt configuration) {
+  StoredEntry(
+      SegmentLogStorage storage, long index, long term, @Nullable ConfigurationAt configuration) {
     super(configuration == null ? EntryType.ENTRY_TYPE_DATA : EntryType.ENTRY_TYPE_CONFIGURATION);
     this.storage = storage;
     setId(new LogId(index, term));
@@ -29,7 +33,7 @@ final class StoredEntry extends LogEntry {
   }
 
   @Override
-  public synchronized ByteBuffer getData() {
+  public synchronized @Nullable ByteBuffer getData() {
     if (getType() != EntryType.ENTRY_TYPE_DATA) {
       return null;
     }
@@ -44,12 +48,12 @@ final class StoredEntry extends LogEntry {
 
   @Override
   public ByteBuffer getReadOnlyData() {
-    return getData().asReadOnlyBuffer();
+    return requireNonNull(getData()).asReadOnlyBuffer();
   }
 
   @Override
   public ByteBuffer sliceData() {
-    return getData().slice();
+    return requireNonNull(getData()).slice();
   }
 
   @Override

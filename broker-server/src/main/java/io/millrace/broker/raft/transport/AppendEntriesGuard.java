@@ -7,6 +7,7 @@ import io.millrace.protocol.batch.BatchHeader;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Validates AppendEntries requests before JRaft handles them, one at a time.
@@ -50,7 +51,7 @@ public final class AppendEntriesGuard {
   }
 
   /** Returns the reason for rejecting the request, or null if it is valid. */
-  String validate(AppendEntriesRequest request) {
+  @Nullable String validate(AppendEntriesRequest request) {
     String divergence = findDivergence(request);
     if (divergence != null) {
       onDivergence.accept(divergence);
@@ -59,7 +60,7 @@ public final class AppendEntriesGuard {
     return findCorruption(request);
   }
 
-  private String findDivergence(AppendEntriesRequest request) {
+  private @Nullable String findDivergence(AppendEntriesRequest request) {
     // Read the applied index before the term. An entry is applied only after its term was seen, so
     // a stale leader is never compared with newer entries.
     long appliedIndex = applied.appliedIndex();
@@ -75,7 +76,8 @@ public final class AppendEntriesGuard {
     return found;
   }
 
-  private String compare(long index, long term, long appliedIndex, AppendEntriesRequest request) {
+  private @Nullable String compare(
+      long index, long term, long appliedIndex, AppendEntriesRequest request) {
     if (index == 0 || index > appliedIndex) {
       return null;
     }
@@ -137,7 +139,7 @@ public final class AppendEntriesGuard {
     return false;
   }
 
-  private static String findCorruption(AppendEntriesRequest request) {
+  private static @Nullable String findCorruption(AppendEntriesRequest request) {
     if (!request.hasData()) {
       return null;
     }

@@ -7,6 +7,7 @@ import java.util.Queue;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -63,7 +64,7 @@ final class GroupInbox {
     }
   }
 
-  private synchronized Runnable poll() {
+  private synchronized @Nullable Runnable poll() {
     return queue.poll();
   }
 

@@ -16,6 +16,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.IntFunction;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -37,13 +38,13 @@ final class HeartbeatReceiver {
   /** Groups per pool task. This bounds how many groups one busy node can delay. */
   static final int GROUPS_PER_RUN = 8;
 
-  private final Function<String, GroupInbox> inboxes;
+  private final Function<String, @Nullable GroupInbox> inboxes;
   private final Executor pool;
   private final Timer timer;
   private final IntFunction<HeartbeatSender> senders;
 
   HeartbeatReceiver(
-      Function<String, GroupInbox> inboxes,
+      Function<String, @Nullable GroupInbox> inboxes,
       Executor pool,
       Timer timer,
       IntFunction<HeartbeatSender> senders) {
@@ -65,10 +66,7 @@ final class HeartbeatReceiver {
     Responses responses = new Responses(sender, items.size(), responder);
     List<Runnable> runs = new ArrayList<>(GROUPS_PER_RUN);
     for (HeartbeatBatch.Item item : items) {
-      Runnable run = enqueue(sender, item, responses);
-      if (run != null) {
-        runs.add(run);
-      }
+      enqueue(sender, item, responses, runs);
       if (runs.size() == GROUPS_PER_RUN) {
         execute(runs);
         runs = new ArrayList<>(GROUPS_PER_RUN);
@@ -85,21 +83,22 @@ final class HeartbeatReceiver {
     pool.execute(() -> runs.forEach(Runnable::run));
   }
 
-  /** Queues a heartbeat, and returns the task to submit to the pool, or null if none is needed. */
-  private Runnable enqueue(int sender, HeartbeatBatch.Item item, Responses responses) {
+  /** Queues a heartbeat, and adds its inbox to {@code runs} unless the inbox is running. */
+  private void enqueue(
+      int sender, HeartbeatBatch.Item item, Responses responses, List<Runnable> runs) {
     Consumer<Message> responder =
         response -> responses.add(new HeartbeatBatch.Item(item.number(), response));
     if (!HeartbeatBatch.isHeartbeat(item.message())) {
       responder.accept(RaftMessages.error(RaftError.EINVAL, "the message is not a heartbeat"));
-      return null;
+      return;
     }
     AppendEntriesRequest request = (AppendEntriesRequest) item.message();
     GroupInbox inbox = inboxes.apply(request.getGroupId());
     if (inbox == null) {
       responder.accept(RaftMessages.unknownGroup(request.getGroupId()));
-      return null;
+    } else if (inbox.add(() -> inbox.dispatch(sender, request, responder))) {
+      runs.add(inbox::run);
     }
-    return inbox.add(() -> inbox.dispatch(sender, request, responder)) ? inbox::run : null;
   }
 
   /** Collects the responses to one frame. */
@@ -109,7 +108,7 @@ final class HeartbeatReceiver {
     private int missing; // guarded by this
     private List<HeartbeatBatch.Item> ready; // guarded by this
     private boolean responded; // guarded by this
-    private Timeout window; // guarded by this
+    private @Nullable Timeout window; // guarded by this
 
     Responses(int sender, int missing, RaftTransport.Responder responder) {
       this.sender = sender;
@@ -178,7 +177,7 @@ final class HeartbeatReceiver {
     }
 
     /** Schedules an action for the end of the window, or returns null during shutdown. */
-    private Timeout later(Runnable action) {
+    private @Nullable Timeout later(Runnable action) {
       try {
         return timer.newTimeout(t -> action.run(), WINDOW_MILLIS, TimeUnit.MILLISECONDS);
       } catch (IllegalStateException e) {

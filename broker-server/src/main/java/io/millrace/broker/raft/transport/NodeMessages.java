@@ -18,6 +18,7 @@ import com.google.protobuf.Message;
 import io.millrace.broker.io.DiskSpace;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Validates Raft requests and passes them to a JRaft node, which trusts its input.
@@ -142,7 +143,7 @@ public final class NodeMessages implements RaftMessageHandler {
           }
 
           @Override
-          public Connection getConnection() {
+          public @Nullable Connection getConnection() {
             return null;
           }
 

@@ -2,6 +2,7 @@ package io.millrace.broker.raft.transport;
 
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.util.Endpoint;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Symbolic JRaft peer ids of the form {@code b<brokerId>:0:<idx>}.
@@ -30,7 +31,7 @@ public final class PeerIds {
   }
 
   /** Returns the broker id, or 0 for the empty peer. */
-  public static int brokerOf(PeerId peer) {
+  public static int brokerOf(@Nullable PeerId peer) {
     return peer == null || peer.isEmpty() ? 0 : brokerOf(peer.getEndpoint());
   }
 

@@ -32,6 +32,7 @@ import io.netty.buffer.ByteBuf;
 import io.netty.buffer.PooledByteBufAllocator;
 import java.util.concurrent.Executor;
 import java.util.function.IntConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Adapts JRaft's RPC client for one Raft group to the broker's shared connections.
@@ -47,10 +48,16 @@ final class PeerRpcClient implements RpcClient {
   /** JRaft uses half the election timeout, and discards a response that arrives later. */
   private static final long MIN_HEARTBEAT_TIMEOUT_MILLIS = 1000;
 
+  @SuppressWarnings("NullAway.Init") // Set by init.
   private PeerNetwork network;
+
+  @SuppressWarnings("NullAway.Init") // Set by init.
   GroupNodeOptions group;
+
+  @SuppressWarnings("NullAway.Init") // Set by registerConnectEventListener.
   private ReplicatorGroup replicators;
-  private IntConsumer reconnector;
+
+  private @Nullable IntConsumer reconnector;
 
   @Override
   public boolean init(RpcOptions options) {
@@ -206,7 +213,7 @@ final class PeerRpcClient implements RpcClient {
   private record OnSharedPool(InvokeCallback callback, Executor executor)
       implements InvokeCallback {
     @Override
-    public void complete(Object response, Throwable error) {
+    public void complete(@Nullable Object response, @Nullable Throwable error) {
       callback.complete(response, error);
     }
   }

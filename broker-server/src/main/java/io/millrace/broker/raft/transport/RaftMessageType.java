@@ -10,6 +10,7 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteResponse;
 import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowResponse;
 import com.google.protobuf.Message;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The Raft messages that brokers exchange. JRaft's CLI and file services are deliberately
@@ -48,7 +49,7 @@ public enum RaftMessageType {
   }
 
   /** Returns the type with this code, or null. */
-  public static RaftMessageType of(int code) {
+  public static @Nullable RaftMessageType of(int code) {
     for (RaftMessageType type : VALUES) {
       if (type.code == code) {
         return type;

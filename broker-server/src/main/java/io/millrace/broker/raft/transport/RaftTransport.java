@@ -20,6 +20,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.IntConsumer;
 import java.util.function.IntFunction;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The part of the Raft transport that all groups of a broker share. It routes inbound messages to
@@ -32,7 +33,7 @@ public final class RaftTransport implements AutoCloseable {
   /** Sends the response to one request, from any thread. */
   public interface Responder {
     /** Takes ownership of the payload, which may be null. */
-    void respond(RaftResponseHeader header, ByteBuf payload);
+    void respond(RaftResponseHeader header, @Nullable ByteBuf payload);
   }
 
   /** Votes block on a shared fsync, so many simultaneous elections briefly need many threads. */
@@ -127,7 +128,7 @@ public final class RaftTransport implements AutoCloseable {
       respond(responder, RaftMessages.unknownGroup(header.getGroup()));
     } else {
       payload.retain();
-      Runnable task = () -> dispatch(inbox, sender, header, payload, responder);
+      Runnable task = () -> dispatch(inbox, sender, type, header, payload, responder);
       if (type != RaftMessageType.APPEND_ENTRIES) {
         inbox.execute(task);
       } else if (inbox.add(task)) {
@@ -137,8 +138,12 @@ public final class RaftTransport implements AutoCloseable {
   }
 
   private void dispatch(
-      GroupInbox inbox, int sender, RaftHeader header, ByteBuf payload, Responder responder) {
-    RaftMessageType type = RaftMessageType.of(header.getType());
+      GroupInbox inbox,
+      int sender,
+      RaftMessageType type,
+      RaftHeader header,
+      ByteBuf payload,
+      Responder responder) {
     try {
       parsed.increment();
       Message request = RaftMessages.decode(type, payload);

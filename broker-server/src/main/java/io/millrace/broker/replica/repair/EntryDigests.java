@@ -14,6 +14,7 @@ import java.security.NoSuchAlgorithmException;
 import java.util.Arrays;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Computes digests of entry ranges, which {@code partition verify} compares across replicas.
@@ -61,7 +62,7 @@ final class EntryDigests {
     return response.setNextIndex(index).build();
   }
 
-  private static EntriesDigest digestRange(ReadableLog log, long first, long next)
+  private static @Nullable EntriesDigest digestRange(ReadableLog log, long first, long next)
       throws IOException {
     MessageDigest sha = sha256();
     ByteBuffer fields = ByteBuffer.allocate(FIELD_BYTES);

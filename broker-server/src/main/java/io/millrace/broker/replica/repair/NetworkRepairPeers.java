@@ -1,5 +1,7 @@
 package io.millrace.broker.replica.repair;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
@@ -24,6 +26,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.ExecutionException;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -101,7 +104,7 @@ public final class NetworkRepairPeers implements RepairPeers {
   }
 
   @Override
-  public Checkpoint checkpoint(int broker, String group, int partBytes)
+  public @Nullable Checkpoint checkpoint(int broker, String group, int partBytes)
       throws IOException, InterruptedException {
     var request = ReplicaCheckpointRequest.newBuilder().setGroup(group).setMaxBytes(partBytes);
     ByteString received = ByteString.EMPTY;
@@ -153,7 +156,7 @@ public final class NetworkRepairPeers implements RepairPeers {
     try {
       return response.get();
     } catch (ExecutionException e) {
-      throw new IOException(e.getCause().getMessage(), e.getCause());
+      throw new IOException(requireNonNull(e.getCause()).getMessage(), e.getCause());
     }
   }
 

@@ -1,5 +1,7 @@
 package io.millrace.broker.replica.repair;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.ReadableLog;
@@ -24,6 +26,7 @@ import java.util.NavigableSet;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -49,7 +52,7 @@ final class RangeRepair {
   private final SegmentRepair segments;
 
   /** The readable entries, which can repair a peer that is corrupt in a different place. */
-  private volatile CorruptLog corruptLog;
+  private volatile @Nullable CorruptLog corruptLog;
 
   /** The unreadable entry for which {@link #corruptLog} was scanned. */
   private long corruptIndex;
@@ -134,7 +137,7 @@ final class RangeRepair {
   }
 
   /** Scans the segment of the corrupt entry. Returns null if its header cannot be determined. */
-  private Plan inspect(List<PeerLog> peers) throws IOException {
+  private @Nullable Plan inspect(List<PeerLog> peers) throws IOException {
     Plan segment = segments.plan(corruptIndex);
     if (segment == null) {
       // The first segments are missing. Restore as much as any peer retains.
@@ -152,7 +155,7 @@ final class RangeRepair {
     return hasHeader(segment) ? segment : null;
   }
 
-  private static boolean hasHeader(Plan segment) {
+  private static boolean hasHeader(@Nullable Plan segment) {
     return segment != null && segment.header() != null;
   }
 
@@ -170,7 +173,7 @@ final class RangeRepair {
         .findFirst();
   }
 
-  private static Gap firstGapWithoutSource(Plan segment, List<PeerLog> peers) {
+  private static @Nullable Gap firstGapWithoutSource(Plan segment, List<PeerLog> peers) {
     return segment.gaps().stream()
         .filter(gap -> sourceOf(gap, segment, peers).isEmpty())
         .findFirst()
@@ -233,7 +236,7 @@ final class RangeRepair {
     return Outcome.WAIT;
   }
 
-  private Outcome unrepairable(String reason, Plan segment, List<PeerLog> peers)
+  private Outcome unrepairable(String reason, @Nullable Plan segment, List<PeerLog> peers)
       throws IOException, InterruptedException {
     if (hasLeader(peers)) {
       return fallBackToResync(reason);
@@ -251,7 +254,7 @@ final class RangeRepair {
   }
 
   /** Returns the first range that no peer can supply, or null. An empty range is a corrupt tail. */
-  private static Gap firstLost(Plan segment, List<PeerLog> peers) {
+  private static @Nullable Gap firstLost(@Nullable Plan segment, List<PeerLog> peers) {
     if (segment == null) {
       return null;
     }
@@ -267,7 +270,7 @@ final class RangeRepair {
    * requires a log that starts at index 1, or a checkpoint before the range. The log also cannot
    * end inside the compacted file.
    */
-  private boolean isPrefixUsable(Gap lost) throws IOException {
+  private boolean isPrefixUsable(@Nullable Gap lost) throws IOException {
     if (lost == null) {
       return hasHeader(segments.plan(corruptIndex));
     }
@@ -303,11 +306,11 @@ final class RangeRepair {
   }
 
   /** Rebuilds a segment up to the lost range. Returns an error message, or null on success. */
-  private String truncateSegment(Gap lost, List<PeerLog> peers)
+  private @Nullable String truncateSegment(Gap lost, List<PeerLog> peers)
       throws IOException, InterruptedException {
     boolean corruptTail = lost.firstIndex() == lost.nextIndex();
     Plan segment = segments.plan(corruptTail ? lost.firstIndex() - 1 : lost.firstIndex());
-    if (!hasHeader(segment)) {
+    if (segment == null || segment.header() == null) {
       return "the segment of entry " + lost.firstIndex() + " is missing";
     }
     Plan kept = SegmentRepair.endingBefore(segment, lost);
@@ -317,7 +320,7 @@ final class RangeRepair {
   }
 
   /** Starts the log after the corruption, as retention would. The tail is unchanged. */
-  private Outcome discardPrefix(Gap lost) throws IOException {
+  private Outcome discardPrefix(@Nullable Gap lost) throws IOException {
     SegmentName start = firstSegmentAfterCorruption();
     if (start == null) {
       return waitFor("cannot be salvaged: no checkpoint is usable; use `topic delete`");
@@ -340,7 +343,7 @@ final class RangeRepair {
   }
 
   /** Returns the next segment if a checkpoint covers all entries before it, or else null. */
-  private SegmentName firstSegmentAfterCorruption() throws IOException {
+  private @Nullable SegmentName firstSegmentAfterCorruption() throws IOException {
     long checkpoint = target.checkpoints().newestIndex();
     return target.salvage.segments().stream()
         .filter(each -> each.firstIndex() > corruptIndex && each.firstIndex() <= checkpoint + 1)
@@ -349,7 +352,7 @@ final class RangeRepair {
   }
 
   /** Returns where the log started, including segments that are missing. */
-  private SegmentName originalStart(Gap lost) throws IOException {
+  private SegmentName originalStart(@Nullable Gap lost) throws IOException {
     SegmentName first = target.salvage.segments().get(0);
     if (target.compactedEnd() > 0) {
       return new SegmentName(0, first.firstIndex());
@@ -362,13 +365,14 @@ final class RangeRepair {
   /** Adds the corrupt ranges to a salvage plan and narrows the range that it keeps. */
   void describeLoss(PartitionSalvageResponse.Builder plan)
       throws IOException, InterruptedException {
+    CorruptLog scanned = requireNonNull(corruptLog);
     List<PeerLog> peers = target.queryPeers(target.otherBrokers());
     Gap lost = firstLost(inspect(peers), peers);
     if (!isPrefixUsable(lost)) {
       SegmentName oldStart = originalStart(lost);
       SegmentName newStart = firstSegmentAfterCorruption();
-      if (oldStart.firstIndex() < corruptLog.firstIndex()) {
-        plan.addCorrupt(ReplicaSource.toRange(lost));
+      if (oldStart.firstIndex() < scanned.firstIndex()) {
+        plan.addCorrupt(ReplicaSource.toRange(requireNonNull(lost)));
       }
       plan.setKeptNextIndex(oldStart.firstIndex())
           .setKeptNextOffset(oldStart.baseOffset())
@@ -376,11 +380,11 @@ final class RangeRepair {
     } else if (lost != null) {
       plan.setKeptNextIndex(lost.firstIndex()).setKeptNextOffset(lost.firstOffset());
     }
-    corruptLog.gaps().forEach(gap -> plan.addCorrupt(ReplicaSource.toRange(gap)));
+    scanned.gaps().forEach(gap -> plan.addCorrupt(ReplicaSource.toRange(gap)));
   }
 
   /** Returns the readable part of the corrupt log, or null. Thread-safe. */
-  ReadableLog corruptLog() {
+  @Nullable ReadableLog corruptLog() {
     return corruptLog;
   }
 
@@ -402,8 +406,11 @@ final class RangeRepair {
 
     private final Plan segment;
     private final List<PeerLog> peers;
-    private Iterator<BatchEntry> fetched;
+    private Iterator<BatchEntry> fetched = Collections.emptyIterator();
+
+    @SuppressWarnings("NullAway.Init") // Set by the first call to batch, which starts a gap.
     private PeerLog source;
+
     private long nextOffset;
 
     GapFetcher(Plan segment, List<PeerLog> peers) {

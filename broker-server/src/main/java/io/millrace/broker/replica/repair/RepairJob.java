@@ -1,5 +1,7 @@
 package io.millrace.broker.replica.repair;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.ReadableLog;
@@ -14,6 +16,7 @@ import java.io.IOException;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -91,11 +94,11 @@ public final class RepairJob {
       }
       return outcome;
     } catch (LogFormatException e) {
-      target.report(e.getMessage());
+      target.report(requireNonNull(e.getMessage()));
       return Outcome.ABORTED;
     } catch (SourceChangedException e) {
       LOG.info("{}: {}", spec.displayName(), e.getMessage());
-      target.report(e.getMessage());
+      target.report(requireNonNull(e.getMessage()));
       return Outcome.WAIT;
     } catch (IOException | RuntimeException e) {
       logIfNew(e);
@@ -111,7 +114,7 @@ public final class RepairJob {
   }
 
   private Outcome runStrategy() throws IOException, InterruptedException {
-    if (target.log() == null) {
+    if (target.logIfOpen() == null) {
       target.report("inspecting the local log");
       rangeRepair.finishInterrupted();
       if (target.state().health() == StoredHealth.STORED_CORRUPT) {
@@ -150,7 +153,7 @@ public final class RepairJob {
   }
 
   /** Reports which records could be kept, or returns null if the job is busy. Queries the peers. */
-  public PartitionSalvageResponse salvagePlan() throws IOException, InterruptedException {
+  public @Nullable PartitionSalvageResponse salvagePlan() throws IOException, InterruptedException {
     if (!lock.tryLock(LOCK_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)) {
       return null;
     }
@@ -167,7 +170,7 @@ public final class RepairJob {
               .setKnownNextOffset(log.logEndOffset())
               .setKeptNextIndex(log.lastIndex() + 1)
               .setKeptNextOffset(log.logEndOffset());
-      if (target.log() == null) {
+      if (target.logIfOpen() == null) {
         rangeRepair.describeLoss(plan);
       }
       return plan.build();
@@ -215,13 +218,13 @@ public final class RepairJob {
   /**
    * Returns the entries that other repairs may copy from this replica, or null if none are open.
    */
-  public ReplicaSource.Source asSource() {
+  public ReplicaSource.@Nullable Source asSource() {
     ReadableLog log = readableLog();
     return log == null ? null : ReplicaSource.Source.ofStopped(spec, target.state(), log);
   }
 
-  private ReadableLog readableLog() {
-    PartitionLog log = target.log();
+  private @Nullable ReadableLog readableLog() {
+    PartitionLog log = target.logIfOpen();
     return log != null ? log : rangeRepair.corruptLog();
   }
 }

@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Collection;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The requests that a repair sends to other brokers. Calls block until a response or timeout. Only
@@ -28,7 +29,7 @@ interface RepairPeers {
   Entries fetch(int broker, ReplicaFetchRequest request) throws IOException, InterruptedException;
 
   /** Fetches a broker's newest checkpoint, or returns null if it has none. */
-  Checkpoint checkpoint(int broker, String group, int partBytes)
+  @Nullable Checkpoint checkpoint(int broker, String group, int partBytes)
       throws IOException, InterruptedException;
 
   /** Fails the current call and all later calls. */

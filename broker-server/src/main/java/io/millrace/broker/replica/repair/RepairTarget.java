@@ -1,5 +1,7 @@
 package io.millrace.broker.replica.repair;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -29,6 +31,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -56,7 +59,7 @@ final class RepairTarget {
   private final LogListener listener;
   private final RepairPeers peers;
   private final AtomicLong copiedBytes = new AtomicLong();
-  private volatile PartitionLog log;
+  private volatile @Nullable PartitionLog log;
   private volatile ResyncStatus status = ResyncStatus.newBuilder().setStep("starting").build();
   private volatile boolean cancelled;
 
@@ -97,8 +100,13 @@ final class RepairTarget {
   }
 
   /** Returns the log, or null if it is closed. */
-  PartitionLog log() {
+  @Nullable PartitionLog logIfOpen() {
     return log;
+  }
+
+  /** Returns the log, which must be open. */
+  PartitionLog log() {
+    return requireNonNull(log);
   }
 
   /**
@@ -190,7 +198,7 @@ final class RepairTarget {
   }
 
   /** Returns the source's newest checkpoint, or null. */
-  Checkpoint fetchCheckpoint(PeerLog source) throws IOException, InterruptedException {
+  @Nullable Checkpoint fetchCheckpoint(PeerLog source) throws IOException, InterruptedException {
     return peers.checkpoint(source.broker(), spec.name(), FETCH_BYTES);
   }
 

@@ -30,6 +30,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -128,17 +129,17 @@ public final class ReplicaSource {
   private record CachedCheckpoint(long index, long term, byte[] bytes) {}
 
   private final Disk disk;
-  private final Function<String, Source> sources;
+  private final Function<String, @Nullable Source> sources;
   private final Map<String, CachedCheckpoint> cache = new LinkedHashMap<>(); // Guarded by itself.
 
   /** The {@code sources} function maps a Raft group name to its open log, or to null. */
-  public ReplicaSource(Disk disk, Function<String, Source> sources) {
+  public ReplicaSource(Disk disk, Function<String, @Nullable Source> sources) {
     this.disk = disk;
     this.sources = sources;
   }
 
   /** Describes a Raft group's local log. */
-  public ReplicaStateResponse state(String group) throws IOException {
+  public @Nullable ReplicaStateResponse state(String group) throws IOException {
     Source source = sources.apply(group);
     if (source == null) {
       return null;
@@ -184,7 +185,7 @@ public final class ReplicaSource {
   }
 
   /** Reads entries after checking the preceding term, as AppendEntries does (Raft section 5.3). */
-  public Entries entries(ReplicaFetchRequest request) throws IOException {
+  public @Nullable Entries entries(ReplicaFetchRequest request) throws IOException {
     Source source = sources.apply(request.getGroup());
     if (source == null) {
       return null;
@@ -236,7 +237,8 @@ public final class ReplicaSource {
   }
 
   /** Computes digests of the requested entry ranges. */
-  public PartitionDigestsResponse digests(PartitionDigestsRequest request) throws IOException {
+  public @Nullable PartitionDigestsResponse digests(PartitionDigestsRequest request)
+      throws IOException {
     Source source = sources.apply(request.getGroup());
     if (source == null) {
       return null;
@@ -250,7 +252,7 @@ public final class ReplicaSource {
   }
 
   /** Reads a part of the newest checkpoint, or of the one whose transfer is in progress. */
-  public CheckpointPart checkpoint(ReplicaCheckpointRequest request) throws IOException {
+  public @Nullable CheckpointPart checkpoint(ReplicaCheckpointRequest request) throws IOException {
     Source source = sources.apply(request.getGroup());
     if (source == null) {
       return null;
@@ -267,8 +269,8 @@ public final class ReplicaSource {
     return new CheckpointPart(checkpoint.index(), all.length, ByteBuffer.wrap(all, from, length));
   }
 
-  private CachedCheckpoint checkpointFor(ReplicaCheckpointRequest request, ReadableLog log)
-      throws IOException {
+  private @Nullable CachedCheckpoint checkpointFor(
+      ReplicaCheckpointRequest request, ReadableLog log) throws IOException {
     long wanted = request.getIndex();
     CachedCheckpoint kept;
     synchronized (cache) {
@@ -298,7 +300,8 @@ public final class ReplicaSource {
     }
   }
 
-  private static Checkpoint newestCheckpoint(Disk disk, ReadableLog log) throws IOException {
+  private static @Nullable Checkpoint newestCheckpoint(Disk disk, ReadableLog log)
+      throws IOException {
     for (Checkpoint each : CheckpointStore.open(disk, log.directory()).checkpoints()) {
       if (matches(each, log)) {
         return each;

@@ -20,6 +20,7 @@ import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -206,7 +207,7 @@ final class Resync {
    * Copies a compacted file unless the local one reaches the first segment. The source's is
    * preferred, but any peer whose log is a prefix of the local log has compacted the same records.
    */
-  private void copyCompacted(PeerLog source, List<PeerLog> peers)
+  private void copyCompacted(@Nullable PeerLog source, List<PeerLog> peers)
       throws IOException, InterruptedException {
     PartitionLog log = target.log();
     long start = log.logStartOffset();

@@ -9,6 +9,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Chooses the source of a resync and the point at which copying starts. Has no side effects.
@@ -47,7 +48,7 @@ final class ResyncPlanner {
    * @param complete whether the local log is already the most up to date
    * @param reason why the resync must wait, or empty
    */
-  record Choice(PeerLog source, boolean complete, String reason) {
+  record Choice(@Nullable PeerLog source, boolean complete, String reason) {
 
     static Choice waitFor(String format, Object... args) {
       return new Choice(null, false, String.format(Locale.ROOT, format, args));

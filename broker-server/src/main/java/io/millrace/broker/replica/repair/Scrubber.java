@@ -1,5 +1,7 @@
 package io.millrace.broker.replica.repair;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.RateThrottler;
 import io.millrace.broker.log.PartitionLog;
@@ -17,12 +19,13 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -68,16 +71,17 @@ public final class Scrubber {
 
   /** Scrubs the logs that are due, least recently scrubbed first. Blocks until done or stopped. */
   public void scrubDueLogs(List<Target> targets) {
-    Map<Target, HardState> states = new HashMap<>();
+    Map<Target, HardState> states = new LinkedHashMap<>();
     targets.forEach(target -> states.put(target, hardState.state(target.spec().groupId())));
-    List<Target> ordered = new ArrayList<>(targets);
-    ordered.sort(Comparator.comparingLong(target -> states.get(target).lastScrubMillis()));
-    for (Target target : ordered) {
+    List<Map.Entry<Target, HardState>> ordered = new ArrayList<>(states.entrySet());
+    ordered.sort(Comparator.comparingLong(entry -> entry.getValue().lastScrubMillis()));
+    for (Map.Entry<Target, HardState> entry : ordered) {
+      Target target = entry.getKey();
       if (stopped) {
         return;
       }
       try {
-        scrubIfDue(target, states.get(target));
+        scrubIfDue(target, entry.getValue());
       } catch (IOException e) {
         LOG.warn(
             "{}: failed to save the scrub position: {}",
@@ -100,7 +104,7 @@ public final class Scrubber {
       return;
     }
     for (Path segment : target.log().segmentFiles()) {
-      long firstIndex = SegmentName.parse(segment).firstIndex();
+      long firstIndex = requireNonNull(SegmentName.parse(segment)).firstIndex();
       if (firstIndex <= state.scrubbedSegment()) {
         continue;
       }
@@ -144,7 +148,7 @@ public final class Scrubber {
   }
 
   /** Returns the segment's fault, or null if it is intact, deleted or temporarily unreadable. */
-  private RuntimeException verify(Target target, Path segment) {
+  private @Nullable RuntimeException verify(Target target, Path segment) {
     try {
       CorruptRange bad = findCorruption(target.log(), segment);
       // Confirm with a second read, because a concurrent truncation looks like corruption.
@@ -164,7 +168,7 @@ public final class Scrubber {
   }
 
   /** Returns the first invalid range among the entries that were durable throughout the scan. */
-  private CorruptRange findCorruption(PartitionLog log, Path segment) throws IOException {
+  private @Nullable CorruptRange findCorruption(PartitionLog log, Path segment) throws IOException {
     long syncedBefore = log.recoveryPoint().index();
     SegmentReport report = SegmentVerifier.verify(disk, segment, this::throttle);
     checkedBytes.add(report.fileBytes());
