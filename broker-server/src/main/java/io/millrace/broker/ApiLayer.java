@@ -33,6 +33,7 @@ import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BarrierProgressRequest;
+import io.netty.buffer.ByteBufAllocator;
 import java.net.InetAddress;
 import java.util.Map;
 import org.slf4j.LoggerFactory;
@@ -66,7 +67,8 @@ final class ApiLayer {
             new NetworkMetrics(context.meters),
             context.executors,
             raft.network.faults(),
-            context.credentials.tls());
+            context.credentials.tls(),
+            ByteBufAllocator.DEFAULT);
     server.requireTls(context.tls);
     status =
         new StatusReport(

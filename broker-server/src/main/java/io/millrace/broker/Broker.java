@@ -58,12 +58,12 @@ public final class Broker implements AutoCloseable {
   private static final long DISK_CHECK_MILLIS = 1000;
   private static final long LOW_DISK_CHECK_MILLIS = 100;
 
-  private final BrokerContext context;
-  private final RaftLayer raft;
-  private final ClusterLayer cluster;
-  private final PartitionLayer partitions;
-  private final ApiLayer api;
-  private final MonitorLayer monitor;
+  final BrokerContext context;
+  final RaftLayer raft;
+  final ClusterLayer cluster;
+  final PartitionLayer partitions;
+  final ApiLayer api;
+  final MonitorLayer monitor;
   final Extensions extensions;
   final Map<ConfigKey<HostPort>, InetSocketAddress> listenerAddresses = new ConcurrentHashMap<>();
   volatile @Nullable HostPort kafkaAddress;
@@ -129,7 +129,7 @@ public final class Broker implements AutoCloseable {
 
   /** Listens first so that peers can connect, and registers last, when everything is running. */
   private void startLayers() throws IOException {
-    var services = new BrokerServices(this, context, raft, cluster, partitions, api, monitor);
+    var services = new BrokerServices(this);
     for (Extension extension : extensions.all()) {
       extension.install(services);
     }

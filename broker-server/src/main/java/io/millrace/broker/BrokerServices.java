@@ -39,28 +39,9 @@ import org.jspecify.annotations.Nullable;
 public final class BrokerServices {
 
   private final Broker broker;
-  private final BrokerContext context;
-  private final RaftLayer raft;
-  private final ClusterLayer cluster;
-  private final PartitionLayer partitions;
-  private final ApiLayer api;
-  private final MonitorLayer monitor;
 
-  BrokerServices(
-      Broker broker,
-      BrokerContext context,
-      RaftLayer raft,
-      ClusterLayer cluster,
-      PartitionLayer partitions,
-      ApiLayer api,
-      MonitorLayer monitor) {
+  BrokerServices(Broker broker) {
     this.broker = broker;
-    this.context = context;
-    this.raft = raft;
-    this.cluster = cluster;
-    this.partitions = partitions;
-    this.api = api;
-    this.monitor = monitor;
   }
 
   /**
@@ -78,7 +59,7 @@ public final class BrokerServices {
 
   /** Returns the table of request handlers. Change it only in {@link Extension#install}. */
   public Routes routes() {
-    return api.routes;
+    return broker.api.routes;
   }
 
   /**
@@ -87,10 +68,10 @@ public final class BrokerServices {
    * @throws IllegalStateException if another module has done so, because a partition has one slot
    */
   public void extendPartitions(Function<Partition, PartitionExtension> factory) {
-    if (partitions.extension != null) {
+    if (broker.partitions.extension != null) {
       throw new IllegalStateException("only one module can keep state in the partitions");
     }
-    partitions.extension = factory;
+    broker.partitions.extension = factory;
   }
 
   /** Publishes the address that a module has bound for a setting, whose port may be 0. */
@@ -105,16 +86,16 @@ public final class BrokerServices {
 
   /** Lets a module report the metadata changes that concern it as {@link #events}. */
   public void onMetadataChange(ClusterEvents.Reporter reporter) {
-    monitor.events.addReporter(reporter);
+    broker.monitor.events.addReporter(reporter);
   }
 
   public BrokerConfig config() {
-    return context.config;
+    return broker.context.config;
   }
 
   /** Returns the registry for metrics. Their names start with {@code millrace.}. */
   public MeterRegistry meters() {
-    return context.meters;
+    return broker.context.meters;
   }
 
   /** Returns the advertised address of the native listener, or null during installation. */
@@ -124,107 +105,107 @@ public final class BrokerServices {
 
   /** Returns the TLS that clients must use, or null for plaintext. */
   public @Nullable ServerTls tls() {
-    return context.tls;
+    return broker.context.tls;
   }
 
   public Sampler sampler() {
-    return monitor.sampler;
+    return broker.monitor.sampler;
   }
 
   public EventLog events() {
-    return context.events;
+    return broker.context.events;
   }
 
   public Readiness readiness() {
-    return monitor.readiness;
+    return broker.monitor.readiness;
   }
 
   public LocalBroker identity() {
-    return context.self;
+    return broker.context.self;
   }
 
   public BrokerExecutors executors() {
-    return context.executors;
+    return broker.context.executors;
   }
 
   public ClusterMetadata metadata() {
-    return cluster.metadata;
+    return broker.cluster.metadata;
   }
 
   public NettyServer server() {
-    return api.server;
+    return broker.api.server;
   }
 
   public DecompressionQueue appends() {
-    return api.decompression;
+    return broker.api.decompression;
   }
 
   public MetadataApis metadataApis() {
-    return api.metadataApis;
+    return broker.api.metadataApis;
   }
 
   public GroupApis groups() {
-    return api.groupApis;
+    return broker.api.groupApis;
   }
 
   public MetadataGroup metadataGroup() {
-    return raft.metadataGroup;
+    return broker.raft.metadataGroup;
   }
 
   public PeerNetwork network() {
-    return raft.network;
+    return broker.raft.network;
   }
 
   public PeerClient peerClient() {
-    return new PeerClient(raft.network);
+    return new PeerClient(broker.raft.network);
   }
 
   public FetchCoordinator fetches() {
-    return partitions.fetches;
+    return broker.partitions.fetches;
   }
 
   public PartitionLookup partitions() {
-    return partitions.local;
+    return broker.partitions.local;
   }
 
   public LeaderDirectory leaders() {
-    return cluster.leaders;
+    return broker.cluster.leaders;
   }
 
   public BrokerLiveness liveness() {
-    return raft.peers;
+    return broker.raft.peers;
   }
 
   /** Returns whether the local metadata has caught up with the leader since startup. */
   public boolean isCaughtUp() {
-    return cluster.registrar.isCaughtUp();
+    return broker.cluster.registrar.isCaughtUp();
   }
 
   /** Returns a coarse timer for request deadlines. */
   public Timer timer() {
-    return context.timer;
+    return broker.context.timer;
   }
 
   /** Returns the threads that read logs for clients. */
   public Executor readPool() {
-    return context.readPool;
+    return broker.context.readPool;
   }
 
   public Path dataDirectory() {
-    return context.directory.path();
+    return broker.context.directory.path();
   }
 
   public Disk disk() {
-    return context.disk;
+    return broker.context.disk;
   }
 
   /** Returns the threads for background disk work. */
   public Executor diskPool() {
-    return context.diskPool;
+    return broker.context.diskPool;
   }
 
   /** Returns a precise timer for short, non-blocking tasks. */
   public Scheduler scheduler() {
-    return context.scheduler;
+    return broker.context.scheduler;
   }
 }

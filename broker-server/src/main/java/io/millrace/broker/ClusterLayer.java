@@ -11,6 +11,7 @@ import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.group.GroupRuntime;
 import io.millrace.broker.limit.Limit;
@@ -60,8 +61,10 @@ final class ClusterLayer {
             entry -> MetadataCommands.registerBroker(entry, raft.isJoining(), voters),
             raft.metadataReplica::registered);
     balancer = new LeaderBalancer(group, leaders, peers::isStable, group::isFresh, rpc, scheduler);
+    var thread = new ThreadScheduler(context.executors, "groups");
+    var groupMemory = new Quota(Limit.GROUP_MEMORY, context.config);
     groups =
-        new GroupRuntime(context.executors, group, new Quota(Limit.GROUP_MEMORY, context.config));
+        new GroupRuntime(context.executors.brokerId(), group, groupMemory, thread, thread::close);
   }
 
   void start() {

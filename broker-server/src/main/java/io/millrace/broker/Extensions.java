@@ -17,19 +17,13 @@ import java.util.stream.Stream;
  * need. Without millrace-auth it would serve everyone, and without millrace-queue its retention
  * would delete jobs that are not finished.
  */
-public final class Extensions {
+public record Extensions(List<Extension> all) {
 
   static final String QUEUE = "millrace-queue";
   private static final String AUTH = "millrace-auth";
 
   /** Each module has ten field numbers in the metadata; see {@code MetadataPart}. */
   private static final Map<Integer, String> MODULE_BY_FIRST_FIELD = Map.of(30, QUEUE, 40, AUTH);
-
-  private final List<Extension> all;
-
-  private Extensions(List<Extension> all) {
-    this.all = all;
-  }
 
   /** Returns the settings of all modules on the class path, for {@link BrokerConfig#load}. */
   public static List<ConfigKey<?>> settings() {
@@ -50,15 +44,14 @@ public final class Extensions {
    */
   static Extensions load(BrokerConfig config) {
     var loaded = new Extensions(onClassPath().filter(each -> each.isEnabled(config)).toList());
-    if (config.get(BrokerConfig.AUTH_ENABLED)
-        && loaded.all.stream().noneMatch(each -> each.name().equals(AUTH))) {
+    if (config.get(BrokerConfig.AUTH_ENABLED) && !loaded.has(AUTH)) {
       throw new ConfigException(BrokerConfig.describeMissingModule("auth.enabled is set", AUTH));
     }
     return loaded;
   }
 
-  List<Extension> all() {
-    return all;
+  private boolean has(String module) {
+    return all.stream().anyMatch(each -> each.name().equals(module));
   }
 
   /**
@@ -67,7 +60,7 @@ public final class Extensions {
    */
   void unknownMetadataField(int field, FatalErrorHandler handler) {
     String module = MODULE_BY_FIRST_FIELD.get(field - field % 10);
-    if (module != null && all.stream().noneMatch(each -> each.name().equals(module))) {
+    if (module != null && !has(module)) {
       handler.fatal(
           BrokerConfig.describeMissingModule("The cluster has state of a module", module));
     }

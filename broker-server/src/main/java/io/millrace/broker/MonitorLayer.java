@@ -10,9 +10,9 @@ import io.millrace.broker.monitor.Readiness;
 import io.millrace.broker.monitor.ReplicationMetrics;
 import io.millrace.broker.monitor.Sampler;
 import io.millrace.broker.partition.PartitionMetrics;
-import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.broker.replica.repair.Scrubber;
 import java.util.function.BooleanSupplier;
+import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
 /** Wires the readiness check, the events and the metrics that observe the other layers. */
@@ -78,20 +78,9 @@ final class MonitorLayer {
         "Distance from the median clock of the cluster",
         () -> raft.network.clock().skewMillis() / 1e3);
     Scrubber scrubber = raft.replicas.scrubber();
-    Meters.counter(
-        meters, "millrace.scrub.bytes", "Bytes scanned", scrubber, Scrubber::checkedBytes);
-    Meters.counter(
-        meters,
-        "millrace.scrub.corrupt.segments",
-        "Corrupt segments found",
-        scrubber,
-        Scrubber::corruptSegments);
-    Meters.counter(
-        meters,
-        "millrace.raft.messages",
-        "Raft requests received",
-        raft.transport,
-        RaftTransport::parsedCount);
+    counter("millrace.scrub.bytes", "Bytes scanned", scrubber::checkedBytes);
+    counter("millrace.scrub.corrupt.segments", "Corrupt segments found", scrubber::corruptSegments);
+    counter("millrace.raft.messages", "Raft requests received", raft.transport::parsedCount);
   }
 
   private void registerMemory(ClusterLayer cluster, PartitionLayer partitions) {
@@ -109,6 +98,11 @@ final class MonitorLayer {
         "millrace.jvm.heap.used.bytes",
         "Heap in use, including garbage",
         () -> jvm.totalMemory() - jvm.freeMemory());
+  }
+
+  /** The source of a counter is referenced weakly, so it is this layer and not the supplier. */
+  private void counter(String name, String help, LongSupplier total) {
+    Meters.counter(meters, name, help, this, layer -> total.getAsLong());
   }
 
   private void gauge(String name, String help, Supplier<Number> value) {

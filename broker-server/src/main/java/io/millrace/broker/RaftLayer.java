@@ -107,7 +107,7 @@ final class RaftLayer {
 
   void start() throws IOException {
     metadataGroup.addListener(peers::metadataChanged);
-    peers.watch(
+    network.watch(
         new FailureDetector.Listener() {
           @Override
           public void down(int brokerId, String reason) {

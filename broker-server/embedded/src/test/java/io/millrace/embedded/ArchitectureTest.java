@@ -113,6 +113,8 @@ class ArchitectureTest {
         .and()
         .haveNameNotMatching(
             ".*\\.(LocalDisk|LocalFile|PrivateFiles|DirectoryLock|DataDirectory)(\\$.*)?")
+        .and()
+        .haveSimpleNameNotEndingWith("CertificateAuthority") // Runs in tools, never in a broker.
         .should()
         .accessClassesThat()
         .belongToAnyOf(

@@ -38,7 +38,7 @@ class ConfigReferenceTest {
       page.append("| `")
           .append(key.name())
           .append("` | ")
-          .append(key.required() ? "required" : "")
+          .append(key.defaultValue() == null ? "required" : "")
           .append(" | ")
           .append(key.doc())
           .append(" |\n");

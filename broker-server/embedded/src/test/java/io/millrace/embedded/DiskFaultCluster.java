@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.segment.LogIdentity;
@@ -266,6 +266,6 @@ abstract class DiskFaultCluster {
         identity,
         new LogConfig(FsyncPolicy.OS, 0, SEGMENT_BYTES),
         RecoveryHint.NONE,
-        LogListener.NONE);
+        LogFixtures.NO_LISTENER);
   }
 }

@@ -3,8 +3,8 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.auth.CertificateAuthority;
 import io.millrace.broker.config.TlsFiles;
-import io.millrace.broker.credentials.CertificateAuthority;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.broker.net.RawClient;

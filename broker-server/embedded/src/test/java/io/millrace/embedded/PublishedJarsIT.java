@@ -2,7 +2,7 @@ package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.credentials.CertificateAuthority;
+import io.millrace.auth.CertificateAuthority;
 import java.io.File;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;

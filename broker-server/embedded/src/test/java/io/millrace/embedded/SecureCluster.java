@@ -1,7 +1,7 @@
 package io.millrace.embedded;
 
+import io.millrace.auth.CertificateAuthority;
 import io.millrace.broker.config.TlsFiles;
-import io.millrace.broker.credentials.CertificateAuthority;
 import io.millrace.broker.credentials.TestTls;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;

@@ -4,7 +4,7 @@ import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
 import ch.qos.logback.classic.spi.ILoggingEvent;
 import ch.qos.logback.core.AppenderBase;
-import io.millrace.broker.credentials.CertificateAuthority;
+import io.millrace.auth.CertificateAuthority;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.tools.FreePorts;
 import io.millrace.tools.cli.CommandException;

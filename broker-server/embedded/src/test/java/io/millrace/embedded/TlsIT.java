@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.auth.CertificateAuthority;
 import io.millrace.broker.config.TlsFiles;
-import io.millrace.broker.credentials.CertificateAuthority;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Acl;

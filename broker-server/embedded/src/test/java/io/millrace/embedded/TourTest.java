@@ -8,7 +8,7 @@ import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.RecoveryPoint;
@@ -176,7 +176,7 @@ class TourTest {
         new LogIdentity("tour", new UUID(0, 1), 0),
         new LogConfig(policy, 0, SEGMENT_BYTES),
         new RecoveryHint(0, fsynced, true),
-        LogListener.NONE);
+        LogFixtures.NO_LISTENER);
   }
 
   private static void append(PartitionLog log, ByteBuffer batch) throws IOException {

@@ -38,7 +38,7 @@ import org.apache.kafka.common.record.internal.MemoryRecords;
 final class ProduceApis {
 
   /** Kafka producers never skip sequences, and do not mark their retries. */
-  private static final AppendOptions OPTIONS = new AppendOptions(0, false, null);
+  private static final AppendOptions OPTIONS = AppendOptions.NONE;
 
   /** Identifies a batch without retaining it. The id is null without idempotence. */
   private record Target(String topic, int partition, BatchId id) {}

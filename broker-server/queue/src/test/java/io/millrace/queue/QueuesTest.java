@@ -100,7 +100,9 @@ class QueuesTest {
   private void register(int id, int maxPartitions) {
     commit(
         MetadataCommands.registerBroker(
-            new BrokerEntry(id, new UUID(0, id), "host", 1, "1", 1, false, null, maxPartitions)));
+            new BrokerEntry(id, new UUID(0, id), "host", 1, "1", 1, false, null, maxPartitions),
+            false,
+            List.of()));
   }
 
   private static MetadataCommand create(String name) {

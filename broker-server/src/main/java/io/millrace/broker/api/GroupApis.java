@@ -9,11 +9,13 @@ import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.common.Uuids;
+import io.millrace.broker.group.AdminRequest;
 import io.millrace.broker.group.GroupRuntime;
 import io.millrace.broker.group.Heartbeat;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.partition.Status;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
@@ -105,8 +107,8 @@ public record GroupApis(
   private void reset(RequestContext request, Responder responder) {
     GroupResetRequest header = request.header(GroupResetRequest.parser());
     checkName(header.getGroup());
-    coordinator.reset(
-        header,
+    coordinator.resetOrDelete(
+        AdminRequest.of(header),
         request.scope().user(),
         response -> {
           if (header.getFinished() == 0
@@ -121,7 +123,7 @@ public record GroupApis(
   private void delete(RequestContext request, Responder responder) {
     GroupDeleteRequest header = request.header(GroupDeleteRequest.parser());
     checkName(header.getGroup());
-    coordinator.delete(header, request.scope().user(), responder::respond);
+    coordinator.resetOrDelete(AdminRequest.of(header), request.scope().user(), responder::respond);
   }
 
   private void list(RequestContext request, Responder responder) {
@@ -281,22 +283,21 @@ public record GroupApis(
 
   /** A requested partition, with an error unless a majority has confirmed its local leader. */
   private record Leader(
-      OffsetFetchPartition item, @Nullable Partition partition, @Nullable ErrorInfo error) {}
+      OffsetFetchPartition item, @Nullable Partition partition, @Nullable ErrorInfo error) {
+
+    static Leader of(OffsetFetchPartition item, Partition partition, Status confirmed) {
+      PartitionError error = confirmed.errorOrNull();
+      return new Leader(item, partition, error == null ? null : PartitionMessages.toInfo(error));
+    }
+  }
 
   private CompletableFuture<Leader> confirmLeader(OffsetFetchPartition item) {
     var partition = PartitionMessages.find(partitions, item.getTopicId(), item.getPartition());
-    return partition == null
-        ? CompletableFuture.completedFuture(new Leader(item, null, notFound(item)))
-        : partition
-            .confirmLeader()
-            .thenApply(
-                status ->
-                    new Leader(
-                        item,
-                        partition,
-                        status instanceof PartitionError error
-                            ? PartitionMessages.toInfo(error)
-                            : null));
+    if (partition == null) {
+      var error = PartitionMessages.notFound(partitions, item.getTopicId(), item.getPartition());
+      return CompletableFuture.completedFuture(new Leader(item, null, error));
+    }
+    return partition.confirmLeader().thenApply(status -> Leader.of(item, partition, status));
   }
 
   private OffsetFetchResponse offsetsOfGroup(String group, List<Leader> leaders) {
@@ -328,10 +329,6 @@ public record GroupApis(
       response.addResults(readOffsets(group, partition));
     }
     return response.build();
-  }
-
-  private ErrorInfo notFound(OffsetFetchPartition item) {
-    return PartitionMessages.notFound(partitions, item.getTopicId(), item.getPartition());
   }
 
   private OffsetFetchResult readOffsets(String group, Partition partition) {

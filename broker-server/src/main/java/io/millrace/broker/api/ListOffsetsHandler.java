@@ -47,11 +47,8 @@ public record ListOffsetsHandler(PartitionLookup partitions, Executor readers, R
         ListOffsetsResult.newBuilder().setOffset(-1).setTimestamp(-1);
     result.setTopicId(query.getTopicId()).setPartition(query.getPartition());
     if (partition == null) {
-      return CompletableFuture.completedFuture(
-          result
-              .setError(
-                  PartitionMessages.notFound(partitions, query.getTopicId(), query.getPartition()))
-              .build());
+      var error = PartitionMessages.notFound(partitions, query.getTopicId(), query.getPartition());
+      return CompletableFuture.completedFuture(result.setError(error).build());
     }
     CompletableFuture<OffsetLookup.Result> lookup =
         switch (query.getKind()) {

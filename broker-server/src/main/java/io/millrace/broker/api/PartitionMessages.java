@@ -94,10 +94,8 @@ public final class PartitionMessages {
       Consumer<Supplier<ClaimResult>> done) {
     if (member.length() > GroupNames.MAX_CHARS) {
       String message =
-          "the member name has "
-              + member.length()
-              + " characters; the limit is "
-              + GroupNames.MAX_CHARS;
+          "the member name has %s characters; the limit is %s"
+              .formatted(member.length(), GroupNames.MAX_CHARS);
       PartitionError error = new PartitionError(ErrorCode.MALFORMED_REQUEST, message);
       done.accept(() -> claimResult(partition, 0, new GroupReply(error, null)));
       return;
@@ -109,16 +107,12 @@ public final class PartitionMessages {
             .setStartValue(request.getStartValue())
             .setStartOffset(request.getStartOffset())
             .build();
-    partition
-        .groups()
-        .claim(
-            group,
-            user,
-            claim,
-            reply -> {
-              long term = partition.leaderTerm();
-              done.accept(() -> claimResult(partition, term, reply));
-            });
+    Consumer<GroupReply> respond =
+        reply -> {
+          long term = partition.leaderTerm();
+          done.accept(() -> claimResult(partition, term, reply));
+        };
+    partition.groups().claim(group, user, claim, respond);
   }
 
   private static ClaimResult claimResult(Partition partition, long term, GroupReply reply) {
@@ -163,13 +157,8 @@ public final class PartitionMessages {
     for (OffsetRange range : request.getProcessedList()) {
       commit.addRanges(range.getFirst()).addRanges(range.getEnd());
     }
-    partition
-        .groups()
-        .commit(
-            group,
-            user,
-            commit.build(),
-            reply -> done.accept(commitResult(partition, group, reply)));
+    Consumer<GroupReply> respond = reply -> done.accept(commitResult(partition, group, reply));
+    partition.groups().commit(group, user, commit.build(), respond);
   }
 
   private static CommitResult commitResult(Partition partition, String group, GroupReply reply) {
@@ -187,9 +176,8 @@ public final class PartitionMessages {
 
   public static void erase(
       Partition partition, String group, long fenceEpoch, Consumer<GroupEraseResult> done) {
-    partition
-        .groups()
-        .erase(group, fenceEpoch, reply -> done.accept(eraseResult(partition, reply)));
+    Consumer<GroupReply> respond = reply -> done.accept(eraseResult(partition, reply));
+    partition.groups().erase(group, fenceEpoch, respond);
   }
 
   private static GroupEraseResult eraseResult(Partition partition, GroupReply reply) {

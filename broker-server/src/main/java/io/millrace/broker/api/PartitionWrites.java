@@ -3,6 +3,7 @@ package io.millrace.broker.api;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.Deadlines;
+import io.millrace.broker.common.Futures;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.common.ErrorCode;
@@ -77,10 +78,8 @@ public final class PartitionWrites<R> {
   /** Starts the deadline and returns the results. Call it once, after starting all writes. */
   public CompletableFuture<List<R>> results() {
     Timeout timeout = timer.newTimeout(expired -> expire(), timeoutMillis, TimeUnit.MILLISECONDS);
-    return CompletableFuture.allOf(
-            writes.stream().map(Write::result).toArray(CompletableFuture<?>[]::new))
-        .thenRun(timeout::cancel)
-        .thenApply(done -> writes.stream().map(write -> write.result().join()).toList());
+    return Futures.inOrder(writes.stream().map(Write::result).toList())
+        .whenComplete((results, failure) -> timeout.cancel());
   }
 
   private void expire() {

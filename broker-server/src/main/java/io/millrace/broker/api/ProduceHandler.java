@@ -80,12 +80,8 @@ public record ProduceHandler(
     }
     if (sum != payloadBytes) {
       throw RequestLimits.malformed(
-          "the sizes of "
-              + header.getBatchesCount()
-              + " batches add up to "
-              + sum
-              + " bytes, the payload has "
-              + payloadBytes);
+          "the sizes of %d batches add up to %d bytes, the payload has %d",
+          header.getBatchesCount(), sum, payloadBytes);
     }
   }
 

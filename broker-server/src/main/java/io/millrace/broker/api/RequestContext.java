@@ -11,10 +11,6 @@ import io.netty.buffer.ByteBuf;
  */
 public record RequestContext(Connection connection, Frame frame, Scope scope) {
 
-  public RequestContext(Connection connection, Frame frame) {
-    this(connection, frame, Scope.ALL);
-  }
-
   /** Parses the header. A parse failure throws, which results in MALFORMED_REQUEST. */
   public <M extends Message> M header(Parser<M> parser) {
     return frame.header(parser);

@@ -10,7 +10,6 @@ import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.peer.BrokerAddresses;
-import io.millrace.broker.peer.FailureDetector;
 import io.millrace.broker.peer.KnownPeers;
 import io.millrace.broker.peer.PeerNetwork;
 import java.util.Collection;
@@ -60,11 +59,6 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
     this.knownPeers = knownPeers;
     this.network = network;
     this.metadataGroup = metadataGroup;
-  }
-
-  /** Starts the failure detector. */
-  public void watch(FailureDetector.Listener listener) {
-    network.watch(listener);
   }
 
   /** Returns the ids of all other known brokers. */

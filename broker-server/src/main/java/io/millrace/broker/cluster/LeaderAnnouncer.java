@@ -56,8 +56,7 @@ public final class LeaderAnnouncer implements LeaderDirectory.Listener, AutoClos
 
   public void start() {
     directory.addListener(this);
-    repeatLater();
-    sendToAll(directory.localLeaders());
+    repeat();
   }
 
   @Override

@@ -4,7 +4,6 @@ import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.protocol.message.TopicSettings;
 import java.io.IOException;
 import java.util.Collection;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -48,24 +47,11 @@ public interface LocalReplicas {
   DirectoryState directory(ReplicaId id);
 
   /**
-   * Durably creates a replica directory. The identity file is written last, so a crash leaves an
-   * {@code EMPTY} directory. A replica that joins an existing group is first marked as needing a
-   * resync.
+   * Durably creates replica directories, possibly in parallel, and returns the failures. The
+   * identity file is written last, so a crash leaves an {@code EMPTY} directory. A replica that
+   * joins an existing group is first marked as needing a resync.
    */
-  void createDirectory(ReplicaId id) throws IOException;
-
-  /** Creates several directories, possibly in parallel, and returns the failures. */
-  default Map<ReplicaId, Exception> createDirectories(Collection<ReplicaId> ids) {
-    Map<ReplicaId, Exception> failures = new HashMap<>();
-    for (ReplicaId id : ids) {
-      try {
-        createDirectory(id);
-      } catch (IOException | RuntimeException e) {
-        failures.put(id, e);
-      }
-    }
-    return failures;
-  }
+  Map<ReplicaId, Exception> createDirectories(Collection<ReplicaId> ids);
 
   /**
    * Starts a replica whose directory is {@code PRESENT}. The first start is recorded durably,
@@ -91,14 +77,10 @@ public interface LocalReplicas {
    *
    * @return false if the hard state is lost too, in which case nothing is changed
    */
-  default boolean recreateLost(ReplicaId id) throws IOException {
-    return false;
-  }
+  boolean recreateLost(ReplicaId id) throws IOException;
 
   /** Returns whether another broker is known to lead the partition. */
-  default boolean isLedElsewhere(ReplicaId id) {
-    return false;
-  }
+  boolean isLedElsewhere(ReplicaId id);
 
   /** Shows in the broker status why a replica is not running. */
   void markNotStarted(ReplicaId id, String topic, String reason);

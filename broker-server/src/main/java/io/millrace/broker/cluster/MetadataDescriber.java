@@ -24,20 +24,8 @@ import io.millrace.protocol.message.TopicInfo;
 import java.util.LinkedHashSet;
 
 /** Serves metadata requests from the local state. Thread-safe. */
-final class MetadataDescriber {
-
-  private final LocalBroker self;
-  private final MetadataGroup group;
-  private final LeaderDirectory leaders;
-  private final BrokerLiveness liveness;
-
-  MetadataDescriber(
-      LocalBroker self, MetadataGroup group, LeaderDirectory leaders, BrokerLiveness liveness) {
-    this.self = self;
-    this.group = group;
-    this.leaders = leaders;
-    this.liveness = liveness;
-  }
+record MetadataDescriber(
+    LocalBroker self, MetadataGroup group, LeaderDirectory leaders, BrokerLiveness liveness) {
 
   /**
    * Returns whether this broker is receiving metadata updates. An isolated broker must not tell

@@ -43,209 +43,167 @@ public final class BrokerConfig {
 
   public static final ConfigKey<Integer> BROKER_ID =
       define(
-          "broker.id",
-          integer(1, MAX_BROKER_ID),
-          null,
+          required("broker.id", integer(1, MAX_BROKER_ID)),
           "Unique id of this broker in its cluster, 1 to 65535.");
 
   public static final ConfigKey<String> CLUSTER_ID =
       define(
-          "cluster.id",
-          text -> text,
-          config -> "",
+          withDefault("cluster.id", text -> text, ""),
           "If set, the data directory must belong to this cluster.");
 
   public static final ConfigKey<HostPort> LISTEN =
       define(
-          "listen",
-          HostPort::parse,
-          null,
+          required("listen", HostPort::parse),
           "The host:port to bind, for clients and brokers. Port 0 picks a free port.");
 
   public static final ConfigKey<HostPort> ADVERTISED =
       define(
-          "advertised",
-          HostPort::parse,
-          config -> config.get(LISTEN),
+          derived("advertised", HostPort::parse, config -> config.get(LISTEN)),
           "The host:port that clients and other brokers connect to. Default: listen.");
 
   public static final ConfigKey<@Nullable HostPort> FORWARDED_LISTEN =
       define(
-          "forwarded.listen",
-          HostPort::parse,
-          config -> null,
+          optional("forwarded.listen", HostPort::parse),
           "A second host:port, for clients behind a port forward such as Docker's. They are told"
               + " to reach each broker at 127.0.0.1 and its advertised port. Default: disabled.");
 
   public static final ConfigKey<Boolean> AUTH_ENABLED =
       define(
-          "auth.enabled",
-          ConfigKey::parseBoolean,
-          config -> false,
+          withDefault("auth.enabled", ConfigKey::parseBoolean, false),
           "Requires a login on all listeners, and enforces ACLs. Default: false.");
 
   public static final ConfigKey<Boolean> AUTH_ALLOW_ANONYMOUS_REMOTE =
       define(
-          "auth.allow.anonymous.remote",
-          ConfigKey::parseBoolean,
-          config -> false,
+          withDefault("auth.allow.anonymous.remote", ConfigKey::parseBoolean, false),
           "Lets listeners bind beyond loopback without auth.enabled. Anyone who can reach them"
               + " has full access. Default: false.");
 
   public static final ConfigKey<Integer> AUTH_MAX_PENDING_CONNECTIONS =
       define(
-          "auth.max.pending.connections",
-          integer(1, 10_000),
-          config -> 256,
+          withDefault("auth.max.pending.connections", integer(1, 10_000), 256),
           "Maximum native and Kafka connections that have not completed their handshake or login,"
               + " 1 to 10000. Above it, the address with the most loses its oldest. Default: 256.");
 
   public static final ConfigKey<Path> DATA_DIR =
       define(
-          "data.dir",
-          ConfigKey::parsePath,
-          null,
+          required("data.dir", ConfigKey::parsePath),
           "The data directory, created by `broker format`.");
 
   public static final ConfigKey<SortedMap<Integer, HostPort>> CLUSTER_BROKERS =
       define(
-          "cluster.brokers",
-          ConfigKey::parseBrokers,
-          config -> Collections.emptySortedMap(),
+          withDefault("cluster.brokers", ConfigKey::parseBrokers, Collections.emptySortedMap()),
           "Comma-separated id@host:port of the initial brokers. Required unless the listen port is 0."
               + " `broker format` makes them the voters; later they only serve to find the cluster."
               + " This broker's own entry must equal `advertised`.");
 
   public static final ConfigKey<@Nullable Path> CLUSTER_SECRET_FILE =
       define(
-          "cluster.secret.file",
-          ConfigKey::parsePath,
-          config -> null,
+          optional("cluster.secret.file", ConfigKey::parsePath),
           "File with the secret that brokers use to authenticate each other. It must have"
               + " mode 640 or stricter. Required with more than one broker.");
 
   public static final ConfigKey<@Nullable Path> PEER_TLS_CERTIFICATE =
       define(
-          "peer.tls.certificate",
-          ConfigKey::parsePath,
-          config -> null,
+          optional("peer.tls.certificate", ConfigKey::parsePath),
           "PEM certificate chain for the name broker-N. Enables TLS between brokers.");
 
   public static final ConfigKey<@Nullable Path> PEER_TLS_KEY =
       define(
-          "peer.tls.key",
-          ConfigKey::parsePath,
-          config -> null,
+          optional("peer.tls.key", ConfigKey::parsePath),
           "Unencrypted PKCS #8 private key in PEM format, with mode 640 or stricter.");
 
   public static final ConfigKey<@Nullable Path> PEER_TLS_TRUST =
       define(
-          "peer.tls.trust",
-          ConfigKey::parsePath,
-          config -> null,
+          optional("peer.tls.trust", ConfigKey::parsePath),
           "PEM certificates of the authorities that sign broker certificates.");
 
   public static final ConfigKey<@Nullable Path> TLS_CERTIFICATE =
       define(
-          "tls.certificate",
-          ConfigKey::parsePath,
-          config -> null,
+          optional("tls.certificate", ConfigKey::parsePath),
           "PEM certificate chain for the advertised hosts. If set, native, Kafka and HTTP clients"
               + " must use TLS. It is reloaded when it changes.");
 
   public static final ConfigKey<@Nullable Path> TLS_KEY =
       define(
-          "tls.key",
-          ConfigKey::parsePath,
-          config -> null,
+          optional("tls.key", ConfigKey::parsePath),
           "Unencrypted PKCS #8 key of tls.certificate in PEM format, with mode 640 or stricter.");
 
   public static final ConfigKey<@Nullable Path> TLS_TRUST =
       define(
-          "tls.trust",
-          ConfigKey::parsePath,
-          config -> null,
+          optional("tls.trust", ConfigKey::parsePath),
           "PEM certificates of the authorities that sign tls.certificate. The console verifies the"
               + " brokers with them. Default: the JVM's trust store.");
 
   public static final ConfigKey<@Nullable Path> TLS_CLIENT_TRUST =
       define(
-          "tls.client.trust",
-          ConfigKey::parsePath,
-          config -> null,
+          optional("tls.client.trust", ConfigKey::parsePath),
           "PEM certificates of the authorities that sign client certificates. The common name is"
               + " the user name. Default: client certificates are not accepted.");
 
   public static final ConfigKey<Integer> NETWORK_CLIENT_THREADS =
       define(
-          "network.client.threads",
-          integer(1, 256),
-          config -> Math.min(16, Math.max(2, Runtime.getRuntime().availableProcessors())),
+          derived(
+              "network.client.threads",
+              integer(1, 256),
+              config -> Math.min(16, Math.max(2, Runtime.getRuntime().availableProcessors()))),
           "Event loops for clients, 1 to 256. Default: one per processor, between 2 and 16.");
 
   public static final ConfigKey<Integer> NETWORK_PEER_THREADS =
       define(
-          "network.peer.threads",
-          integer(1, 64),
-          config -> Runtime.getRuntime().availableProcessors() > 4 ? 2 : 1,
+          derived(
+              "network.peer.threads",
+              integer(1, 64),
+              config -> Runtime.getRuntime().availableProcessors() > 4 ? 2 : 1),
           "Event loops for broker connections in each direction, 1 to 64."
               + " Default: 1, or 2 with more than four processors.");
 
   public static final ConfigKey<Integer> MAX_FRAME_BYTES =
       define(
-          "max.frame.bytes",
-          size(MIB, 256 * MIB),
-          config -> 20 * MIB,
+          withDefault("max.frame.bytes", size(MIB, 256 * MIB), 20 * MIB),
           "Maximum size of a client's request, 1 MiB to 256 MiB. Default: 20 MiB.");
 
   public static final ConfigKey<Integer> MAX_CONNECTIONS =
       define(
-          "max.connections",
-          integer(1, 1_000_000),
-          config -> (int) Math.max(100, Math.min(1000, config.maxHeapBytes / (512 * KIB))),
+          derived(
+              "max.connections",
+              integer(1, 1_000_000),
+              config -> (int) Math.max(100, Math.min(1000, config.maxHeapBytes / (512 * KIB)))),
           "Maximum number of native and Kafka client connections, 1 to 1000000. A user may hold"
               + " half of what the others have left. Administrators may exceed it by 32."
               + " Default: two per MiB of heap, between 100 and 1000.");
 
   public static final ConfigKey<Long> NETWORK_REQUEST_BYTES =
       define(
-          "network.request.bytes",
-          size(MIB),
-          config -> Math.max(config.maxHeapBytes / 8, 16 * MIB),
+          derived("network.request.bytes", size(MIB), heapShare(8, 16 * MIB)),
           "Heap for client requests that wait for their response, without record batches. A user"
               + " may hold half of what the others have left, and is throttled above that. Minimum: 1 MiB."
               + " Default: 1/8 of the heap, at least 16 MiB.");
 
   public static final ConfigKey<Long> NETWORK_IN_BYTES =
       define(
-          "network.in.bytes",
-          size(1),
-          config -> Math.max(config.maxHeapBytes / 8, 2L * config.get(MAX_FRAME_BYTES)),
+          derived("network.in.bytes", size(1), BrokerConfig::defaultFrameBudget),
           "Memory for partly received frames, once for clients and once for brokers. Reads"
               + " pause above it. Minimum: max.frame.bytes. Default: 1/8 of the heap, at least"
               + " two frames.");
 
   public static final ConfigKey<Long> NETWORK_OUT_BYTES =
       define(
-          "network.out.bytes",
-          size(64 * KIB),
-          config -> Math.max(config.maxHeapBytes / 8, 16 * MIB),
+          derived("network.out.bytes", size(64 * KIB), heapShare(8, 16 * MIB)),
           "Limit on unsent responses. Above it, connections with unsent responses are not"
               + " read. Minimum: 64 KiB. Default: 1/8 of the heap, at least 16 MiB.");
 
   public static final ConfigKey<Long> FETCH_RESPONSE_BYTES =
       define(
-          "fetch.response.bytes",
-          size(1),
-          config -> Math.max(config.maxHeapBytes / 4, 64 * MIB),
+          derived("fetch.response.bytes", size(1), heapShare(4, 64 * MIB)),
           "Limit on record batches in unsent fetch responses. Fetches are throttled above"
               + " it. Minimum: max.frame.bytes. Default: 1/4 of the heap, at least 64 MiB.");
 
   public static final ConfigKey<Integer> MAX_PARTITIONS =
       define(
-          "max.partitions",
-          integer(1, 100_000),
-          config -> (int) Math.min(4096, config.maxHeapBytes / (512 * KIB)),
+          derived(
+              "max.partitions",
+              integer(1, 100_000),
+              config -> (int) Math.min(4096, config.maxHeapBytes / (512 * KIB))),
           "Maximum number of partition replicas on this broker, 1 to 100000. Each takes about 170"
               + " KiB of heap. Default: one per 512 KiB of heap, at most 4096.");
 
@@ -267,141 +225,108 @@ public final class BrokerConfig {
 
   public static final ConfigKey<Long> APPEND_INFLIGHT_BYTES =
       define(
-          "append.inflight.bytes",
-          size(1),
-          config -> Math.max(config.maxHeapBytes / 8, 2L * config.get(MAX_FRAME_BYTES)),
+          derived("append.inflight.bytes", size(1), BrokerConfig::defaultFrameBudget),
           "Memory for batches that are being replicated. Producers are throttled above it."
               + " Offset commits that wait for replication may take half as much again."
               + " Minimum: max.frame.bytes. Default: 1/8 of the heap, at least two frames.");
 
   public static final ConfigKey<Integer> CONNECTION_OUT_BYTES =
       define(
-          "connection.out.bytes",
-          size(64 * KIB, Integer.MAX_VALUE),
-          config -> 4 * MIB,
+          withDefault("connection.out.bytes", size(64 * KIB, Integer.MAX_VALUE), 4 * MIB),
           "Limit on unsent responses per connection, 64 KiB to 2 GiB. Default: 4 MiB.");
 
   public static final ConfigKey<Integer> CONNECTION_REQUESTS =
       define(
-          "connection.requests",
-          integer(1, 100_000),
-          config -> 256,
+          withDefault("connection.requests", integer(1, 100_000), 256),
           "Maximum in-flight requests per connection, 1 to 100000. Default: 256.");
 
   public static final ConfigKey<Integer> HANDSHAKE_TIMEOUT_MILLIS =
       define(
-          "handshake.timeout.millis",
-          integer(100, 600_000),
-          config -> 10_000,
+          withDefault("handshake.timeout.millis", integer(100, 600_000), 10_000),
           "Time for a connection to complete its handshake, 100 to 600000. Default: 10000.");
 
   public static final ConfigKey<Integer> STALL_TIMEOUT_MILLIS =
       define(
-          "stall.timeout.millis",
-          integer(100, 3_600_000),
-          config -> 30_000,
+          withDefault("stall.timeout.millis", integer(100, 3_600_000), 30_000),
           "A connection is closed when a transfer falls this far behind a rate of 64"
               + " KiB/s, 100 to 3600000. Default: 30000.");
 
   public static final ConfigKey<Integer> RAFT_ELECTION_TIMEOUT_MILLIS =
       define(
-          "raft.election.timeout.millis",
-          integer(100, 60_000),
-          config -> 2000,
+          withDefault("raft.election.timeout.millis", integer(100, 60_000), 2000),
           "Time after which a replica without a leader starts an election, 100 to 60000."
               + " Heartbeats are sent four times as often. Default: 2000.");
 
   public static final ConfigKey<Integer> FAILURE_DETECTION_MILLIS =
       define(
-          "failure.detection.millis",
-          integer(600, 600_000),
-          config -> 800,
+          withDefault("failure.detection.millis", integer(600, 600_000), 800),
           "A broker that is silent for this long loses its leaderships, 600 to 600000. False"
               + " alarms raise the limit temporarily, up to four times. A refused connection"
               + " counts at once. Default: 800.");
 
   public static final ConfigKey<Boolean> LEADER_BALANCING_ENABLED =
       define(
-          "leader.balancing.enabled",
-          ConfigKey::parseBoolean,
-          config -> true,
+          withDefault("leader.balancing.enabled", ConfigKey::parseBoolean, true),
           "Transfers partition leaderships until they are spread evenly over the brokers."
               + " Default: true.");
 
   public static final ConfigKey<Long> CHECKPOINT_BYTES =
       define(
-          "checkpoint.bytes",
-          size(64 * KIB),
-          config -> 64L * MIB,
+          withDefault("checkpoint.bytes", size(64 * KIB), 64L * MIB),
           "Log bytes between checkpoints, which bounds replay at startup. Minimum: 64 KiB."
               + " Default: 64 MiB.");
 
   public static final ConfigKey<Integer> CHECKPOINT_INTERVAL_MILLIS =
       define(
-          "checkpoint.interval.millis",
-          integer(100, 3_600_000),
-          config -> 60_000,
+          withDefault("checkpoint.interval.millis", integer(100, 3_600_000), 60_000),
           "Maximum time before new entries are checkpointed, 100 to 3600000. Default: 60000.");
 
   public static final ConfigKey<Integer> RETENTION_CHECK_INTERVAL_MILLIS =
       define(
-          "retention.check.interval.millis",
-          integer(50, 3_600_000),
-          config -> 1000,
+          withDefault("retention.check.interval.millis", integer(50, 3_600_000), 1000),
           "Interval between retention checks, 50 to 3600000. Default: 1000.");
 
   public static final ConfigKey<Integer> SEGMENT_DELETE_DELAY_MILLIS =
       define(
-          "segment.delete.delay.millis",
-          integer(0, 3_600_000),
-          config -> 60_000,
+          withDefault("segment.delete.delay.millis", integer(0, 3_600_000), 60_000),
           "Delay before expired segment files are deleted, 0 to 3600000. It is shortened"
               + " when they exceed 5% of the partition's size limit. Default: 60000.");
 
   public static final ConfigKey<Long> DISK_LOW_BYTES =
       define(
-          "disk.low.bytes",
-          size(0),
-          config -> 0L,
+          withDefault("disk.low.bytes", size(0), 0L),
           "Writes and new topics are rejected below this much free space. Below a quarter"
               + " of it, only operations that free space are accepted. Minimum: 1 MiB. Default:"
               + " 0, which means 10% of the disk, at most 1 GiB.");
 
   public static final ConfigKey<Long> CATCHUP_BYTES_PER_SECOND =
       define(
-          "catchup.bytes.per.second",
-          size(64 * KIB),
-          config -> 16L * MIB * Runtime.getRuntime().availableProcessors(),
+          derived(
+              "catchup.bytes.per.second",
+              size(64 * KIB),
+              config -> 16L * MIB * Runtime.getRuntime().availableProcessors()),
           "Rate at which this broker sends its backlog to lagging followers, in addition to new"
               + " records. A follower that the quorum needs is exempt. Minimum: 64 KiB. Default:"
               + " 16 MiB per processor.");
   public static final ConfigKey<Long> RESYNC_BYTES_PER_SECOND =
       define(
-          "resync.bytes.per.second",
-          size(64 * KIB),
-          config -> 100L * MIB,
+          withDefault("resync.bytes.per.second", size(64 * KIB), 100L * MIB),
           "Rate limit for repairing replicas from other brokers. Minimum: 64 KiB. Default:"
               + " 100 MiB.");
 
   public static final ConfigKey<Long> SCRUB_BYTES_PER_SECOND =
       define(
-          "scrub.bytes.per.second",
-          size(0),
-          config -> 4L * MIB,
+          withDefault("scrub.bytes.per.second", size(0), 4L * MIB),
           "Read rate of the background corruption scan; 0 disables it. Default: 4 MiB.");
 
   public static final ConfigKey<Integer> SCRUB_INTERVAL_MILLIS =
       define(
-          "scrub.interval.millis",
-          integer(100, Integer.MAX_VALUE),
-          config -> 21_600_000,
+          withDefault("scrub.interval.millis", integer(100, Integer.MAX_VALUE), 21_600_000),
           "Pause between corruption scans, at least 100. Default: 21600000 (6 hours).");
 
   public static final ConfigKey<Boolean> FAULTS_ALLOWED =
       define(
-          "faults.allowed",
-          ConfigKey::parseBoolean,
-          config -> false,
+          withDefault("faults.allowed", ConfigKey::parseBoolean, false),
           "Lets any client inject network faults between brokers. For tests only. Default: false.");
 
   private final long maxHeapBytes;
@@ -551,12 +476,39 @@ public final class BrokerConfig {
     return maxHeapBytes;
   }
 
-  private static <T extends @Nullable Object> ConfigKey<T> define(
-      String name,
-      Function<String, T> parser,
-      @Nullable Function<BrokerConfig, T> defaultValue,
-      String doc) {
-    return define(new ConfigKey<>(name, parser, defaultValue, doc));
+  /** A {@link ConfigKey} without its description. */
+  private record Spec<T extends @Nullable Object>(
+      String name, Function<String, T> parser, @Nullable Function<BrokerConfig, T> defaultValue) {}
+
+  private static <T> Spec<T> required(String name, Function<String, T> parser) {
+    return new Spec<>(name, parser, null);
+  }
+
+  /** A setting whose value is null unless it is set. */
+  private static <T> Spec<@Nullable T> optional(String name, Function<String, @Nullable T> parser) {
+    return new Spec<@Nullable T>(name, parser, config -> null);
+  }
+
+  private static <T> Spec<T> withDefault(String name, Function<String, T> parser, T value) {
+    return new Spec<>(name, parser, config -> value);
+  }
+
+  /** A setting whose default depends on the machine or on earlier settings. */
+  private static <T> Spec<T> derived(
+      String name, Function<String, T> parser, Function<BrokerConfig, T> defaultValue) {
+    return new Spec<>(name, parser, defaultValue);
+  }
+
+  private static Function<BrokerConfig, Long> heapShare(int divisor, long minBytes) {
+    return config -> Math.max(config.maxHeapBytes / divisor, minBytes);
+  }
+
+  private long defaultFrameBudget() {
+    return Math.max(maxHeapBytes / 8, 2L * get(MAX_FRAME_BYTES));
+  }
+
+  private static <T extends @Nullable Object> ConfigKey<T> define(Spec<T> spec, String doc) {
+    return define(new ConfigKey<>(spec.name(), spec.parser(), spec.defaultValue(), doc));
   }
 
   private static <T extends @Nullable Object> ConfigKey<T> define(ConfigKey<T> key) {

@@ -26,10 +26,6 @@ public record ConfigKey<T extends @Nullable Object>(
 
   private static final List<String> SIZE_UNITS = List.of("kib", "mib", "gib");
 
-  public boolean required() {
-    return defaultValue == null;
-  }
-
   /**
    * Defines the heap budget for one kind of replicated state. The maximum of its default keeps a
    * listing of the whole state below the frame size limit of clients.

@@ -1,7 +1,6 @@
 package io.millrace.broker.credentials;
 
 import java.security.GeneralSecurityException;
-import java.security.MessageDigest;
 import java.security.SecureRandom;
 import java.util.HexFormat;
 import javax.crypto.Mac;
@@ -61,11 +60,6 @@ public final class ClusterSecret {
     } catch (GeneralSecurityException e) {
       throw new IllegalStateException("the JDK does not provide " + HMAC, e);
     }
-  }
-
-  /** Compares proofs in constant time. */
-  static boolean isSame(byte[] proof, byte[] expected) {
-    return MessageDigest.isEqual(proof, expected);
   }
 
   @Override

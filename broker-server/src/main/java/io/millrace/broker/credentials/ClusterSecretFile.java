@@ -27,8 +27,6 @@ import java.util.UUID;
  */
 public final class ClusterSecretFile {
 
-  static final Set<PosixFilePermission> OWNER_ONLY = PosixFilePermissions.fromString("rw-------");
-
   /** Kubernetes mounts a secret for a pod's fsGroup with the owner root and mode 440. */
   private static final Set<PosixFilePermission> ALLOWED =
       PosixFilePermissions.fromString("rwxr-----");
@@ -113,11 +111,9 @@ public final class ClusterSecretFile {
     Set<PosixFilePermission> mode = Files.getPosixFilePermissions(file);
     if (!ALLOWED.containsAll(mode)) {
       throw new ConfigException(
-          file
-              + " has mode "
-              + PosixFilePermissions.toString(mode)
-              + " and is accessible to other users; run chmod 600 on it, or chmod 640 if its group"
-              + " must read it");
+          ("%s has mode %s and is accessible to other users; run chmod 600 on it, or chmod 640 if"
+                  + " its group must read it")
+              .formatted(file, PosixFilePermissions.toString(mode)));
     }
   }
 }

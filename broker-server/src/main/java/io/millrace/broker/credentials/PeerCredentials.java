@@ -10,9 +10,6 @@ import org.jspecify.annotations.Nullable;
  */
 public record PeerCredentials(@Nullable ClusterSecret secret, @Nullable PeerTls tls) {
 
-  /** For a single-broker cluster. */
-  public static final PeerCredentials NONE = new PeerCredentials(null, null);
-
   public boolean requiresTls() {
     return tls != null;
   }

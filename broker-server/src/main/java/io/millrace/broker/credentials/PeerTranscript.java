@@ -6,6 +6,7 @@ import io.millrace.protocol.message.PeerHelloResponse;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufUtil;
 import io.netty.buffer.Unpooled;
+import java.security.MessageDigest;
 
 /**
  * The handshake messages over which two brokers prove that they know the cluster secret.
@@ -40,12 +41,14 @@ public record PeerTranscript(PeerHelloRequest hello, int acceptorId, PeerHelloRe
     return secret.hash(bytes(ACCEPTOR));
   }
 
+  /** Compares in constant time, so that the duration does not reveal the expected proof. */
   public boolean isInitiatorProof(byte[] proof, ClusterSecret secret) {
-    return ClusterSecret.isSame(proof, initiatorProof(secret));
+    return MessageDigest.isEqual(proof, initiatorProof(secret));
   }
 
+  /** Compares in constant time, like {@link #isInitiatorProof}. */
   public boolean isAcceptorProof(byte[] proof, ClusterSecret secret) {
-    return ClusterSecret.isSame(proof, acceptorProof(secret));
+    return MessageDigest.isEqual(proof, acceptorProof(secret));
   }
 
   private byte[] bytes(String label) {

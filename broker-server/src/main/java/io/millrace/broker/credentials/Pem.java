@@ -24,7 +24,7 @@ import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Reads and writes certificates and private keys in the PEM format (RFC 7468). */
+/** Reads certificates and private keys in the PEM format (RFC 7468). */
 final class Pem {
 
   private static final Pattern PRIVATE_KEY =
@@ -81,10 +81,5 @@ final class Pem {
     if (!signature.verify(signed)) {
       throw new SignatureException("it belongs to another certificate");
     }
-  }
-
-  static String encode(String label, byte[] content) {
-    String text = Base64.getMimeEncoder(64, new byte[] {'\n'}).encodeToString(content);
-    return "-----BEGIN " + label + "-----\n" + text + "\n-----END " + label + "-----\n";
   }
 }

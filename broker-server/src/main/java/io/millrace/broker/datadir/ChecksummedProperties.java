@@ -23,7 +23,7 @@ import org.jspecify.annotations.Nullable;
  * <p>Every format version keeps the first and last line, so the checksum distinguishes a newer
  * version from a flipped bit.
  */
-public final class ChecksummedProperties {
+public record ChecksummedProperties(Disk disk, Path path) {
 
   private static final int VERSION = 1;
   private static final String CRC = "crc32c=";
@@ -36,14 +36,6 @@ public final class ChecksummedProperties {
    * @param corruption why the file is unusable, or null
    */
   public record Content(Map<String, String> values, @Nullable String corruption) {}
-
-  private final Disk disk;
-  private final Path path;
-
-  public ChecksummedProperties(Disk disk, Path path) {
-    this.disk = disk;
-    this.path = path;
-  }
 
   public boolean exists() {
     return disk.exists(path);

@@ -86,10 +86,7 @@ public final class DirectoryLock implements AutoCloseable {
 
   private static DataDirectoryException inUse(Path directory, String pid) {
     return new DataDirectoryException(
-        "Data directory "
-            + directory
-            + " is in use by process "
-            + pid
-            + ". Stop that broker or use another data.dir");
+        "Data directory %s is in use by process %s. Stop that broker or use another data.dir"
+            .formatted(directory, pid));
   }
 }

@@ -2,6 +2,7 @@ package io.millrace.broker.group;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.protobuf.Message;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
 import java.util.List;
@@ -17,10 +18,9 @@ final class AdminOperation {
   /**
    * A pending request.
    *
-   * @param removal true for a deletion, false for a reset
    * @param removed the members to remove
    */
-  record Request(RequestHandle handle, boolean removal, Set<String> removed) {}
+  record Request(RequestHandle handle, AdminRequest header, Set<String> removed) {}
 
   /** Null if no request is pending. */
   private @Nullable Request request;
@@ -75,18 +75,11 @@ final class AdminOperation {
     if (end.applied()) {
       long fence = Math.max(end.index(), minEpoch);
       heldFenceEpoch = fence;
-      effects.add(
-          new Effect.Respond(
-              proposed.handle,
-              proposed.removal
-                  ? GroupResponses.deleted(fence, proposed.removed)
-                  : GroupResponses.reset(fence, proposed.removed)));
+      Message response = proposed.header.response(fence, proposed.removed);
+      effects.add(new Effect.Respond(proposed.handle, response));
     } else {
       ErrorInfo error = requireNonNull(end.error());
-      effects.add(
-          new Effect.Respond(
-              proposed.handle,
-              GroupResponses.error(ErrorCode.of(error.getCode()), error.getText())));
+      effects.add(Effect.fail(proposed.handle, ErrorCode.of(error.getCode()), error.getText()));
     }
   }
 
@@ -97,13 +90,8 @@ final class AdminOperation {
    */
   void end(ErrorCode code, String text, boolean inFlight, List<Effect> effects) {
     if (request != null) {
-      effects.add(
-          new Effect.Respond(
-              request.handle,
-              inFlight
-                  ? GroupResponses.error(
-                      ErrorCode.OUTCOME_UNKNOWN, text + "; the group may have been changed")
-                  : GroupResponses.error(code, text)));
+      String reason = inFlight ? text + "; the group may have been changed" : text;
+      effects.add(Effect.fail(request.handle, inFlight ? ErrorCode.OUTCOME_UNKNOWN : code, reason));
       request = null;
     }
   }

@@ -3,10 +3,12 @@ package io.millrace.broker.group;
 import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.Message;
+import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.message.RemoveGroup;
+import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.limit.Quota;
@@ -40,6 +42,7 @@ import org.jspecify.annotations.Nullable;
 final class ConsumerGroup {
 
   private static final long RETRY_MILLIS = 100;
+  private static final int MAX_HOLD_MILLIS = 60_000;
 
   /**
    * A proposal that has not finished.
@@ -142,10 +145,6 @@ final class ConsumerGroup {
       }
     }
     return holders;
-  }
-
-  private Effect reject(RequestHandle handle, ErrorCode code, String text) {
-    return new Effect.Respond(handle, GroupResponses.error(code, "Group " + name + ": " + text));
   }
 
   private @Nullable MemberEntry memberOrNull(String member) {
@@ -267,10 +266,7 @@ final class ConsumerGroup {
       Heartbeat heartbeat, RequestHandle handle, long nowMillis, List<Effect> effects) {
     int members = joining.size() + members().size();
     if (adminOperation.isHeld(nowMillis)) {
-      effects.add(
-          new Effect.Respond(
-              handle,
-              GroupResponses.error(ErrorCode.NOT_READY, "a reset or deletion is in progress")));
+      effects.add(Effect.fail(handle, ErrorCode.NOT_READY, "a reset or deletion is in progress"));
     } else {
       // A static member that restarts replaces its predecessor, so it may join at the limit.
       MemberEntry replaced = entry == null ? null : entry.byInstance(heartbeat.instance());
@@ -306,29 +302,29 @@ final class ConsumerGroup {
   }
 
   void resetOrDelete(
-      boolean removal,
-      boolean force,
-      int holdMillis,
-      String user,
-      RequestHandle handle,
-      long nowMillis,
-      List<Effect> effects) {
+      AdminRequest admin, String user, RequestHandle handle, long nowMillis, List<Effect> effects) {
+    if (admin.finished() != 0) {
+      adminOperation.endHold(admin.finished());
+      effects.add(new Effect.Respond(handle, admin.response(0, List.of())));
+      return;
+    }
     Set<String> members = joining.members();
     if (entry != null) {
       members.addAll(entry.members().keySet());
       members.addAll(entry.kafkaMembers());
     }
     if (adminOperation.request() != null) {
-      effects.add(reject(handle, ErrorCode.NOT_READY, "a reset or deletion is in progress"));
-    } else if (!members.isEmpty() && !force) {
+      String text = "Group " + name + ": a reset or deletion is in progress";
+      effects.add(Effect.fail(handle, ErrorCode.NOT_READY, text));
+    } else if (!members.isEmpty() && !admin.force()) {
       effects.add(new Effect.Respond(handle, GroupResponses.active(name, members)));
     } else {
-      long heldUntilMillis = nowMillis + holdMillis;
+      long heldUntilMillis = nowMillis + Math.max(0, Math.min(admin.holdMillis(), MAX_HOLD_MILLIS));
       try {
         memory.adopt(user);
         resize(Math.max(memory.bytes(), entry == null ? GroupFootprint.GROUP_BYTES : 0));
       } catch (LimitExceededException e) {
-        if (!removal) {
+        if (!admin.removal()) {
           effects.add(new Effect.Respond(handle, GroupResponses.overLimit(name, e)));
           return;
         }
@@ -337,7 +333,7 @@ final class ConsumerGroup {
       }
       joining.respondToAll(
           waiting -> GroupResponses.unknownMember(name, waiting.heartbeat().member()), effects);
-      adminOperation.begin(new AdminOperation.Request(handle, removal, members), heldUntilMillis);
+      adminOperation.begin(new AdminOperation.Request(handle, admin, members), heldUntilMillis);
       dirty = true;
       advance(nowMillis, effects);
     }
@@ -345,10 +341,6 @@ final class ConsumerGroup {
 
   boolean isHeld(long nowMillis) {
     return adminOperation.isHeld(nowMillis);
-  }
-
-  void endHold(long fenceEpoch) {
-    adminOperation.endHold(fenceEpoch);
   }
 
   /** Expires sessions, completes long polls and retries proposals. */
@@ -453,12 +445,13 @@ final class ConsumerGroup {
     if (request != null) {
       removed.addAll(request.removed());
     }
-    if (request != null && request.removal()) {
+    if (request != null && request.header().removal()) {
       proposeRemoval(request, removed, effects);
       return;
     }
     Rebalance rebalance = Rebalance.of(name, entry, removed, this::session, joining.all(), topics);
-    if (request == null && (!rebalance.changes(entry) || isWithoutMembers(rebalance))) {
+    boolean changed = TargetAssignment.differs(entry, rebalance.next());
+    if (request == null && (!changed || isWithoutMembers(rebalance))) {
       chargeCommitted();
       return;
     }
@@ -472,16 +465,10 @@ final class ConsumerGroup {
       }
     }
     inFlight = new InFlight(rebalance.minEpoch(), rebalance.removed(), rebalance.next(), request);
+    UpdateGroup.Builder update = rebalance.next().toCommand();
+    update.setOwner(memory.owner()).setExpectedEpoch(epoch()).setMinEpoch(rebalance.minEpoch());
     effects.add(
-        new Effect.ProposeUpdate(
-            name,
-            rebalance
-                .next()
-                .toCommand()
-                .setOwner(memory.owner())
-                .setExpectedEpoch(expectedEpoch())
-                .setMinEpoch(rebalance.minEpoch())
-                .build()));
+        new Effect.Propose(name, MetadataCommand.newBuilder().setUpdateGroup(update).build()));
   }
 
   /**
@@ -522,17 +509,14 @@ final class ConsumerGroup {
       AdminOperation.Request request, Set<String> removed, List<Effect> effects) {
     long minEpoch = Rebalance.nextEpoch(entry);
     inFlight = new InFlight(minEpoch, removed, null, request);
+    RemoveGroup.Builder remove =
+        RemoveGroup.newBuilder().setGroup(name).setExpectedEpoch(epoch()).setMinEpoch(minEpoch);
     effects.add(
-        new Effect.ProposeRemoval(
-            name,
-            RemoveGroup.newBuilder()
-                .setGroup(name)
-                .setExpectedEpoch(expectedEpoch())
-                .setMinEpoch(minEpoch)
-                .build()));
+        new Effect.Propose(name, MetadataCommand.newBuilder().setRemoveGroup(remove).build()));
   }
 
-  private long expectedEpoch() {
+  /** Returns the committed epoch, or 0 if the group is not in the metadata log. */
+  private long epoch() {
     return entry == null ? 0 : entry.epoch();
   }
 
@@ -548,8 +532,7 @@ final class ConsumerGroup {
     leaving.values().forEach(handles::addAll);
     leaving.clear();
     adminOperation.end(code, text, inFlight != null, effects);
-    handles.forEach(
-        handle -> effects.add(new Effect.Respond(handle, GroupResponses.error(code, text))));
+    handles.forEach(handle -> effects.add(Effect.fail(handle, code, text)));
     joining.respondToAll(waiting -> GroupResponses.error(code, text), effects);
   }
 

@@ -1,8 +1,8 @@
 package io.millrace.broker.group;
 
 import com.google.protobuf.Message;
-import io.millrace.broker.cluster.metadata.message.RemoveGroup;
-import io.millrace.broker.cluster.metadata.message.UpdateGroup;
+import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.common.ErrorCode;
 
 /** An action that the coordinator asks its runtime to perform. */
 public sealed interface Effect {
@@ -10,9 +10,11 @@ public sealed interface Effect {
   /** Sends a response. Every request gets exactly one. */
   record Respond(RequestHandle handle, Message response) implements Effect {}
 
-  /** Proposes a group's new state to the metadata log. */
-  record ProposeUpdate(String group, UpdateGroup command) implements Effect {}
+  /** Proposes a group's new state, or its deletion, to the metadata log. */
+  record Propose(String group, MetadataCommand command) implements Effect {}
 
-  /** Proposes a group's deletion to the metadata log. */
-  record ProposeRemoval(String group, RemoveGroup command) implements Effect {}
+  /** Returns the effect that responds with an error. */
+  static Effect fail(RequestHandle handle, ErrorCode code, String text) {
+    return new Respond(handle, GroupResponses.error(code, text));
+  }
 }

@@ -3,9 +3,7 @@ package io.millrace.broker.group;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.limit.Quota;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.GroupDeleteRequest;
 import io.millrace.protocol.message.GroupListing;
-import io.millrace.protocol.message.GroupResetRequest;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -28,8 +26,6 @@ public final class GroupCoordinator {
 
   /** What this coordinator charges for each group in the metadata, including Kafka's. */
   public static final long EMPTY_GROUP_BYTES = GroupFootprint.GROUP_BYTES;
-
-  static final int MAX_HOLD_MILLIS = 60_000;
 
   /** A revision has the Raft term in its high bits and a counter in this many low bits. */
   private static final int REVISION_BITS = 36;
@@ -74,7 +70,7 @@ public final class GroupCoordinator {
     view = View.EMPTY;
   }
 
-  /** Handles a metadata change. */
+  /** Handles a metadata change. Every other event starts with this, and adds its own effects. */
   public List<Effect> changed(View metadata, long nowMillis) {
     List<Effect> effects = new ArrayList<>();
     refresh(metadata, nowMillis, effects);
@@ -111,58 +107,19 @@ public final class GroupCoordinator {
 
   public List<Effect> heartbeat(
       View metadata, Heartbeat heartbeat, RequestHandle handle, long nowMillis) {
-    List<Effect> effects = new ArrayList<>();
-    refresh(metadata, nowMillis, effects);
+    List<Effect> effects = changed(metadata, nowMillis);
     ConsumerGroup group = session(heartbeat.group(), nowMillis, effects);
     group.onHeartbeat(heartbeat, handle, nowMillis, effects);
     changed(group);
     return effects;
   }
 
-  public List<Effect> reset(
-      View metadata, GroupResetRequest request, String user, RequestHandle handle, long nowMillis) {
-    List<Effect> effects = new ArrayList<>();
-    refresh(metadata, nowMillis, effects);
-    ConsumerGroup group = session(request.getGroup(), nowMillis, effects);
-    if (request.getFinished() != 0) {
-      group.endHold(request.getFinished());
-      effects.add(new Effect.Respond(handle, GroupResponses.reset(0, List.of())));
-    } else {
-      group.resetOrDelete(
-          false,
-          request.getForce(),
-          clampHold(request.getHoldMillis()),
-          user,
-          handle,
-          nowMillis,
-          effects);
-    }
-    changed(group);
-    return effects;
-  }
-
-  public List<Effect> delete(
-      View metadata,
-      GroupDeleteRequest request,
-      String user,
-      RequestHandle handle,
-      long nowMillis) {
-    List<Effect> effects = new ArrayList<>();
-    refresh(metadata, nowMillis, effects);
-    ConsumerGroup group = session(request.getGroup(), nowMillis, effects);
-    if (request.getFinished() != 0) {
-      group.endHold(request.getFinished());
-      effects.add(new Effect.Respond(handle, GroupResponses.deleted(0, List.of())));
-    } else {
-      group.resetOrDelete(
-          true,
-          request.getForce(),
-          clampHold(request.getHoldMillis()),
-          user,
-          handle,
-          nowMillis,
-          effects);
-    }
+  /** Begins a reset or a deletion, or ends the hold of one that has finished. */
+  public List<Effect> resetOrDelete(
+      View metadata, AdminRequest request, String user, RequestHandle handle, long nowMillis) {
+    List<Effect> effects = changed(metadata, nowMillis);
+    ConsumerGroup group = session(request.group(), nowMillis, effects);
+    group.resetOrDelete(request, user, handle, nowMillis, effects);
     changed(group);
     return effects;
   }
@@ -171,21 +128,15 @@ public final class GroupCoordinator {
     return sessions.containsKey(group) && sessions.get(group).isHeld(nowMillis);
   }
 
-  private static int clampHold(int requestedMillis) {
-    return Math.max(0, Math.min(requestedMillis, MAX_HOLD_MILLIS));
-  }
-
   public List<Effect> describe(View metadata, String group, RequestHandle handle, long nowMillis) {
-    List<Effect> effects = new ArrayList<>();
-    refresh(metadata, nowMillis, effects);
+    List<Effect> effects = changed(metadata, nowMillis);
     ConsumerGroup session = sessions.get(group);
-    effects.add(
-        new Effect.Respond(
-            handle,
-            session == null || session.entry() == null
-                ? GroupResponses.error(
-                    ErrorCode.UNKNOWN_GROUP, "Group " + group + " is unknown to the coordinator")
-                : GroupDescriber.describe(session, nowMillis)));
+    if (session == null || session.entry() == null) {
+      String text = "Group " + group + " is unknown to the coordinator";
+      effects.add(Effect.fail(handle, ErrorCode.UNKNOWN_GROUP, text));
+    } else {
+      effects.add(new Effect.Respond(handle, GroupDescriber.describe(session, nowMillis)));
+    }
     return effects;
   }
 
@@ -209,8 +160,7 @@ public final class GroupCoordinator {
   /** Handles the result of a proposal. If it was applied, the metadata already includes it. */
   public List<Effect> onProposalResult(
       View metadata, String group, ProposalResult end, long nowMillis) {
-    List<Effect> effects = new ArrayList<>();
-    refresh(metadata, nowMillis, effects);
+    List<Effect> effects = changed(metadata, nowMillis);
     ConsumerGroup session = sessions.get(group);
     if (session != null) {
       session.onProposalResult(end, nowMillis, effects);
@@ -230,8 +180,7 @@ public final class GroupCoordinator {
 
   /** Handles the timeouts that are due. */
   public List<Effect> tick(View metadata, long nowMillis) {
-    List<Effect> effects = new ArrayList<>();
-    refresh(metadata, nowMillis, effects);
+    List<Effect> effects = changed(metadata, nowMillis);
     for (ConsumerGroup group : sessions.values()) {
       if (group.dueMillis() <= nowMillis) {
         group.tick(nowMillis, effects);

@@ -4,9 +4,7 @@ import com.google.protobuf.Message;
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.Errors;
-import io.millrace.protocol.message.GroupDeleteResponse;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
-import io.millrace.protocol.message.GroupResetResponse;
 import java.util.Collection;
 import java.util.List;
 
@@ -54,16 +52,5 @@ final class GroupResponses {
         ErrorCode.GROUP_ACTIVE,
         "Group %s has %s members: %s. Stop them, or force the operation"
             .formatted(group, members.size(), names));
-  }
-
-  static Message reset(long fenceEpoch, Collection<String> removed) {
-    return GroupResetResponse.newBuilder().setFenceEpoch(fenceEpoch).addAllRemoved(removed).build();
-  }
-
-  static Message deleted(long fenceEpoch, Collection<String> removed) {
-    return GroupDeleteResponse.newBuilder()
-        .setFenceEpoch(fenceEpoch)
-        .addAllRemoved(removed)
-        .build();
   }
 }

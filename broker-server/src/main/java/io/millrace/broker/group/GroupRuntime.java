@@ -8,18 +8,14 @@ import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.ProposalOutcome;
 import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
-import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.limit.Quota;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.protocol.message.GroupDeleteRequest;
 import io.millrace.protocol.message.GroupDescribeResponse;
 import io.millrace.protocol.message.GroupListing;
-import io.millrace.protocol.message.GroupResetRequest;
 import io.millrace.protocol.message.LeaderHint;
 import java.util.ArrayList;
 import java.util.List;
@@ -72,29 +68,17 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   private @Nullable MetadataState seen;
   private GroupCoordinator.View view = GroupCoordinator.View.EMPTY;
 
-  public GroupRuntime(BrokerExecutors executors, MetadataGroup group, Quota memory) {
-    this(executors.brokerId(), group, memory, new ThreadScheduler(executors, "groups"));
-  }
-
-  private GroupRuntime(
-      int localBrokerId, MetadataGroup group, Quota memory, ThreadScheduler thread) {
-    this(localBrokerId, group, memory, thread, thread::close);
-  }
-
   /**
    * Creates a runtime on a dedicated scheduler.
    *
+   * @param self the id of this broker
    * @param stopScheduler stops the scheduler after the last step
    */
-  GroupRuntime(
-      int localBrokerId,
-      MetadataGroup group,
-      Quota memory,
-      Scheduler scheduler,
-      Runnable stopScheduler) {
+  public GroupRuntime(
+      int self, MetadataGroup group, Quota memory, Scheduler scheduler, Runnable stopScheduler) {
     this.memory = memory;
     this.coordinator = new GroupCoordinator(memory);
-    self = localBrokerId;
+    this.self = self;
     this.group = group;
     this.scheduler = scheduler;
     this.stopScheduler = stopScheduler;
@@ -145,12 +129,9 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
                 .orElseGet(() -> coordinator.describe(now, name, call, at)));
   }
 
-  public void reset(GroupResetRequest request, String user, Consumer<Message> callback) {
-    submit(callback, (now, at) -> coordinator.reset(now, request, user, new Call(callback), at));
-  }
-
-  public void delete(GroupDeleteRequest request, String user, Consumer<Message> callback) {
-    submit(callback, (now, at) -> coordinator.delete(now, request, user, new Call(callback), at));
+  public void resetOrDelete(AdminRequest request, String user, Consumer<Message> callback) {
+    Call call = new Call(callback);
+    submit(callback, (now, at) -> coordinator.resetOrDelete(now, request, user, call, at));
   }
 
   /** Passes all groups to the callback, or null if this broker is not the coordinator. */
@@ -212,11 +193,9 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
           .build();
     }
     if (!group.isFresh()) {
-      return Errors.info(
-          ErrorCode.NOT_READY,
-          "Broker "
-              + self
-              + " cannot confirm with a majority that it is still the group coordinator");
+      String text =
+          "Broker %s cannot confirm with a majority that it is still the group coordinator";
+      return Errors.info(ErrorCode.NOT_READY, text.formatted(self));
     }
     return null;
   }
@@ -236,12 +215,11 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   private void refresh() {
     long term = group.readyTerm();
     if (term != leadingTerm) {
-      boolean led = leadingTerm != 0;
       leadingTerm = term;
       if (term != 0) {
         LOG.info("Broker {} is the group coordinator in term {}", self, term);
         perform(coordinator.started(view(), term, nowMillis()));
-      } else if (led) {
+      } else {
         perform(coordinator.stopped());
       }
     } else if (term != 0) {
@@ -279,13 +257,8 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     for (Effect effect : effects) {
       if (effect instanceof Effect.Respond callback) {
         respond(((Call) callback.handle()).callback, callback.response());
-      } else if (effect instanceof Effect.ProposeUpdate update) {
-        propose(
-            update.group(), MetadataCommand.newBuilder().setUpdateGroup(update.command()).build());
-      } else if (effect instanceof Effect.ProposeRemoval removal) {
-        propose(
-            removal.group(),
-            MetadataCommand.newBuilder().setRemoveGroup(removal.command()).build());
+      } else if (effect instanceof Effect.Propose proposal) {
+        propose(proposal.group(), proposal.command());
       }
     }
   }
@@ -311,11 +284,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
             (outcome, failure) -> {
               FatalErrorHandler.reportIfError(failure);
               ProposalResult end =
-                  failure != null
-                      ? ProposalResult.failed(
-                          Errors.info(
-                              ErrorCode.OUTCOME_UNKNOWN, "The group update failed: " + failure))
-                      : end(outcome);
+                  failure != null ? updateFailed(ErrorCode.OUTCOME_UNKNOWN, failure) : end(outcome);
               execute(() -> proposalEnded(term, name, end));
             });
   }
@@ -324,8 +293,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     if (outcome instanceof ProposalOutcome.Failed failed) {
       ErrorCode code =
           failed.failure().certainlyNotAppended() ? ErrorCode.NOT_READY : ErrorCode.OUTCOME_UNKNOWN;
-      return ProposalResult.failed(
-          Errors.info(code, "The group update failed: " + failed.failure().reason()));
+      return updateFailed(code, failed.failure().reason());
     }
     MetadataResult result = ((ProposalOutcome.Decided) outcome).result();
     ErrorCode code = MetadataResults.code(result);
@@ -335,6 +303,10 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
     return code == ErrorCode.REJECTED
         ? ProposalResult.outdated()
         : ProposalResult.failed(MetadataResults.errorInfo(result));
+  }
+
+  private static ProposalResult updateFailed(ErrorCode code, Object cause) {
+    return ProposalResult.failed(Errors.info(code, "The group update failed: " + cause));
   }
 
   private void proposalEnded(long term, String name, ProposalResult end) {

@@ -61,11 +61,8 @@ final class PendingJoins {
   /** Replaces a waiting member's heartbeat, and responds to the replaced heartbeat. */
   void replace(Heartbeat heartbeat, RequestHandle handle, List<Effect> effects) {
     Waiting older = waiting.put(heartbeat.member(), new Waiting(heartbeat, handle));
-    effects.add(
-        new Effect.Respond(
-            older.handle,
-            GroupResponses.error(
-                ErrorCode.NOT_READY, "Member " + heartbeat.member() + " sent a newer heartbeat")));
+    String text = "Member " + heartbeat.member() + " sent a newer heartbeat";
+    effects.add(Effect.fail(older.handle, ErrorCode.NOT_READY, text));
   }
 
   /** Removes and returns a member's join, or returns null. */

@@ -82,12 +82,6 @@ record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
     return entry == null ? 0 : entry.epoch() + 1;
   }
 
-  /** Returns whether the new state needs a log entry. */
-  boolean changes(@Nullable ConsumerGroupEntry entry) {
-    boolean nothingThere = entry == null && next.members().isEmpty();
-    return !nothingThere && TargetAssignment.differs(entry, next);
-  }
-
   private static long aboveFences(MemberEntry member, Map<GroupPartition, Long> rejected) {
     long min = 0;
     for (Map.Entry<GroupPartition, Long> each : rejected.entrySet()) {

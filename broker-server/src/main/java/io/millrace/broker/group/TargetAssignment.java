@@ -136,10 +136,14 @@ final class TargetAssignment {
         .toList();
   }
 
-  /** Returns whether the states differ in more than the partitions that are being released. */
+  /**
+   * Returns whether the next state needs a log entry. It does if the states differ in more than the
+   * partitions that are being released. A group that does not exist needs none until it has
+   * members.
+   */
   static boolean differs(@Nullable ConsumerGroupEntry current, ConsumerGroupEntry next) {
     if (current == null) {
-      return true;
+      return !next.members().isEmpty();
     }
     return !current.assignor().equals(next.assignor())
         || !current.topics().equals(next.topics())
@@ -149,11 +153,9 @@ final class TargetAssignment {
 
   private static Map<String, MemberEntry> withoutReleasing(ConsumerGroupEntry entry) {
     Map<String, MemberEntry> members = new HashMap<>();
-    entry
-        .members()
-        .forEach(
-            (id, member) ->
-                members.put(id, member.with(new TreeMap<>(member.target()), new TreeMap<>())));
+    for (MemberEntry member : entry.members().values()) {
+      members.put(member.id(), member.with(new TreeMap<>(member.target()), new TreeMap<>()));
+    }
     return members;
   }
 }

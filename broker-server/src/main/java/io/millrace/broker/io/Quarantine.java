@@ -23,17 +23,25 @@ public final class Quarantine {
     this.parent = parent;
   }
 
+  /**
+   * Returns the first of {@code <prefix>1}, {@code <prefix>2} and so on that does not exist in a
+   * directory, so that files quarantined earlier are preserved.
+   */
+  public static Path unusedPath(Disk disk, Path parent, String prefix) {
+    int number = 1;
+    while (disk.exists(parent.resolve(prefix + number))) {
+      number++;
+    }
+    return parent.resolve(prefix + number);
+  }
+
   /** Durably moves a file into quarantine. Returns its new path, or null if it does not exist. */
   public @Nullable Path move(Path file) throws IOException {
     if (!disk.exists(file)) {
       return null;
     }
     if (directory == null) {
-      int number = 1;
-      while (disk.exists(parent.resolve(PREFIX + number))) {
-        number++;
-      }
-      directory = parent.resolve(PREFIX + number);
+      directory = unusedPath(disk, parent, PREFIX);
       disk.createDirectory(directory);
     }
     Path target = directory.resolve(file.getFileName());

@@ -1,6 +1,5 @@
 package io.millrace.broker.io;
 
-import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
@@ -10,7 +9,7 @@ import java.util.function.LongSupplier;
  * Limits the combined byte rate of all callers, in arrival order. Idle time does not build up
  * credit for a burst. Thread-safe; an interrupt causes an {@link InterruptedIOException}.
  */
-public final class RateThrottler implements Throttler {
+public final class RateThrottler {
 
   /** Sleeps. Tests replace it together with the clock. */
   public interface Sleeper {
@@ -41,11 +40,6 @@ public final class RateThrottler implements Throttler {
 
   public static RateThrottler ofSystem(long bytesPerSecond) {
     return new RateThrottler(bytesPerSecond, System::nanoTime, TimeUnit.NANOSECONDS::sleep);
-  }
-
-  @Override
-  public void beforeRead(int bytes) throws IOException {
-    await(bytes, () -> false);
   }
 
   /** Blocks until {@code bytes} may be transferred or the caller is cancelled. */

@@ -76,10 +76,8 @@ public final class Limit {
     this.fixedMax = 0;
     this.setting = setting;
     this.remedy =
-        remedy
-            + ", or raise "
-            + setting.name()
-            + " (its default follows the heap size, up to 2 GiB)";
+        "%s, or raise %s (its default follows the heap size, up to 2 GiB)"
+            .formatted(remedy, setting.name());
   }
 
   /** Returns the maximum of a fixed limit. */

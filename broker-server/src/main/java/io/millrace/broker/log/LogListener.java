@@ -5,16 +5,6 @@ import java.io.IOException;
 /** Callbacks from a log to the replica that owns it. */
 public interface LogListener {
 
-  /** For a log whose owner stores no recovery point. */
-  LogListener NONE =
-      new LogListener() {
-        @Override
-        public void failed(String reason, Throwable cause) {}
-
-        @Override
-        public void lowerRecoveryPoint(RecoveryPoint point) {}
-      };
-
   /** Called once, on the failing thread, when an I/O error makes the log read-only. */
   void failed(String reason, Throwable cause);
 

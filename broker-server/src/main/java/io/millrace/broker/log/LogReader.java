@@ -48,7 +48,7 @@ final class LogReader {
   }
 
   /** Returns an iterator positioned on an entry that the view contains. */
-  HeaderIterator seek(LogView view, long index) throws IOException {
+  private HeaderIterator seek(LogView view, long index) throws IOException {
     LogSegment segment = view.fromIndex(index).get(0);
     int end = view.endOf(segment).position();
     Hint hint = hints.get((int) (index % HINTS));

@@ -22,26 +22,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Callers hold the append and sync locks, and sync the log afterwards.
  */
-final class LogTruncator {
-
-  private final LogState state;
-  private final LogSyncer syncer;
-  private final LogAppender appender;
-  private final LogReader reader;
-  private final IndexRepair indexes;
-
-  LogTruncator(
-      LogState state,
-      LogSyncer syncer,
-      LogAppender appender,
-      LogReader reader,
-      IndexRepair indexes) {
-    this.state = state;
-    this.syncer = syncer;
-    this.appender = appender;
-    this.reader = reader;
-    this.indexes = indexes;
-  }
+record LogTruncator(
+    LogState state, LogSyncer syncer, LogAppender appender, LogReader reader, IndexRepair indexes) {
 
   /** Removes all entries after an index. */
   void truncateSuffix(long lastIndexKept) throws IOException {

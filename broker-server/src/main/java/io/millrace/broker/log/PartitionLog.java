@@ -15,6 +15,7 @@ import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
@@ -261,43 +262,22 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
     return slice == null ? FetchSlice.empty(offset) : slice;
   }
 
-  /** Returns the offset of the first record after an entry, or -1 if the entry is out of range. */
-  public long endOffsetAt(long index) throws IOException {
-    Long offset =
-        indexes.lookUp(
-            view -> {
-              if (index == view.lastIndex()) {
-                return view.logEndOffset();
-              }
-              if (index == view.firstIndex() - 1) {
-                return view.logStartOffset();
-              }
-              return view.contains(index) ? reader.seek(view, index).nextOffset() : -1L;
-            });
-    return offset == null ? -1 : offset;
-  }
-
-  /** Visits the control batches at or after an index, in order. */
-  public void forEachControl(long fromIndex, ControlVisitor visitor) throws IOException {
+  /** Visits the control batches at or after an index, in order. The visitor may keep them. */
+  public void forEachControl(long fromIndex, Consumer<BatchEntry> visitor) throws IOException {
     BatchEntry entry =
         indexes.lookUp(view -> reader.nextControl(view, Math.max(fromIndex, view.firstIndex())));
     while (entry != null) {
-      visitor.visit(entry.index(), entry.term(), entry.batch());
+      visitor.accept(entry);
       long next = entry.index() + 1;
       entry = indexes.lookUp(view -> reader.nextControl(view, next));
     }
   }
 
   /**
-   * Verifies the batch that contains an offset, after a client reported it as corrupt.
+   * Returns the verified batch that contains an offset, or null if the offset is out of range.
    *
    * @throws CorruptLogException if the stored batch is corrupt
    */
-  public void verifyBatchAt(long offset) throws IOException {
-    indexes.lookUp(view -> LogReader.readAtOffset(view, offset));
-  }
-
-  /** Returns the verified batch that contains an offset, or null if the offset is out of range. */
   public @Nullable ByteBuffer readAtOffset(long offset) throws IOException {
     return indexes.lookUp(view -> LogReader.readAtOffset(view, offset));
   }

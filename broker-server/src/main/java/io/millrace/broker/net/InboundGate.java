@@ -22,27 +22,18 @@ final class InboundGate extends ChannelDuplexHandler {
   static final int SMALL_FRAME_BYTES = 64 * 1024;
 
   private final NettyConnection connection;
+  private final ServerContext shared;
   private final IntSupplier pendingFrameBytes;
-  private final FrameBudget clientBudget;
-  private final FrameBudget peerBudget;
-  private final NetworkMetrics metrics;
   private FrameBudget.@Nullable Grant grant;
   private boolean passing;
 
   /** TLS turns one socket read into several buffers, so some can arrive after the pause. */
   private final Queue<ByteBuf> held = new ArrayDeque<>();
 
-  InboundGate(
-      NettyConnection connection,
-      IntSupplier pendingFrameBytes,
-      FrameBudget clientBudget,
-      FrameBudget peerBudget,
-      NetworkMetrics metrics) {
+  InboundGate(NettyConnection connection, ServerContext shared, IntSupplier pendingFrameBytes) {
+    this.shared = shared;
     this.connection = connection;
     this.pendingFrameBytes = pendingFrameBytes;
-    this.clientBudget = clientBudget;
-    this.peerBudget = peerBudget;
-    this.metrics = metrics;
   }
 
   /** An empty buffer makes the decoder continue with the requests that it deferred in a pause. */
@@ -74,7 +65,7 @@ final class InboundGate extends ChannelDuplexHandler {
 
   private void pass(ChannelHandlerContext ctx, ByteBuf message) {
     int bytes = message.readableBytes();
-    metrics.bytesIn.increment(bytes);
+    shared.metrics.bytesIn.increment(bytes);
     if (connection.isClosing()) {
       ReferenceCountUtil.release(message);
       return;
@@ -102,7 +93,8 @@ final class InboundGate extends ChannelDuplexHandler {
   }
 
   private void reserve(ChannelHandlerContext ctx, int bytes) {
-    FrameBudget budget = connection.role() == Role.PEER ? peerBudget : clientBudget;
+    FrameBudget budget =
+        connection.role() == Role.PEER ? shared.peerInBudget : shared.clientInBudget;
     grant =
         budget.reserve(
             connection.account(), bytes, () -> connection.runOnEventLoop(() -> granted(ctx)));

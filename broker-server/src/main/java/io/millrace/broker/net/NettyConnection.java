@@ -5,15 +5,12 @@ import static java.util.Objects.requireNonNull;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.common.Account;
-import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.credentials.PeerTls;
 import io.millrace.broker.credentials.PeerTranscript;
 import io.millrace.broker.credentials.ServerTls;
-import io.millrace.broker.peer.NetworkFaults;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFuture;
-import io.netty.channel.EventLoopGroup;
 import io.netty.channel.socket.SocketChannel;
 import io.netty.handler.ssl.SslHandler;
 import java.net.InetAddress;
@@ -35,7 +32,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Methods run on the channel's event loop unless noted otherwise.
  */
-final class NettyConnection implements Connection, ResponseWriter.Listener {
+final class NettyConnection implements Connection {
 
   // Bits of pauseReasons.
   static final int OUTPUT = 1;
@@ -54,16 +51,12 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
 
   private final long id = LAST_ID.incrementAndGet();
   private final Channel channel;
+  private final ServerContext shared;
   private final NetworkConfig config;
-  private final NetworkMetrics metrics;
-  private final ByteBudget outBudget;
-  private final EventLoopGroup peerLoops;
   private final ResponseWriter writer;
   private final StallDetector received = new StallDetector();
   private final String remote;
   private final InetAddress address;
-  private final NetworkFaults faults;
-  private final ConnectionAdmission admission;
   private final long openedNanos = System.nanoTime();
 
   private volatile Role role = Role.NEW;
@@ -82,27 +75,16 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private Runnable onResume = () -> {};
   private CompletableFuture<Void> lastRequest = CompletableFuture.completedFuture(null);
 
-  NettyConnection(
-      Channel channel,
-      NetworkConfig config,
-      NetworkMetrics metrics,
-      ByteBudget outBudget,
-      EventLoopGroup peerLoops,
-      NetworkFaults faults,
-      ConnectionAdmission admission) {
+  NettyConnection(Channel channel, ServerContext shared) {
     this.channel = channel;
-    this.config = config;
-    this.metrics = metrics;
-    this.outBudget = outBudget;
-    this.peerLoops = peerLoops;
-    this.faults = faults;
-    this.admission = admission;
+    this.shared = shared;
+    this.config = shared.config;
     this.remote = String.valueOf(channel.remoteAddress()).replaceFirst("^/", "");
     this.address =
         channel.remoteAddress() instanceof InetSocketAddress socket
             ? socket.getAddress()
             : InetAddress.getLoopbackAddress();
-    this.writer = new ResponseWriter(channel, outBudget, metrics, this);
+    this.writer = new ResponseWriter(this, channel, shared);
     channel.closeFuture().addListener(closed -> runCloseActions());
   }
 
@@ -161,7 +143,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
       return;
     }
     try {
-      admission.admit(this, user);
+      shared.admission.admit(this, user);
     } catch (RequestRejectedException e) {
       overLimit = true;
       throw e;
@@ -227,7 +209,8 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
                 channel.close();
                 return;
               }
-              peerLoops
+              shared
+                  .peerLoops
                   .register(channel)
                   .addListener(
                       (ChannelFuture arrived) -> {
@@ -283,7 +266,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
       try {
         action.run();
       } catch (RuntimeException e) {
-        metrics.errors.record("Connection close action", e);
+        shared.metrics.errors.record("Connection close action", e);
       }
     }
   }
@@ -293,7 +276,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   }
 
   NetworkMetrics metrics() {
-    return metrics;
+    return shared.metrics;
   }
 
   /** Returns the reason to count if the connection is closed after a rejected request. */
@@ -329,7 +312,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
 
   /** Queues a response and takes ownership of it. Thread-safe. */
   void send(OutboundResponse response) {
-    if (role == Role.PEER && faults.dropsTo(peerBrokerId)) {
+    if (role == Role.PEER && shared.faults.dropsTo(peerBrokerId)) {
       response.discard();
       runOnEventLoop(this::responseSent);
       return;
@@ -353,7 +336,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   private boolean exceedsHardLimit(OutboundResponse response) {
     return role != Role.PEER
         && !(account.administrator() && writer.pendingBytes() < config.outBytesPerConnection())
-        && (metrics.bufferedBytesOut.get() - config.maxFrameBytes()) / 2 > config.outBytes()
+        && (shared.metrics.bufferedBytesOut.get() - config.maxFrameBytes()) / 2 > config.outBytes()
         && writer.pendingBytes() + response.bufferedBytes() > InboundGate.SMALL_FRAME_BYTES;
   }
 
@@ -362,8 +345,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     runOnEventLoop(this::responseSent);
   }
 
-  @Override
-  public void responseSent() {
+  void responseSent() {
     inFlightRequests--;
     if (inFlightRequests <= config.requestsPerConnection() * 3 / 4) {
       resume(REQUESTS);
@@ -373,7 +355,7 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   void pause(int reason) {
     if ((pauseReasons & reason) == 0 && !closing) {
       if (reason != ORDER) {
-        metrics.pauses.increment();
+        shared.metrics.pauses.increment();
       }
       pauseReasons |= reason;
       channel.config().setAutoRead(false);
@@ -435,10 +417,10 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     }
   }
 
-  @Override
-  public void pendingChanged() {
+  /** Pauses or resumes reading after the number of unsent response bytes has changed. */
+  void pendingChanged() {
     long pending = writer.pendingBytes();
-    boolean overBudget = outBudget.available() < 0;
+    boolean overBudget = shared.outBudget.available() < 0;
     if (pending >= config.outBytesPerConnection() || overBudget && pending > 0) {
       pause(OUTPUT);
     } else if (pending <= config.outBytesPerConnection() / 2) {
@@ -499,9 +481,9 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
     channel.eventLoop().schedule(() -> channel.close(), millis, TimeUnit.MILLISECONDS);
   }
 
-  @Override
-  public void closeAfterLast(CloseReason reason) {
-    metrics.closed(reason).increment();
+  /** Called after the connection's final response is written. */
+  void closeAfterLast(CloseReason reason) {
+    shared.metrics.closed(reason).increment();
     if (channel instanceof SocketChannel socket) {
       socket.shutdownOutput();
       closeLater(LINGER_MILLIS);
@@ -512,7 +494,8 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
 
   void closeTls(String reason) {
     if (!closing) {
-      metrics.errors.recordEvent("close " + transport, "TLS with " + remote + " failed: " + reason);
+      shared.metrics.errors.recordEvent(
+          "close " + transport, "TLS with " + remote + " failed: " + reason);
       close(CloseReason.TLS);
     }
   }
@@ -521,13 +504,12 @@ final class NettyConnection implements Connection, ResponseWriter.Listener {
   void close(CloseReason reason) {
     if (!closing) {
       closing = true;
-      metrics.closed(reason).increment();
+      shared.metrics.closed(reason).increment();
     }
     channel.close();
   }
 
-  @Override
-  public void writeFailed(Throwable cause) {
+  void writeFailed(Throwable cause) {
     FatalErrorHandler.reportIfError(cause);
     if (channel.isOpen()) {
       close(CloseReason.IO_ERROR);

@@ -142,7 +142,7 @@ final class NettyResponder implements Responder {
   }
 
   private ByteBuf error(ErrorCode code, @Nullable String text) {
-    return Frames.errorResponse(allocator(), kind, correlation, code, text);
+    return Frames.errorResponse(allocator(), kind.code(), correlation, code, text);
   }
 
   private void send(ByteBuf frame) {

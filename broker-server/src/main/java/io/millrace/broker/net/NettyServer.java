@@ -5,7 +5,6 @@ import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.common.BrokerExecutors;
-import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.Meters;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.credentials.PeerTls;
@@ -37,7 +36,6 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
-import java.util.function.IntSupplier;
 import jdk.net.ExtendedSocketOptions;
 import org.jspecify.annotations.Nullable;
 
@@ -71,19 +69,13 @@ public final class NettyServer implements AutoCloseable {
 
   static final AttributeKey<Boolean> FORWARDED = AttributeKey.valueOf("forwarded");
 
+  private final ServerContext shared;
   private final NetworkConfig config;
   private final Routes routes;
-  private final NetworkMetrics metrics;
-  private final NetworkFaults faults;
   private final @Nullable PeerTls peerTls;
   private final ByteBufAllocator allocator;
-  private final FrameBudget clientInBudget;
-  private final FrameBudget peerInBudget;
-  private final ByteBudget outBudget;
-  private final ConnectionAdmission admission;
   private final EventLoopGroup acceptLoop;
   private final EventLoopGroup clientLoops;
-  private final EventLoopGroup peerLoops;
   private final Set<NettyConnection> connections = ConcurrentHashMap.newKeySet();
   private final List<Channel> listening = new CopyOnWriteArrayList<>();
   private final ExecutorService tlsReadPool;
@@ -95,18 +87,9 @@ public final class NettyServer implements AutoCloseable {
    * Creates a server that does not listen yet.
    *
    * @param peerTls the TLS context for brokers, or null to disable TLS
+   * @param allocator allocates the buffers of all connections
    */
   public NettyServer(
-      NetworkConfig config,
-      Routes routes,
-      NetworkMetrics metrics,
-      BrokerExecutors executors,
-      NetworkFaults faults,
-      @Nullable PeerTls peerTls) {
-    this(config, routes, metrics, executors, faults, peerTls, ByteBufAllocator.DEFAULT);
-  }
-
-  NettyServer(
       NetworkConfig config,
       Routes routes,
       NetworkMetrics metrics,
@@ -118,15 +101,10 @@ public final class NettyServer implements AutoCloseable {
     this.allocator = allocator;
     this.config = config;
     this.routes = routes;
-    this.metrics = metrics;
-    this.faults = faults;
-    this.clientInBudget = new FrameBudget(config.inBytes());
-    this.peerInBudget = new FrameBudget(config.inBytes());
-    this.outBudget = new ByteBudget(config.outBytes());
-    this.admission = new ConnectionAdmission(config, metrics);
     this.acceptLoop = executors.newEventLoops("net-accept", 1);
     this.clientLoops = executors.newEventLoops("net-client", config.clientThreads());
-    this.peerLoops = executors.newEventLoops("net-peer", config.peerThreads());
+    EventLoopGroup peerLoops = executors.newEventLoops("net-peer", config.peerThreads());
+    this.shared = new ServerContext(config, metrics, faults, peerLoops);
     this.tlsReadPool = executors.newPool("net-read", TLS_READ_THREADS);
     registerGauges(metrics.registry);
   }
@@ -194,13 +172,8 @@ public final class NettyServer implements AutoCloseable {
     ChannelFuture bound = bootstrap.bind(address).awaitUninterruptibly();
     if (!bound.isSuccess()) {
       throw new IOException(
-          "Cannot listen on "
-              + address.getHostString()
-              + ":"
-              + address.getPort()
-              + ": "
-              + bound.cause().getMessage()
-              + ". Free the port or change the listen setting",
+          "Cannot listen on %s:%s: %s. Free the port or change the listen setting"
+              .formatted(address.getHostString(), address.getPort(), bound.cause().getMessage()),
           bound.cause());
     }
     listening.add(bound.channel());
@@ -235,7 +208,7 @@ public final class NettyServer implements AutoCloseable {
 
   /** Returns the budget that an {@link OrderedProtocol} must charge its decoded requests to. */
   public SharedBudget requestBudget() {
-    return admission.requests;
+    return shared.admission.requests;
   }
 
   public int connectionCount() {
@@ -247,10 +220,10 @@ public final class NettyServer implements AutoCloseable {
     Meters.gauge(meters, "millrace.connections.limit", "max.connections", config::maxConnections);
     Meters.gauge(
         meters, "millrace.requests.in.flight", "Requests in progress", this::inFlightRequests);
-    clientInBudget.register(meters, "network_in");
-    peerInBudget.register(meters, "network_in_peer");
-    Meters.budget(meters, "network_out", outBudget);
-    admission.requests.register(meters, "network_request");
+    shared.clientInBudget.register(meters, "network_in");
+    shared.peerInBudget.register(meters, "network_in_peer");
+    Meters.budget(meters, "network_out", shared.outBudget);
+    shared.admission.requests.register(meters, "network_request");
   }
 
   /** Stops listening, closes all connections and stops the event loops. */
@@ -261,7 +234,7 @@ public final class NettyServer implements AutoCloseable {
       port.close().awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS);
     }
     connections.forEach(connection -> connection.close(CloseReason.SHUTDOWN));
-    List<EventLoopGroup> groups = List.of(acceptLoop, clientLoops, peerLoops);
+    List<EventLoopGroup> groups = List.of(acceptLoop, clientLoops, shared.peerLoops);
     groups.forEach(group -> group.shutdownGracefully(0, CLOSE_SECONDS, TimeUnit.SECONDS));
     groups.forEach(
         group -> group.terminationFuture().awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS));
@@ -282,14 +255,13 @@ public final class NettyServer implements AutoCloseable {
 
     @Override
     protected void initChannel(SocketChannel channel) {
-      metrics.accepted.increment();
+      shared.metrics.accepted.increment();
       // These calls have no effect on platforms without the option.
       channel.config().setOption(KEEP_IDLE, 60);
       channel.config().setOption(KEEP_INTERVAL, 10);
       channel.config().setOption(KEEP_COUNT, 3);
-      NettyConnection connection =
-          new NettyConnection(channel, config, metrics, outBudget, peerLoops, faults, admission);
-      admission.opened(connection);
+      NettyConnection connection = new NettyConnection(channel, shared);
+      shared.admission.opened(connection);
       connections.add(connection);
       channel.closeFuture().addListener(closed -> connections.remove(connection));
       if (sessionStarter != null) {
@@ -305,14 +277,12 @@ public final class NettyServer implements AutoCloseable {
     channel.pipeline().addLast(new TlsDetector(connection, peerTls, clientTls, tlsReadPool));
     channel
         .pipeline()
-        .addLast(gate(connection, decoder::pendingFrameBytes))
+        .addLast(new InboundGate(connection, shared, decoder::pendingFrameBytes))
         .addLast(decoder)
-        .addLast(new PeerFaultHandler(faults, connection::peerBrokerId))
+        .addLast(new PeerFaultHandler(shared.faults, connection::peerBrokerId))
         // Buffers the frames that complete while the connection is paused.
         .addLast(new FlowControlHandler())
-        .addLast(
-            new RequestDispatcher(
-                connection, admission.requests, routes, metrics, () -> shuttingDown));
+        .addLast(new RequestDispatcher(connection, shared, routes, () -> shuttingDown));
   }
 
   void addHandlers(Channel channel, NettyConnection connection, OrderedProtocol protocol) {
@@ -334,16 +304,12 @@ public final class NettyServer implements AutoCloseable {
             connection::defersRequests);
     channel
         .pipeline()
-        .addLast(gate(connection, decoder::pendingFrameBytes))
+        .addLast(new InboundGate(connection, shared, decoder::pendingFrameBytes))
         .addLast(decoder)
         .addLast(new FlowControlHandler())
         .addLast(new OrderedDispatcher(connection, protocol));
     if (clientTls != null) {
       channel.pipeline().addFirst(new TlsDetector(connection, null, clientTls, tlsReadPool));
     }
-  }
-
-  private InboundGate gate(NettyConnection connection, IntSupplier pendingFrameBytes) {
-    return new InboundGate(connection, pendingFrameBytes, clientInBudget, peerInBudget, metrics);
   }
 }

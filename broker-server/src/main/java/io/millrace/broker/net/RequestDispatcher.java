@@ -5,6 +5,7 @@ import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Routes;
+import io.millrace.broker.api.Scope;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.SharedBudget;
@@ -13,6 +14,7 @@ import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.Frames;
 import io.millrace.protocol.frame.MalformedFrameException;
+import io.netty.buffer.ByteBuf;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInboundHandlerAdapter;
 import java.io.IOException;
@@ -44,14 +46,13 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
 
   RequestDispatcher(
       NettyConnection connection,
-      SharedBudget requestBudget,
+      ServerContext shared,
       Routes routes,
-      NetworkMetrics metrics,
       BooleanSupplier shuttingDown) {
     this.connection = connection;
-    this.requestBudget = requestBudget;
+    this.requestBudget = shared.admission.requests;
     this.routes = routes;
-    this.metrics = metrics;
+    this.metrics = shared.metrics;
     this.shuttingDown = shuttingDown;
   }
 
@@ -70,21 +71,16 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
   private void dispatch(Frame frame) {
     ApiKind kind = frame.kind();
     if (frame.isResponse()) {
-      closeAfterError(
-          frame.kindCode(),
-          frame.correlation(),
-          ErrorCode.MALFORMED_REQUEST,
-          "Expected a request, but the frame has the response flag",
-          CloseReason.MALFORMED_FRAME);
+      String text = "Expected a request, but the frame has the response flag";
+      ByteBuf error =
+          error(frame.kindCode(), frame.correlation(), ErrorCode.MALFORMED_REQUEST, text);
+      connection.closeAfter(OutboundResponse.thenClose(error, CloseReason.MALFORMED_FRAME));
       return;
     }
     RequestHandler handler = kind == null ? null : routes.find(kind);
     if (kind == null || handler == null) {
       metrics.unknownApi.increment();
-      sendError(
-          frame,
-          ErrorCode.UNKNOWN_API,
-          "Request kind " + frame.kindCode() + " is not supported by this broker");
+      rejectUnknownKind(frame);
       return;
     }
     NettyResponder responder = new NettyResponder(connection, kind, frame.correlation());
@@ -110,10 +106,8 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     if (kind.code() > FIRST_PEER_CODE && role != Role.PEER) {
       return reject(
           responder,
-          kind
-              + " is an inter-broker request, but "
-              + connection.remote()
-              + " has not authenticated as a broker");
+          "%s is an inter-broker request, but %s has not authenticated as a broker"
+              .formatted(kind, connection.remote()));
     }
     if (role != Role.PEER && connection.transport() == Transport.MISSING_TLS) {
       return reject(responder, "This port requires TLS. Enable TLS in the client");
@@ -144,7 +138,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
       if (connection.role() == Role.CLIENT) {
         reserveHeap(kind, frame, responder);
       }
-      handler.handle(new RequestContext(connection, frame), responder);
+      handler.handle(new RequestContext(connection, frame, Scope.ALL), responder);
     } catch (RuntimeException e) {
       responder.fail(e);
     }
@@ -189,20 +183,16 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     };
   }
 
-  private void sendError(Frame frame, ErrorCode code, String text) {
+  private void rejectUnknownKind(Frame frame) {
+    String text = "Request kind " + frame.kindCode() + " is not supported by this broker";
     connection.requestStarted();
     connection.send(
         OutboundResponse.of(
-            Frames.errorResponse(
-                connection.channel().alloc(), frame.kindCode(), frame.correlation(), code, text)));
+            error(frame.kindCode(), frame.correlation(), ErrorCode.UNKNOWN_API, text)));
   }
 
-  private void closeAfterError(
-      int kindCode, int correlation, ErrorCode code, @Nullable String text, CloseReason reason) {
-    connection.closeAfter(
-        OutboundResponse.thenClose(
-            Frames.errorResponse(connection.channel().alloc(), kindCode, correlation, code, text),
-            reason));
+  private ByteBuf error(int kindCode, int correlation, ErrorCode code, @Nullable String text) {
+    return Frames.errorResponse(connection.channel().alloc(), kindCode, correlation, code, text);
   }
 
   @Override
@@ -232,12 +222,13 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
         "close " + reason,
         "Closed the connection from " + connection.remote() + ": " + malformed.getMessage());
     if (malformed.requestKnown()) {
-      closeAfterError(
-          malformed.kindCode(),
-          malformed.correlation(),
-          malformed.code(),
-          malformed.getMessage(),
-          reason);
+      ByteBuf error =
+          error(
+              malformed.kindCode(),
+              malformed.correlation(),
+              malformed.code(),
+              malformed.getMessage());
+      connection.closeAfter(OutboundResponse.thenClose(error, reason));
     } else {
       connection.close(reason);
     }

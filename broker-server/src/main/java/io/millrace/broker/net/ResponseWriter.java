@@ -32,33 +32,21 @@ final class ResponseWriter {
   /** Payloads up to this size are copied, which is cheaper than a separate sendfile call. */
   static final int COPY_BYTES = 16 * 1024;
 
-  /** Callbacks on the event loop. */
-  interface Listener {
-    void responseSent();
-
-    void pendingChanged();
-
-    /** Called after the connection's final response is written. */
-    void closeAfterLast(CloseReason reason);
-
-    void writeFailed(Throwable cause);
-  }
-
   private final Channel channel;
   private final ByteBudget budget;
   private final NetworkMetrics metrics;
-  private final Listener listener;
+  private final NettyConnection connection;
   private final Queue<OutboundResponse> queue = new ConcurrentLinkedQueue<>();
   private final AtomicBoolean scheduled = new AtomicBoolean();
   private final AtomicLong pendingBytes = new AtomicLong();
   private final StallDetector stallDetector = new StallDetector();
   private boolean held;
 
-  ResponseWriter(Channel channel, ByteBudget budget, NetworkMetrics metrics, Listener listener) {
+  ResponseWriter(NettyConnection connection, Channel channel, ServerContext shared) {
     this.channel = channel;
-    this.budget = budget;
-    this.metrics = metrics;
-    this.listener = listener;
+    this.budget = shared.outBudget;
+    this.metrics = shared.metrics;
+    this.connection = connection;
   }
 
   /** Queues a response and takes ownership of it. */
@@ -129,7 +117,7 @@ final class ResponseWriter {
     if (wrote) {
       channel.flush();
     }
-    listener.pendingChanged();
+    connection.pendingChanged();
   }
 
   private void write(OutboundResponse response) {
@@ -201,17 +189,17 @@ final class ResponseWriter {
     response.release().run();
     releaseBudget(response);
     if (failure != null) {
-      listener.writeFailed(failure);
+      connection.writeFailed(failure);
       return;
     }
     metrics.bytesOut.increment(response.bytes());
     if (!response.partial()) {
-      listener.responseSent();
+      connection.responseSent();
     }
     if (response.closeReason() != null) {
-      listener.closeAfterLast(response.closeReason());
+      connection.closeAfterLast(response.closeReason());
     }
-    listener.pendingChanged();
+    connection.pendingChanged();
   }
 
   private void discardAll() {

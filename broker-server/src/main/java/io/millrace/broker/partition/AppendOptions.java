@@ -13,10 +13,8 @@ import org.jspecify.annotations.Nullable;
 public record AppendOptions(
     long expectedTerm, boolean resume, @Nullable Retry retry, int partitionCount) {
 
-  /** Creates the options of a producer that does not reroute its records when the topic grows. */
-  public AppendOptions(long expectedTerm, boolean resume, @Nullable Retry retry) {
-    this(expectedTerm, resume, retry, 0);
-  }
+  /** The options of a batch without any condition. */
+  public static final AppendOptions NONE = new AppendOptions(0, false, null, 0);
 
   /**
    * When a retried batch was created. The age is correct even if the producer's clock is wrong. The

@@ -147,7 +147,8 @@ final class FetchAttempt {
         return compacted;
       }
       if (target.unreadableOffset() >= 0) {
-        log.verifyBatchAt(target.unreadableOffset());
+        // The client reported this batch as corrupt. Reading it throws if the stored one is.
+        log.readAtOffset(target.unreadableOffset());
       }
       FetchSlice slice = log.slice(position, end, byteLimit);
       if (slice.isEmpty() && end < readableEnd) {

@@ -300,9 +300,8 @@ public final class GroupOffsetManager {
       boolean fences = !command.hasCommit() || commit.getFenceEpoch() != 0 || commit.getRelease();
       if (fences && outcomes.get(i).accepted()) {
         claimEnded = true;
-        partition
-            .holds()
-            .reset(command.getGroup()); // The group's offsets may be reset between claims.
+        // The group's offsets may be reset between claims.
+        partition.holds().reset(command.getGroup());
       }
     }
     return claimEnded;

@@ -41,13 +41,4 @@ public record NoExtension(Runnable onState) implements PartitionExtension {
   public long firstUnfinishedOffset(long queueId) {
     return 0;
   }
-
-  @Override
-  public void recordsArrived() {}
-
-  @Override
-  public void leadershipChanged() {}
-
-  @Override
-  public void stop() {}
 }

@@ -119,7 +119,7 @@ public final class Partition implements ReplicaStateMachine {
    * Like {@link #append}, for a batch that a broker built. The record size limit does not apply.
    */
   public void appendTrusted(ByteBuffer batch, Consumer<AppendResult> done) {
-    sequencer.appendValid(batch, new AppendOptions(0, false, null), done);
+    sequencer.appendValid(batch, AppendOptions.NONE, done);
   }
 
   /**

@@ -24,11 +24,11 @@ public interface PartitionExtension {
   long firstUnfinishedOffset(long queueId);
 
   /** Called when more records have become readable. */
-  void recordsArrived();
+  default void recordsArrived() {}
 
   /** Called when this replica gains or loses leadership. */
-  void leadershipChanged();
+  default void leadershipChanged() {}
 
   /** Called at least once when the replica stops. */
-  void stop();
+  default void stop() {}
 }

@@ -3,6 +3,7 @@ package io.millrace.broker.partition;
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.common.ErrorCode;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -74,14 +75,12 @@ final class PendingFetch implements FetchWaiter {
 
   /** Only a confirmed leader may reject a position as too high, so such a fetch confirms first. */
   void start() {
-    List<Partition> behindClient =
-        params.targets().stream()
-            .filter(
-                target ->
-                    target.partition() != null
-                        && target.position() > target.partition().highWatermark())
-            .map(FetchParams.Target::partition)
-            .toList();
+    List<Partition> behindClient = new ArrayList<>();
+    for (FetchParams.Target target : params.targets()) {
+      if (target.partition() != null && target.position() > target.partition().highWatermark()) {
+        behindClient.add(target.partition());
+      }
+    }
     if (behindClient.isEmpty()) {
       firstAttempt();
       return;

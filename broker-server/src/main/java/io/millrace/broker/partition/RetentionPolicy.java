@@ -16,8 +16,6 @@ import java.util.List;
  */
 public record RetentionPolicy(long millis, long bytes) {
 
-  public static final RetentionPolicy NONE = new RetentionPolicy(0, 0);
-
   public RetentionPolicy {
     if (millis < 0 || bytes < 0) {
       throw new IllegalArgumentException(

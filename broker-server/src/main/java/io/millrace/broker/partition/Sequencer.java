@@ -72,7 +72,7 @@ final class Sequencer {
   private Callbacks failedWhileProposing = new Callbacks();
 
   private final Object stateLock = new Object();
-  private final LogClock logClock;
+  private final LogClock logClock = new LogClock();
   private final InFlightProposals inFlight;
   private long leaderTerm;
   private @Nullable PartitionError stopReason;
@@ -97,7 +97,6 @@ final class Sequencer {
     metrics.topic(id.topicName()); // Lets the counters start at zero.
     this.raft = raft;
     this.producers = producers;
-    this.logClock = new LogClock();
     this.inFlight = new InFlightProposals(id, settings, environment, raft, storedBytes);
   }
 

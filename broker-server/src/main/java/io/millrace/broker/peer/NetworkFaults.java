@@ -68,11 +68,8 @@ public final class NetworkFaults {
   /** The faults on messages to and from one peer. */
   public record Link(Flow to, Flow from) {
 
+    static final Link HEALTHY = new Link(Flow.HEALTHY, Flow.HEALTHY);
     public static final Link BLOCKED = new Link(Flow.BLOCKED, Flow.BLOCKED);
-
-    boolean isHealthy() {
-      return to.equals(Flow.HEALTHY) && from.equals(Flow.HEALTHY);
-    }
   }
 
   private final DoubleSupplier random;
@@ -91,7 +88,7 @@ public final class NetworkFaults {
   /** Replaces all faults with the given ones, keyed by broker id. */
   public synchronized void replace(Map<Integer, Link> faults) {
     TreeMap<Integer, Link> kept = new TreeMap<>(faults);
-    kept.values().removeIf(Link::isHealthy);
+    kept.values().removeIf(Link.HEALTHY::equals);
     links = Collections.unmodifiableMap(kept);
   }
 
@@ -138,30 +135,24 @@ public final class NetworkFaults {
 
   /** Decides whether to drop an outbound message. */
   public boolean dropsTo(int brokerId) {
-    return isActive() && drops(to(brokerId));
+    return isActive() && drops(link(brokerId).to());
   }
 
   /** Decides whether to drop an inbound message. */
   public boolean dropsFrom(int brokerId) {
-    return isActive() && drops(from(brokerId));
+    return isActive() && drops(link(brokerId).from());
   }
 
   long delayNanosTo(int brokerId) {
-    return delayNanos(to(brokerId));
+    return delayNanos(link(brokerId).to());
   }
 
   long delayNanosFrom(int brokerId) {
-    return delayNanos(from(brokerId));
+    return delayNanos(link(brokerId).from());
   }
 
-  private Flow to(int brokerId) {
-    Link link = links.get(brokerId);
-    return link == null ? Flow.HEALTHY : link.to();
-  }
-
-  private Flow from(int brokerId) {
-    Link link = links.get(brokerId);
-    return link == null ? Flow.HEALTHY : link.from();
+  private Link link(int brokerId) {
+    return links.getOrDefault(brokerId, Link.HEALTHY);
   }
 
   private boolean drops(Flow flow) {

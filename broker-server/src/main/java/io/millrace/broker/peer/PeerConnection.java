@@ -28,6 +28,7 @@ import io.netty.handler.ssl.SslHandler;
 import io.netty.util.HashedWheelTimer;
 import io.netty.util.ReferenceCountUtil;
 import io.netty.util.Timeout;
+import io.netty.util.TimerTask;
 import java.net.ConnectException;
 import java.net.InetSocketAddress;
 import java.util.HashSet;
@@ -204,16 +205,8 @@ final class PeerConnection {
     ByteBuf frame = Frames.encode(target.alloc(), kind, false, correlation, header, payload);
     InFlight request = new InFlight(handler);
     inFlight.put(correlation, request);
-    request.timeout =
-        shared
-            .timer()
-            .newTimeout(
-                t ->
-                    fail(
-                        correlation,
-                        PeerRequestException.timedOut(timeoutText(kind, timeoutNanos))),
-                timeoutNanos,
-                TimeUnit.NANOSECONDS);
+    TimerTask expire = timeout -> fail(correlation, timedOut(kind, timeoutNanos));
+    request.timeout = shared.timer().newTimeout(expire, timeoutNanos, TimeUnit.NANOSECONDS);
     if (shared.faults().dropsTo(brokerId)) {
       frame.release();
       return;
@@ -226,9 +219,10 @@ final class PeerConnection {
     }
   }
 
-  private String timeoutText(ApiKind kind, long timeoutNanos) {
+  private PeerRequestException timedOut(ApiKind kind, long timeoutNanos) {
     long millis = TimeUnit.NANOSECONDS.toMillis(timeoutNanos);
-    return kind + " request to broker " + brokerId + " timed out after " + millis + " ms";
+    return PeerRequestException.timedOut(
+        kind + " request to broker " + brokerId + " timed out after " + millis + " ms");
   }
 
   private void fail(int correlation, PeerRequestException failure) {
@@ -371,15 +365,8 @@ final class PeerConnection {
     if (state == State.CLOSED) {
       return;
     }
-    if (LOG.isDebugEnabled()) {
-      LOG.debug(
-          "Connection to broker {} ({}): {} -> {} ({})",
-          brokerId,
-          channelType,
-          state,
-          next,
-          reason);
-    }
+    LOG.debug(
+        "Connection to broker {} ({}): {} -> {} ({})", brokerId, channelType, state, next, reason);
     state = next;
   }
 

@@ -77,7 +77,6 @@ public final class PeerNetwork implements AutoCloseable {
     void onFailure(PeerRequestException failure);
   }
 
-  private final LocalIdentity identity;
   private final PeerConnection.Context context;
   private final EventLoopGroup eventLoops;
   private final EventLoop controlLoop;
@@ -86,7 +85,6 @@ public final class PeerNetwork implements AutoCloseable {
   private final ClusterClock clock;
   private final Map<Integer, Peer> peers = new ConcurrentHashMap<>();
   private final List<IntConsumer> connectListeners = new CopyOnWriteArrayList<>();
-  private final NetworkFaults faults;
   private final FailureDetector detector;
   private volatile boolean closed;
 
@@ -106,7 +104,6 @@ public final class PeerNetwork implements AutoCloseable {
       NetworkFaults faults,
       int maxFrameBytes,
       int silenceMillis) {
-    this.identity = identity;
     this.detector = new FailureDetector(new Pinger(), System::nanoTime, silenceMillis);
     this.context =
         new PeerConnection.Context(
@@ -114,16 +111,15 @@ public final class PeerNetwork implements AutoCloseable {
     this.eventLoops = eventLoops;
     this.controlLoop = eventLoops.next();
 
-    this.faults = faults;
     this.clock = new ClusterClock(faults::wallClockMillis, () -> System.nanoTime() / 1_000_000);
   }
 
   public LocalIdentity identity() {
-    return identity;
+    return context.identity();
   }
 
   public NetworkFaults faults() {
-    return faults;
+    return context.faults();
   }
 
   /** Returns whether the broker was added as a peer. */
@@ -138,7 +134,7 @@ public final class PeerNetwork implements AutoCloseable {
 
   /** Starts maintaining connections to a broker. Idempotent, and ignored for this broker. */
   public void addPeer(int brokerId) {
-    if (brokerId != identity.brokerId() && !closed) {
+    if (brokerId != identity().brokerId() && !closed) {
       clock.awaitOthers();
       peers.computeIfAbsent(brokerId, this::newPeer);
     }

@@ -5,8 +5,7 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.PendingIo;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.message.Checkpoint;
-import io.millrace.broker.raft.storage.CheckpointStore;
-import io.millrace.broker.raft.storage.ConfigurationHistory;
+import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.jraft.RaftPools;
 import java.io.IOException;
 import java.util.concurrent.Executor;
@@ -31,10 +30,8 @@ final class Checkpointer {
 
   private static final Logger LOG = LoggerFactory.getLogger(Checkpointer.class);
 
-  private final String name;
+  private final ReplicaFiles files;
   private final PartitionLog log;
-  private final CheckpointStore store;
-  private final ConfigurationHistory configurations;
   private final RaftSettings settings;
   private final DiskSpace diskSpace;
   private final Supplier<ByteString> image;
@@ -51,28 +48,22 @@ final class Checkpointer {
   private volatile boolean stopped;
 
   Checkpointer(
-      String name,
-      PartitionLog log,
-      CheckpointStore store,
-      ConfigurationHistory configurations,
+      ReplicaFiles files,
       RaftSettings settings,
-      long restoredIndex,
       DiskSpace diskSpace,
       Supplier<ByteString> image,
       LongSupplier clockMillis,
       Executor background,
       Consumer<Exception> onFailure) {
-    this.name = name;
-    this.log = log;
-    this.store = store;
-    this.configurations = configurations;
+    this.files = files;
+    this.log = files.log();
     this.settings = settings;
     this.diskSpace = diskSpace;
     this.image = image;
     this.clockMillis = clockMillis;
     this.background = background;
     this.onFailure = onFailure;
-    this.writtenIndex = restoredIndex;
+    this.writtenIndex = files.checkpoint() == null ? 0 : files.checkpoint().getIndex();
     this.lastMillis = clockMillis.getAsLong();
   }
 
@@ -146,7 +137,7 @@ final class Checkpointer {
       return Checkpoint.newBuilder()
           .setIndex(index)
           .setTerm(term)
-          .addAllConfigurations(configurations.upTo(index))
+          .addAllConfigurations(files.configurations().upTo(index))
           .setState(image.get())
           .build();
     } catch (RuntimeException e) {
@@ -159,9 +150,9 @@ final class Checkpointer {
     PendingIo.Operation operation = log.pendingIo().begin();
     try (operation) {
       log.sync();
-      store.write(checkpoint);
+      files.checkpoints().write(checkpoint);
       writtenIndex = checkpoint.getIndex();
-      LOG.debug("{}: wrote checkpoint at index {}", name, writtenIndex);
+      LOG.debug("{}: wrote checkpoint at index {}", files.name(), writtenIndex);
     } catch (IOException | RuntimeException e) {
       fail(e);
     } finally {

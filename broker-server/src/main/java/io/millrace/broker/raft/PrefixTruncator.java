@@ -11,7 +11,7 @@ import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.broker.raft.storage.CheckpointSnapshotStorage;
 import io.millrace.broker.raft.storage.CheckpointStore;
-import io.millrace.broker.raft.storage.ConfigurationHistory;
+import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.raft.storage.SegmentLogStorage;
 import java.io.IOException;
 import java.util.concurrent.TimeUnit;
@@ -46,13 +46,11 @@ final class PrefixTruncator {
   /** A truncation that JRaft has not performed within this time is requested again. */
   private static final long PENDING_TIMEOUT_MILLIS = 30_000;
 
-  private final String name;
+  private final ReplicaFiles files;
   private final PartitionLog log;
   private final SegmentLogStorage storage;
   private final CheckpointSnapshotStorage snapshots;
-  private final CheckpointStore checkpoints;
   private final Checkpointer checkpointer;
-  private final ConfigurationHistory configurations;
   private final AtomicBoolean snapshotInFlight = new AtomicBoolean();
 
   /**
@@ -70,20 +68,15 @@ final class PrefixTruncator {
   private boolean stopped;
 
   PrefixTruncator(
-      String name,
-      PartitionLog log,
+      ReplicaFiles files,
       SegmentLogStorage storage,
       CheckpointSnapshotStorage snapshots,
-      CheckpointStore checkpoints,
-      Checkpointer checkpointer,
-      ConfigurationHistory configurations) {
-    this.name = name;
-    this.log = log;
+      Checkpointer checkpointer) {
+    this.files = files;
+    this.log = files.log();
     this.storage = storage;
     this.snapshots = snapshots;
-    this.checkpoints = checkpoints;
     this.checkpointer = checkpointer;
-    this.configurations = configurations;
   }
 
   /**
@@ -111,13 +104,18 @@ final class PrefixTruncator {
         log.prefix().firstIndexAbove(logStartOffset, Math.min(maxIndexToDrop, appliedIndex));
     if (wanted > log.firstIndex()) {
       storage.onPrefixTruncated(onProgress);
+      CheckpointStore checkpoints = files.checkpoints();
       if (checkpoints.newestIndex() >= wanted - 1 && checkpoints.oldestIndex() < wanted - 1) {
         checkpoints.copyNewest();
       }
       long released = Math.min(storage.raftFirstIndex() - 1, checkpoints.oldestIndex());
       long first = log.prefix().firstIndexAbove(logStartOffset, Math.min(maxIndexToDrop, released));
       if (first > log.firstIndex()) {
-        LOG.debug("{}: advancing the first log index to {} from {}", name, first, log.firstIndex());
+        LOG.debug(
+            "{}: advancing the first log index to {} from {}",
+            files.name(),
+            first,
+            log.firstIndex());
         log.prefix().drop(first);
       }
       if (first < wanted && !isPending(wanted)) {
@@ -130,7 +128,7 @@ final class PrefixTruncator {
                 TimeUnit.MILLISECONDS.toNanos(delay.millis()),
                 delay.maxWaitingBytes(),
                 TimeUnit.MILLISECONDS.toNanos(Math.min(delay.millis(), DeleteDelay.MIN_MILLIS)));
-    configurations.truncatePrefix(log.prefix().firstReadableIndex());
+    files.configurations().truncatePrefix(log.prefix().firstReadableIndex());
     return left == Long.MAX_VALUE ? left : TimeUnit.NANOSECONDS.toMillis(left) + 1;
   }
 
@@ -163,7 +161,7 @@ final class PrefixTruncator {
             onProgress.run();
           } else {
             snapshotInFlight.set(false);
-            LOG.debug("{}: JRaft postponed prefix truncation: {}", name, status);
+            LOG.debug("{}: JRaft postponed prefix truncation: {}", files.name(), status);
           }
         });
   }
@@ -174,7 +172,7 @@ final class PrefixTruncator {
     try {
       status = trySave(writer.getCurrentMeta(), (SaveSnapshotClosure) done);
     } catch (RuntimeException e) {
-      LOG.error("{}: failed to save a snapshot", name, e);
+      LOG.error("{}: failed to save a snapshot", files.name(), e);
     } finally {
       // JRaft takes no further snapshots until this closure has run.
       done.run(status);
@@ -195,7 +193,7 @@ final class PrefixTruncator {
     if (!checkpointer.ensureCheckpointAt(index, appliedIndex, applied.getLastIncludedTerm())) {
       return new Status(RaftError.EAGAIN, "no checkpoint covers entry %s yet", index);
     }
-    GroupConfiguration members = configurations.effectiveAt(index);
+    GroupConfiguration members = files.configurations().effectiveAt(index);
     if (members == null) {
       return new Status(RaftError.EAGAIN, "the configuration at entry %s is unknown", index);
     }

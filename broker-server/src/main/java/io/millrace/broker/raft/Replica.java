@@ -11,9 +11,9 @@ import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.storage.CheckpointSnapshotStorage;
-import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.storage.HardStateMetaStorage;
+import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.raft.storage.SegmentLogStorage;
 import io.millrace.broker.raft.transport.AppendEntriesGuard;
 import io.millrace.broker.raft.transport.GroupNodeOptions;
@@ -62,7 +62,7 @@ public final class Replica implements RaftGroup {
   private final ReplicaSpec spec;
   private final PartitionLog log;
   private final ReplicaFailure failure;
-  private final ConfigurationHistory configurations = new ConfigurationHistory();
+  private final ConfigurationHistory configurations;
   private final HardStateMetaStorage metaStorage;
   private final NodeImpl node;
   private final ReplicaMembers members;
@@ -88,12 +88,13 @@ public final class Replica implements RaftGroup {
   private Replica(
       RaftContext context,
       ReplicaSpec spec,
-      PartitionLog log,
+      ReplicaFiles files,
       StateMachineFactory factory,
       Consumer<String> onFailure) {
     this.context = context;
     this.spec = spec;
-    this.log = log;
+    this.log = files.log();
+    this.configurations = files.configurations();
     this.factory = factory;
     this.failure =
         new ReplicaFailure(
@@ -136,9 +137,9 @@ public final class Replica implements RaftGroup {
       StateMachineFactory factory,
       Consumer<String> onFailure)
       throws IOException {
-    Replica replica = new Replica(context, spec, files.log(), factory, onFailure);
+    Replica replica = new Replica(context, spec, files, factory, onFailure);
     try {
-      replica.startNode(files.checkpoints(), files.checkpoint());
+      replica.startNode(files);
       return replica;
     } catch (IOException | RuntimeException e) {
       replica.closeLog();
@@ -146,19 +147,14 @@ public final class Replica implements RaftGroup {
     }
   }
 
-  private void startNode(CheckpointStore checkpoints, @Nullable Checkpoint checkpoint)
-      throws IOException {
+  private void startNode(ReplicaFiles files) throws IOException {
     JRaftRuntime.ensureStarted();
     JRaftRuntime.registerEndpoint(spec.self().getEndpoint());
     stateMachine = factory.create(this, log);
     Checkpointer checkpointer =
         new Checkpointer(
-            spec.displayName(),
-            log,
-            checkpoints,
-            configurations,
+            files,
             context.settings(),
-            checkpoint == null ? 0 : checkpoint.getIndex(),
             context.diskSpace(),
             stateMachine::checkpoint,
             System::currentTimeMillis,
@@ -167,16 +163,10 @@ public final class Replica implements RaftGroup {
 
     SegmentLogStorage storage =
         new SegmentLogStorage(
-            spec.displayName(),
-            log,
-            checkpoint,
-            configurations,
-            () -> stateMachine.logWritten(log.lastIndex()),
-            this::storageFailed);
+            files, () -> stateMachine.logWritten(log.lastIndex()), this::storageFailed);
+    Checkpoint checkpoint = files.checkpoint();
     CheckpointSnapshotStorage snapshots = new CheckpointSnapshotStorage(checkpoint);
-    PrefixTruncator truncator =
-        new PrefixTruncator(
-            spec.displayName(), log, storage, snapshots, checkpoints, checkpointer, configurations);
+    PrefixTruncator truncator = new PrefixTruncator(files, storage, snapshots, checkpointer);
     retention = new ReplicaRetention(this, node, truncator, stateMachine, context.disk());
     bridge = new StateMachineBridge(this, stateMachine, factory, checkpointer, truncator);
     storage.load();
@@ -188,19 +178,16 @@ public final class Replica implements RaftGroup {
       node.shutdown();
       throw new IOException("JRaft failed to start; set MILLRACE_RAFT_LOG_LEVEL=INFO for details");
     }
-    AppendEntriesGuard guard = new AppendEntriesGuard(new GuardView(), failure::diverged);
-    context
-        .requests()
-        .add(
-            spec.groupId(),
-            new NodeMessages(
-                spec.self(),
-                node,
-                guard,
-                new GuardView(),
-                context.diskSpace(),
-                this::preVoteRequested,
-                log()::requireFsyncUpTo));
+    NodeMessages messages =
+        new NodeMessages(
+            spec.self(),
+            node,
+            new AppendEntriesGuard(new GuardView(), failure::diverged),
+            new InstallSnapshotGuard(new GuardView()),
+            context.diskSpace(),
+            this::preVoteRequested,
+            log::requireFsyncUpTo);
+    context.requests().add(spec.groupId(), messages);
     LOG.info(
         "{}: replica {} started at entry {}, {}",
         spec.displayName(),
@@ -210,8 +197,8 @@ public final class Replica implements RaftGroup {
   }
 
   private GroupNodeOptions options(SegmentLogStorage storage, CheckpointSnapshotStorage snapshots) {
-    GroupNodeOptions options =
-        new GroupNodeOptions(
+    GroupNodeOptions.Group group =
+        new GroupNodeOptions.Group(
             spec.groupId(),
             context.network(),
             context.requests(),
@@ -221,11 +208,12 @@ public final class Replica implements RaftGroup {
                     ? new Configuration()
                     : members.receivers(),
             members::setReplicators,
-            this::appendResponseExecutor);
+            this::appendResponseExecutor,
+            patience::followerResponded,
+            () -> log.config().fsync() == FsyncPolicy.ALWAYS);
+    GroupNodeOptions options = new GroupNodeOptions(group);
     NodeOptionsFactory.apply(options, context.settings());
     options.extendTimeoutsTo(this::patienceMillis);
-    options.onHeartbeatResponse(patience::followerResponded);
-    options.requireFsyncIf(() -> log().config().fsync() == FsyncPolicy.ALWAYS);
     options.setServiceFactory(new ReplicaStorages(storage, snapshots, metaStorage));
     options.setFsm(bridge);
     // A joining replica reads its configuration from the log it copied from the leader.

@@ -54,23 +54,21 @@ final class ReplicaFailure {
 
   /** A committed entry differs from the leader's, so no part of the log can be trusted. */
   void diverged(String reason) {
-    fail(
-        reason,
-        null,
-        () -> hardState.saveHealth(spec.groupId(), StoredHealth.STORED_NO_VOTE, reason));
+    failAs(StoredHealth.STORED_NO_VOTE, reason);
   }
 
   /** The log is intact, but the leader has deleted the entries that follow it. */
   void tooFarBehind(String reason) {
-    fail(
-        reason,
-        null,
-        () -> hardState.saveHealth(spec.groupId(), StoredHealth.STORED_SUSPECT, reason));
+    failAs(StoredHealth.STORED_SUSPECT, reason);
   }
 
   /** Nothing is wrong with the data. */
   void restart(String reason) {
     fail(reason, null, () -> {});
+  }
+
+  private void failAs(StoredHealth health, String reason) {
+    fail(reason, null, () -> hardState.saveHealth(spec.groupId(), health, reason));
   }
 
   private void fail(String reason, @Nullable Exception cause, HealthChange health) {

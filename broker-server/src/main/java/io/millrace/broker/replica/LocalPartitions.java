@@ -178,8 +178,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     }
   }
 
-  @Override
-  public void createDirectory(ReplicaId id) throws IOException {
+  private void createDirectory(ReplicaId id) throws IOException {
     if (id.idx() > 0) {
       // Persist this first. Otherwise the empty directory would look like an initial voter's.
       hardState.saveHealth(

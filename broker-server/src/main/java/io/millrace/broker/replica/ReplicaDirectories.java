@@ -5,6 +5,7 @@ import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.Quarantine;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
@@ -98,11 +99,7 @@ public final class ReplicaDirectories {
     if (!disk.exists(directory)) {
       return;
     }
-    int n = 1;
-    while (disk.exists(quarantinePath(id, n))) {
-      n++;
-    }
-    disk.rename(directory, quarantinePath(id, n));
+    disk.rename(directory, Quarantine.unusedPath(disk, topics, quarantinePrefix(id)));
     disk.syncDirectory(topics);
   }
 
@@ -116,10 +113,8 @@ public final class ReplicaDirectories {
   }
 
   private void deleteQuarantined(ReplicaId id) throws IOException {
-    String prefix = quarantinePath(id, 0).getFileName().toString();
-    prefix = prefix.substring(0, prefix.length() - 1);
     for (Path path : disk.list(topics)) {
-      if (path.getFileName().toString().startsWith(prefix)) {
+      if (path.getFileName().toString().startsWith(quarantinePrefix(id))) {
         deleteTree(path);
       }
     }
@@ -157,8 +152,8 @@ public final class ReplicaDirectories {
     disk.delete(path);
   }
 
-  private Path quarantinePath(ReplicaId id, int n) {
-    return topics.resolve(QUARANTINE_PREFIX + id.topicId() + "-" + id.partition() + "." + n);
+  private static String quarantinePrefix(ReplicaId id) {
+    return QUARANTINE_PREFIX + id.topicId() + "-" + id.partition() + ".";
   }
 
   private Map<String, String> identity(ReplicaId id) {

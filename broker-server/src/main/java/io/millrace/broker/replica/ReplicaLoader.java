@@ -11,13 +11,14 @@ import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.log.segment.LogFormatException;
-import io.millrace.broker.raft.ReplicaFiles;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.CheckpointStore;
+import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.storage.HardState;
 import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.storage.ReplicaFiles;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -65,7 +66,9 @@ record ReplicaLoader(Disk disk, HardStateStore hardState, ReplicaSpec spec, bool
       if (log.config().fsync() != FsyncPolicy.ALWAYS && !state.acksBeforeFsync(false)) {
         hardState.saveAcksBeforeFsync(spec.groupId(), true);
       }
-      return new ReplicaFiles(log, checkpoints, selectCheckpoint(checkpoints, log));
+      Checkpoint checkpoint = selectCheckpoint(checkpoints, log);
+      return new ReplicaFiles(
+          spec.displayName(), log, checkpoints, checkpoint, new ConfigurationHistory());
     } catch (IOException | ReplicaNotStartedException | RuntimeException e) {
       try (log) {
         throw e;

@@ -18,13 +18,13 @@ import io.millrace.broker.raft.FastElections;
 import io.millrace.broker.raft.RaftContext;
 import io.millrace.broker.raft.RaftSettings;
 import io.millrace.broker.raft.Replica;
-import io.millrace.broker.raft.ReplicaFiles;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.ReplicationWindow;
 import io.millrace.broker.raft.StateMachineFactory;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.HardState;
 import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.replica.ReplicaSlot.State;
 import io.millrace.broker.replica.repair.NetworkRepairPeers;
 import io.millrace.broker.replica.repair.RepairContext;
@@ -503,7 +503,7 @@ public final class ReplicaManager implements AutoCloseable {
     return hardState.state(slot.spec.groupId());
   }
 
-  private List<Replica> allRunning() {
+  List<Replica> allRunning() {
     return slots.values().stream().map(slot -> slot.replica).filter(Objects::nonNull).toList();
   }
 

@@ -19,7 +19,6 @@ import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.TopicSetting;
 import java.io.IOException;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
@@ -152,12 +151,7 @@ public final class RetentionManager implements AutoCloseable {
   }
 
   private void checkAll() {
-    int segments =
-        replicas.views().stream()
-            .map(view -> replicas.running(view.spec().name()))
-            .filter(Objects::nonNull)
-            .mapToInt(replica -> replica.log().segmentCount())
-            .sum();
+    int segments = replicas.allRunning().stream().mapToInt(each -> each.log().segmentCount()).sum();
     if (segments > maxSegments && !tooManySegments) {
       LOG.warn(
           "The broker has {} segments, and the limit is {}. Partitions with over {} now roll only at"

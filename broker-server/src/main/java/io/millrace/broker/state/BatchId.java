@@ -25,13 +25,7 @@ public record BatchId(long producerId, short epoch, int firstSequence, int lastS
 
   @Override
   public String toString() {
-    return "producer "
-        + producerId
-        + " epoch "
-        + epoch
-        + " sequence "
-        + firstSequence
-        + ".."
-        + lastSequence;
+    return "producer %s epoch %s sequence %s..%s"
+        .formatted(producerId, epoch, firstSequence, lastSequence);
   }
 }

@@ -17,20 +17,12 @@ import org.jspecify.annotations.Nullable;
 final class CommittedProducers {
 
   static final class Producer {
-    private final short epoch;
-    private final BatchWindow window = new BatchWindow();
+    final short epoch;
+    final BatchWindow window = new BatchWindow();
     private long lastLogTime;
 
     private Producer(short epoch) {
       this.epoch = epoch;
-    }
-
-    short epoch() {
-      return epoch;
-    }
-
-    BatchWindow window() {
-      return window;
     }
   }
 

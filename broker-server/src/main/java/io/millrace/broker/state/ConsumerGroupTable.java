@@ -61,21 +61,12 @@ public final class ConsumerGroupTable {
     return groups.get(group);
   }
 
-  /** Returns the number of groups, including deleted ones. */
-  public int size() {
-    return groups.size();
-  }
-
   /** Returns the groups with a committed offset or a claim, in no particular order. */
   public List<String> names() {
-    List<String> names = new ArrayList<>();
-    groups.forEach(
-        (name, group) -> {
-          if (!group.isTombstone()) {
-            names.add(name);
-          }
-        });
-    return names;
+    return groups.entrySet().stream()
+        .filter(group -> !group.getValue().isTombstone())
+        .map(Map.Entry::getKey)
+        .toList();
   }
 
   /** Applies one command, given the partition's offsets at the command's log index. */
@@ -88,11 +79,8 @@ public final class ConsumerGroupTable {
           case COMMIT -> commit(context, command.getCommit());
           case ERASE -> erase(context, command.getErase());
           case COMMAND_NOT_SET ->
-              throw new UnknownControlEntryException(
-                  "command of group "
-                      + command.getGroup()
-                      + " has an unknown type; upgrade this broker",
-                  null);
+              throw UnknownControlEntryException.fromNewerVersion(
+                  "command of group %s has an unknown type", command.getGroup());
         };
     if (outcome.accepted()) {
       put(command.getGroup(), outcome.after().adoptedBy(command.getUser()));
@@ -138,22 +126,16 @@ public final class ConsumerGroupTable {
     return switch (claim.getStart()) {
       case START_EARLIEST -> context.accepted(claimed.started(context.logStartOffset), true);
       case START_LATEST -> context.accepted(claimed.started(context.nextOffset), true);
-      case START_OFFSET ->
-          context.accepted(
-              claimed.started(
-                  Math.min(
-                      Math.max(claim.getStartOffset(), context.logStartOffset),
-                      context.nextOffset)),
-              true);
+      case START_OFFSET -> {
+        long retained = Math.max(claim.getStartOffset(), context.logStartOffset);
+        yield context.accepted(claimed.started(Math.min(retained, context.nextOffset)), true);
+      }
       case START_NONE ->
           context.rejected(
               ErrorCode.NO_OFFSET, "no offset is committed and the claim has no start policy");
       case UNRECOGNIZED ->
-          throw new UnknownControlEntryException(
-              "claim of group "
-                  + context.group
-                  + " has an unknown start policy; upgrade this broker",
-              null);
+          throw UnknownControlEntryException.fromNewerVersion(
+              "claim of group %s has an unknown start policy", context.group);
     };
   }
 
@@ -200,10 +182,8 @@ public final class ConsumerGroupTable {
     return current.held() && !raisesFence
         ? context.rejected(
             ErrorCode.GROUP_ACTIVE,
-            "member "
-                + current.member()
-                + " holds the partition with claim "
-                + current.fenceEpoch())
+            "member %s holds the partition with claim %s"
+                .formatted(current.member(), current.fenceEpoch()))
         : store(context, commit, requested);
   }
 

@@ -75,12 +75,8 @@ public sealed interface ControlEntry {
   }
 
   private static UnknownControlEntryException unknown(ControlRecord record) {
-    return new UnknownControlEntryException(
-        "control entry of type "
-            + (record.type() == null ? record.code() : record.type())
-            + " and version "
-            + record.version()
-            + " is not supported; upgrade this broker",
-        null);
+    return UnknownControlEntryException.fromNewerVersion(
+        "control entry of type %s and version %s is not supported",
+        record.type() == null ? record.code() : record.type(), record.version());
   }
 }

@@ -137,10 +137,8 @@ public final class PartitionState<H> {
     }
     if (image.getVersion() < 1 || image.getVersion() > IMAGE_VERSION) {
       throw new IllegalStateException(
-          "the partition checkpoint has version "
-              + image.getVersion()
-              + "; this broker reads versions 1 to "
-              + IMAGE_VERSION);
+          "the partition checkpoint has version %s; this broker reads versions 1 to %s"
+              .formatted(image.getVersion(), IMAGE_VERSION));
     }
     nextOffset = image.getNextOffset();
     barriers = new Barriers(image.getBarriersList());

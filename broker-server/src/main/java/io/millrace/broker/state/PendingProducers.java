@@ -23,15 +23,7 @@ final class PendingProducers<H> {
 
   static final int MAX_IDLE_PRODUCERS = 10_000;
 
-  private static final class Pending<H> {
-    final BatchId id;
-    final H handle;
-
-    Pending(BatchId id, H handle) {
-      this.id = id;
-      this.handle = handle;
-    }
-  }
+  private record Pending<H>(BatchId id, H handle) {}
 
   static final class PendingState<H> {
     private final ArrayDeque<Pending<H>> pending = new ArrayDeque<>(8);
@@ -188,12 +180,8 @@ final class PendingProducers<H> {
     idle.keySet().removeIf(producerIds);
   }
 
-  int busyCount() {
-    return busy.size();
-  }
-
-  int idleCount() {
-    return idle.size();
+  int size() {
+    return busy.size() + idle.size();
   }
 
   private void settle(long producerId, PendingState<H> state) {

@@ -35,12 +35,8 @@ public final class ProcessedOffsets {
   }
 
   /** Creates a set from pairs of first offset and exclusive end that pass {@link #validate}. */
-  public static ProcessedOffsets of(long offset, long[] ranges) {
-    return normalize(offset, ranges, ranges.length);
-  }
-
   public static ProcessedOffsets of(long offset, List<Long> ranges) {
-    return of(offset, ranges.stream().mapToLong(Long::longValue).toArray());
+    return normalize(offset, ranges.stream().mapToLong(Long::longValue).toArray());
   }
 
   /** Returns null if the ranges are valid, or else the problem. Adjacent ranges are allowed. */
@@ -56,13 +52,8 @@ public final class ProcessedOffsets {
       long first = ranges.get(i);
       long end = ranges.get(i + 1);
       if (first < last || end <= first) {
-        return "processed range "
-            + first
-            + " to "
-            + end
-            + " is empty or begins below "
-            + last
-            + ", the end of the previous range";
+        return "processed range %s to %s is empty or begins below %s, the end of the previous range"
+            .formatted(first, end, last);
       }
       last = end;
     }
@@ -70,11 +61,11 @@ public final class ProcessedOffsets {
   }
 
   /** Merges overlapping and adjacent ranges, and keeps at most {@link #MAX_RANGES}. */
-  private static ProcessedOffsets normalize(long offset, long[] ascending, int length) {
+  private static ProcessedOffsets normalize(long offset, long[] ascending) {
     long from = offset;
-    long[] joined = new long[length];
+    long[] joined = new long[ascending.length];
     int size = 0;
-    for (int i = 0; i < length; i += 2) {
+    for (int i = 0; i < ascending.length; i += 2) {
       long first = ascending[i];
       long end = ascending[i + 1];
       if (first <= from && size == 0) {
@@ -102,17 +93,15 @@ public final class ProcessedOffsets {
       boolean takeMine =
           theirs >= other.bounds.length
               || (mine < bounds.length && bounds[mine] <= other.bounds[theirs]);
-      long[] from = takeMine ? bounds : other.bounds;
-      int at = takeMine ? mine : theirs;
-      merged[size++] = from[at];
-      merged[size++] = from[at + 1];
       if (takeMine) {
-        mine += 2;
+        merged[size++] = bounds[mine++];
+        merged[size++] = bounds[mine++];
       } else {
-        theirs += 2;
+        merged[size++] = other.bounds[theirs++];
+        merged[size++] = other.bounds[theirs++];
       }
     }
-    return normalize(Math.max(offset, other.offset), merged, size);
+    return normalize(Math.max(offset, other.offset), merged);
   }
 
   /** Returns the lowest unprocessed offset. */
@@ -139,15 +128,6 @@ public final class ProcessedOffsets {
 
   public List<Long> bounds() {
     return Arrays.stream(bounds).boxed().toList();
-  }
-
-  public boolean contains(long record) {
-    if (record < offset) {
-      return true;
-    }
-    int at = Arrays.binarySearch(bounds, record);
-    // Even indexes start a range and odd indexes end one.
-    return at >= 0 ? at % 2 == 0 : (-at - 1) % 2 == 1;
   }
 
   /** Counts the unprocessed offsets in {@code [from, to)}. */

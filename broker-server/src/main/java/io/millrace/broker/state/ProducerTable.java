@@ -67,8 +67,8 @@ public final class ProducerTable<H> {
   public Decision<H> decide(BatchId id, boolean resume, long maybeStoredSince) {
     CommittedProducers.Producer producer = committed.get(id.producerId());
     PendingProducers.PendingState<H> state = pendingProducers.get(id.producerId());
-    if (producer != null && id.epoch() < producer.epoch()) {
-      return fenced(id, producer.epoch());
+    if (producer != null && id.epoch() < producer.epoch) {
+      return fenced(id, producer.epoch);
     }
     if (state != null && id.epoch() < state.epoch()) {
       return fenced(id, state.epoch());
@@ -99,7 +99,7 @@ public final class ProducerTable<H> {
   }
 
   private @Nullable BatchWindow window(BatchId id, CommittedProducers.@Nullable Producer producer) {
-    return producer != null && producer.epoch() == id.epoch() ? producer.window() : null;
+    return producer != null && producer.epoch == id.epoch() ? producer.window : null;
   }
 
   /** Returns the last in-flight or stored sequence of the producer's epoch, or NONE. */
@@ -154,12 +154,8 @@ public final class ProducerTable<H> {
     }
     return reject(
         ErrorCode.SEQUENCE_BELOW_WINDOW,
-        id
-            + ": expected sequence "
-            + expected
-            + ". The batch is not among the last "
-            + BatchWindow.CAPACITY
-            + ", so its outcome is unknown");
+        "%s: expected sequence %s. The batch is not among the last %s, so its outcome is unknown"
+            .formatted(id, expected, BatchWindow.CAPACITY));
   }
 
   private Decision<H> fenced(BatchId id, short epoch) {
@@ -180,7 +176,7 @@ public final class ProducerTable<H> {
   /** Records that a batch was not proposed, which blocks the producer's later batches. */
   public void rejected(BatchId id) {
     CommittedProducers.Producer producer = committed.get(id.producerId());
-    if (producer != null && id.epoch() < producer.epoch()) {
+    if (producer != null && id.epoch() < producer.epoch) {
       return;
     }
     PendingProducers.PendingState<H> state = pendingProducers.get(id.producerId());
@@ -273,7 +269,7 @@ public final class ProducerTable<H> {
 
   /** Returns the number of producers with leader-only state. */
   public int pendingCount() {
-    return pendingProducers.busyCount() + pendingProducers.idleCount();
+    return pendingProducers.size();
   }
 
   public List<ProducerImage> toImage() {

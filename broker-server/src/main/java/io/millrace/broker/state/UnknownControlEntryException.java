@@ -10,4 +10,9 @@ public final class UnknownControlEntryException extends RuntimeException {
   UnknownControlEntryException(String message, @Nullable Throwable cause) {
     super(message, cause);
   }
+
+  /** Reports an entry that is well formed, but that only a newer version can apply. */
+  static UnknownControlEntryException fromNewerVersion(String text, Object... args) {
+    return new UnknownControlEntryException(text.formatted(args) + "; upgrade this broker", null);
+  }
 }

@@ -7,6 +7,7 @@ import io.millrace.broker.api.FakeConnection;
 import io.millrace.broker.api.RecordingResponder;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.api.Scope;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.broker.peer.NetworkFaults.Link;
@@ -52,7 +53,7 @@ class NetworkFaultsHandlerTest {
     RecordingResponder responder = new RecordingResponder();
     try {
       new NetworkFaultsHandler(1, allowed, faults, id -> id == 2 || id == 3, () -> transfers++)
-          .handle(new RequestContext(new FakeConnection(), frame), responder);
+          .handle(new RequestContext(new FakeConnection(), frame, Scope.ALL), responder);
     } finally {
       frame.release();
       decoder.finishAndReleaseAll();

@@ -14,7 +14,7 @@ import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.segment.LogIdentity;
@@ -55,6 +55,7 @@ import io.millrace.protocol.message.ProduceBatch;
 import io.millrace.protocol.message.ProduceRequest;
 import io.millrace.protocol.message.ProduceResponse;
 import io.millrace.protocol.message.ProduceResult;
+import io.netty.buffer.ByteBufAllocator;
 import io.netty.util.HashedWheelTimer;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -111,7 +112,7 @@ class DataPathTest {
             new LogIdentity("shop", ID.topicId(), ID.partition()),
             new LogConfig(FsyncPolicy.OS, 1_000, LogConfig.DEFAULT_SEGMENT_BYTES),
             RecoveryHint.NONE,
-            LogListener.NONE);
+            LogFixtures.NO_LISTENER);
     raft = new SoloRaft(log);
     PartitionSettings settings =
         new PartitionSettings(
@@ -153,7 +154,8 @@ class DataPathTest {
             new NetworkMetrics(meters),
             TestExecutors.of(1),
             new NetworkFaults(),
-            null);
+            null,
+            ByteBufAllocator.DEFAULT);
     address = server.start(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
     client = new RawClient(address);
     client.hello();

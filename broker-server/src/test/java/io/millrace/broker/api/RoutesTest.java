@@ -92,7 +92,7 @@ class RoutesTest {
             Unpooled.wrappedBuffer(payload)));
     Frame frame = decoder.readInbound();
     try {
-      routes.find(kind).handle(new RequestContext(connection, frame), responder);
+      routes.find(kind).handle(new RequestContext(connection, frame, Scope.ALL), responder);
     } finally {
       frame.release();
       decoder.finishAndReleaseAll();

@@ -3,7 +3,6 @@ package io.millrace.broker.cluster;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.metadata.BrokerEntry;
-import io.millrace.broker.cluster.metadata.MetadataCommands;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
@@ -19,7 +18,7 @@ class BrokerRegistrarTest {
         cluster.node(broker).metadata,
         cluster.scheduler,
         rejections::add,
-        MetadataCommands::registerBroker,
+        Commands::register,
         idx -> {});
   }
 
@@ -99,7 +98,7 @@ class BrokerRegistrarTest {
     cluster.scheduler.advance(100);
     BrokerRegistrar wiped = registrar(2);
     BrokerEntry entry = cluster.node(2).entry();
-    wiped.register(new BrokerEntry(2, new UUID(99, 2), entry.host(), entry.port(), "1", 1));
+    wiped.register(Commands.broker(2, new UUID(99, 2), entry.host(), entry.port(), "1", 1));
     cluster.scheduler.advance(100);
     assertThat(rejections).hasSize(1);
     assertThat(rejections.get(0)).contains("broker 2", new UUID(99, 2).toString());

@@ -2,7 +2,6 @@ package io.millrace.broker.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.Uuids;
@@ -230,7 +229,7 @@ class ClusterMetadataTest {
     FakeCluster cluster = new FakeCluster(3);
     cluster.elect(1);
     FakeCluster.Node first = cluster.node(1);
-    cluster.join(first.metadata.submit(MetadataCommands.registerBroker(first.entry()), 1000));
+    cluster.join(first.metadata.submit(Commands.register(first.entry()), 1000));
     assertError(
         cluster.join(first.metadata.createTopic(create("a", 1, 0))).getContext().getError(),
         ErrorCode.NOT_READY,

@@ -23,8 +23,7 @@ public final class Commands {
   }
 
   public static MetadataCommand register(int id, UUID incarnation) {
-    return MetadataCommands.registerBroker(
-        new BrokerEntry(id, incarnation, "host" + id, 9000 + id, "1", 1));
+    return register(broker(id, incarnation, "host" + id, 9000 + id, "1", 1));
   }
 
   /** Each list holds the brokers of one partition. */
@@ -72,5 +71,18 @@ public final class Commands {
   public static MetadataCommand removed(int broker, ReplicaId... replicas) {
     return MetadataCommands.replicasRemoved(
         broker, FakeCluster.incarnation(broker), List.of(replicas));
+  }
+
+  /** Registers a broker that is neither joining nor an initial voter. */
+  public static MetadataCommand register(BrokerEntry broker) {
+    return MetadataCommands.registerBroker(broker, false, List.of());
+  }
+
+  /** Returns a broker without a Kafka listener or a partition limit. */
+  public static BrokerEntry broker(
+      int id, UUID incarnation, String host, int port, String version, int maxFeatureLevel) {
+    int limit = BrokerEntry.UNKNOWN_LIMIT;
+    return new BrokerEntry(
+        id, incarnation, host, port, version, maxFeatureLevel, false, null, limit);
   }
 }

@@ -3,7 +3,6 @@ package io.millrace.broker.cluster;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
-import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.datadir.LocalBroker;
@@ -110,7 +109,7 @@ public final class FakeCluster {
     }
 
     BrokerEntry entry() {
-      return new BrokerEntry(self.id(), self.incarnation(), "host" + self.id(), 9000, "1", 1);
+      return Commands.broker(self.id(), self.incarnation(), "host" + self.id(), 9000, "1", 1);
     }
 
     @Override
@@ -175,7 +174,7 @@ public final class FakeCluster {
     FakeCluster cluster = new FakeCluster(brokers);
     cluster.elect(1);
     for (Node node : cluster.nodes.values()) {
-      cluster.join(node.metadata.submit(MetadataCommands.registerBroker(node.entry()), 1000));
+      cluster.join(node.metadata.submit(Commands.register(node.entry()), 1000));
     }
     return cluster;
   }

@@ -2,6 +2,7 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import java.io.IOException;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
@@ -123,7 +124,17 @@ final class FakeReplicas implements LocalReplicas {
   }
 
   @Override
-  public void createDirectory(ReplicaId id) {
+  public Map<ReplicaId, Exception> createDirectories(Collection<ReplicaId> ids) {
+    ids.forEach(this::createDirectory);
+    return Map.of();
+  }
+
+  @Override
+  public boolean recreateLost(ReplicaId id) {
+    return false;
+  }
+
+  void createDirectory(ReplicaId id) {
     point();
     Directory directory = new Directory();
     disk.put(id, directory);

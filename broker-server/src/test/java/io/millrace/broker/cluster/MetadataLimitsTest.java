@@ -123,7 +123,7 @@ class MetadataLimitsTest {
     UUID incarnation = FakeCluster.incarnation(id);
     int level = MetadataState.MAX_FEATURE_LEVEL;
     commit(
-        MetadataCommands.registerBroker(
+        Commands.register(
             new BrokerEntry(id, incarnation, "host", 9000, "1", level, false, null, partitions)));
   }
 

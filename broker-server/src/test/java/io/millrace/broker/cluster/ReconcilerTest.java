@@ -2,7 +2,6 @@ package io.millrace.broker.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
@@ -221,8 +220,7 @@ class ReconcilerTest {
   private void registerForLostReplicas(int brokers) {
     for (int id = 1; id <= brokers; id++) {
       metadata.commit(
-          MetadataCommands.registerBroker(
-              new BrokerEntry(id, FakeCluster.incarnation(id), "h", 1, "1", 3)));
+          Commands.register(Commands.broker(id, FakeCluster.incarnation(id), "h", 1, "1", 3)));
     }
   }
 

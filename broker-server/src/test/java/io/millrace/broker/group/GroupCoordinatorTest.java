@@ -3,6 +3,7 @@ package io.millrace.broker.group;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.Message;
+import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
@@ -107,14 +108,14 @@ class GroupCoordinatorTest {
   /** Commits proposals until none is left. */
   private void commit() {
     while (!proposals.isEmpty()) {
-      Effect next = proposals.remove();
+      MetadataCommand next = ((Effect.Propose) proposals.remove()).command();
       index++;
-      if (next instanceof Effect.ProposeUpdate update) {
-        UpdateGroup command = update.command();
+      if (next.hasUpdateGroup()) {
+        UpdateGroup command = next.getUpdateGroup();
         ConsumerGroupEntry entry = ConsumerGroupEntry.apply(entries.get(GROUP), index, command);
         entries.put(GROUP, entry);
-      } else if (next instanceof Effect.ProposeRemoval removal) {
-        RemoveGroup command = removal.command();
+      } else if (next.hasRemoveGroup()) {
+        RemoveGroup command = next.getRemoveGroup();
         entries.remove(command.getGroup());
       }
       changed();
@@ -583,9 +584,10 @@ class GroupCoordinatorTest {
   void dropsDeletedGroupWhenHoldExpires() {
     Call call = new Call();
     perform(
-        coordinator.delete(
+        coordinator.resetOrDelete(
             view,
-            GroupDeleteRequest.newBuilder().setGroup(GROUP).setHoldMillis(1000).build(),
+            AdminRequest.of(
+                GroupDeleteRequest.newBuilder().setGroup(GROUP).setHoldMillis(1000).build()),
             user,
             call,
             now));
@@ -604,7 +606,7 @@ class GroupCoordinatorTest {
     Call call = new Call();
     GroupResetRequest request =
         GroupResetRequest.newBuilder().setGroup(GROUP).setForce(force).setHoldMillis(1000).build();
-    perform(coordinator.reset(view, request, user, call, now));
+    perform(coordinator.resetOrDelete(view, AdminRequest.of(request), user, call, now));
     commit();
     return call;
   }
@@ -648,9 +650,10 @@ class GroupCoordinatorTest {
   private void finished(long fenceEpoch) {
     Call call = new Call();
     perform(
-        coordinator.reset(
+        coordinator.resetOrDelete(
             view,
-            GroupResetRequest.newBuilder().setGroup(GROUP).setFinished(fenceEpoch).build(),
+            AdminRequest.of(
+                GroupResetRequest.newBuilder().setGroup(GROUP).setFinished(fenceEpoch).build()),
             user,
             call,
             now));
@@ -664,8 +667,12 @@ class GroupCoordinatorTest {
     commit();
     Call call = new Call();
     perform(
-        coordinator.delete(
-            view, GroupDeleteRequest.newBuilder().setGroup(GROUP).build(), user, call, now));
+        coordinator.resetOrDelete(
+            view,
+            AdminRequest.of(GroupDeleteRequest.newBuilder().setGroup(GROUP).build()),
+            user,
+            call,
+            now));
     commit();
     assertThat(((GroupDeleteResponse) call.reply).getFenceEpoch()).isEqualTo(103);
     assertThat(entries).isEmpty();
@@ -830,7 +837,7 @@ class GroupCoordinatorTest {
     assertThat(memory.used("billing")).isEqualTo(charged);
 
     var request = GroupDeleteRequest.newBuilder().setGroup(GROUP).setForce(true).build();
-    perform(coordinator.delete(view, request, "admin", new Call(), now));
+    perform(coordinator.resetOrDelete(view, AdminRequest.of(request), "admin", new Call(), now));
     pass(100);
     assertThat(entries).isEmpty();
     assertThat(memory.used("billing")).isZero();
@@ -843,10 +850,14 @@ class GroupCoordinatorTest {
     Call delete = new Call();
 
     perform(
-        coordinator.reset(
-            view, GroupResetRequest.newBuilder().setGroup(GROUP).build(), user, reset, now));
+        coordinator.resetOrDelete(
+            view,
+            AdminRequest.of(GroupResetRequest.newBuilder().setGroup(GROUP).build()),
+            user,
+            reset,
+            now));
     var request = GroupDeleteRequest.newBuilder().setGroup(GROUP).setHoldMillis(60_000).build();
-    perform(coordinator.delete(view, request, user, delete, now));
+    perform(coordinator.resetOrDelete(view, AdminRequest.of(request), user, delete, now));
     pass(100);
 
     assertThat(reset.error()).isEqualTo(ErrorCode.LIMIT_EXCEEDED);

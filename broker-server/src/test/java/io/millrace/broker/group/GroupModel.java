@@ -95,8 +95,8 @@ final class GroupModel {
     for (Effect effect : effects) {
       if (effect instanceof Effect.Respond reply) {
         ((ModelMember.Call) reply.handle()).responded(reply.response());
-      } else if (effect instanceof Effect.ProposeUpdate update) {
-        proposals.add(new Pending(update.group(), update.command()));
+      } else if (effect instanceof Effect.Propose update && update.command().hasUpdateGroup()) {
+        proposals.add(new Pending(update.group(), update.command().getUpdateGroup()));
       }
     }
   }

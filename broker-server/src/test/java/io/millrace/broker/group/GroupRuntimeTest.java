@@ -3,8 +3,8 @@ package io.millrace.broker.group;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.Message;
+import io.millrace.broker.cluster.Commands;
 import io.millrace.broker.cluster.FakeCluster;
-import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.Scheduler;
@@ -90,8 +90,8 @@ class GroupRuntimeTest {
       int id = node.self.id();
       cluster.join(
           node.metadata.submit(
-              MetadataCommands.registerBroker(
-                  new BrokerEntry(
+              Commands.register(
+                  Commands.broker(
                       id,
                       node.self.incarnation(),
                       "host" + id,

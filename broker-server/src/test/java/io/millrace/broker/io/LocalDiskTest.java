@@ -8,7 +8,7 @@ import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.LogScript;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
@@ -150,7 +150,7 @@ class LocalDiskTest {
     for (int round = 0; round < 3; round++) {
       try (PartitionLog open =
           PartitionLog.open(
-              disk, log, LogScript.IDENTITY, config, RecoveryHint.NONE, LogListener.NONE)) {
+              disk, log, LogScript.IDENTITY, config, RecoveryHint.NONE, LogFixtures.NO_LISTENER)) {
         assertThat(open.lastIndex()).isEqualTo(round * 101L);
         for (int i = 0; i < 100; i++) {
           long index = open.lastIndex() + 1;

@@ -21,7 +21,7 @@ class RateThrottlerTest {
   @Test
   void limitsByteRate() throws IOException {
     for (int i = 0; i < 100; i++) {
-      throttler.beforeRead(50_000);
+      throttler.await(50_000, () -> false);
     }
     // The first read does not wait, which leaves 99.
     assertThat(now - 1_000).isEqualTo(99L * 50_000_000);
@@ -29,12 +29,12 @@ class RateThrottlerTest {
 
   @Test
   void idleTimeAllowsNoBurst() throws IOException {
-    throttler.beforeRead(1);
+    throttler.await(1, () -> false);
     now += 60_000_000_000L;
     long start = now;
-    throttler.beforeRead(1_000_000);
+    throttler.await(1_000_000, () -> false);
     assertThat(now).isEqualTo(start);
-    throttler.beforeRead(1);
+    throttler.await(1, () -> false);
     assertThat(now - start).isEqualTo(1_000_000_000L);
   }
 
@@ -81,8 +81,9 @@ class RateThrottlerTest {
             nanos -> {
               throw new InterruptedException();
             });
-    interrupted.beforeRead(1);
-    assertThatThrownBy(() -> interrupted.beforeRead(1)).isInstanceOf(InterruptedIOException.class);
+    interrupted.await(1, () -> false);
+    assertThatThrownBy(() -> interrupted.await(1, () -> false))
+        .isInstanceOf(InterruptedIOException.class);
     assertThat(Thread.interrupted()).isTrue();
     assertThatThrownBy(() -> new RateThrottler(0, () -> 0, nanos -> {}))
         .hasMessage("bytesPerSecond is 0, must be positive");

@@ -84,7 +84,7 @@ class LogPrefixTest {
       assertThat(log.read(1)).isNull();
       assertThat(log.termAt(1)).isZero();
       assertThat(log.slice(0, 10, 1 << 20).isEmpty()).isTrue();
-      assertThat(log.endOffsetAt(second - 1)).isEqualTo(second - 1);
+      assertThat(LogFixtures.endOffsetAt(log, second - 1)).isEqualTo(second - 1);
       assertThat(log.sizeBytes()).as("they still take space").isEqualTo(bytesBefore);
 
       assertThat(log.prefix().readDropped(1)).isEqualTo(first);

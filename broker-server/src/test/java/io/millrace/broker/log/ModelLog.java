@@ -115,7 +115,7 @@ final class ModelLog {
     for (int i = 0; i < 8 && !items.isEmpty(); i++) {
       Item item = items.get(random.nextInt(items.size()));
       assertThat(log.read(item.index)).isEqualTo(item.stored);
-      assertThat(log.endOffsetAt(item.index)).isEqualTo(item.nextOffset);
+      assertThat(LogFixtures.endOffsetAt(log, item.index)).isEqualTo(item.nextOffset);
       checkTerm(log, item.term);
       checkTimestamp(log, BatchHeader.maxTimestamp(item.stored, 0) + random.nextInt(3) - 1);
     }
@@ -166,7 +166,8 @@ final class ModelLog {
 
   private void checkControls(PartitionLog log, long from) throws IOException {
     List<Item> seen = new ArrayList<>();
-    log.forEachControl(from, (index, term, batch) -> seen.add(new Item(index, term, batch, 0, 0)));
+    log.forEachControl(
+        from, entry -> seen.add(new Item(entry.index(), entry.term(), entry.batch(), 0, 0)));
     List<Item> expected =
         items.stream()
             .filter(item -> item.index >= from && item.isControl())

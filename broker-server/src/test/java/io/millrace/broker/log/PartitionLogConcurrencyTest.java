@@ -80,7 +80,7 @@ class PartitionLogConcurrencyTest {
             LogScript.IDENTITY,
             new LogConfig(FsyncPolicy.INTERVAL, 10, 64 * 1024),
             RecoveryHint.NONE,
-            LogListener.NONE);
+            LogFixtures.NO_LISTENER);
     ExecutorService pool = Executors.newCachedThreadPool();
     try {
       List<Future<?>> all = new ArrayList<>();
@@ -119,7 +119,7 @@ class PartitionLogConcurrencyTest {
             LogScript.IDENTITY,
             new LogConfig(FsyncPolicy.INTERVAL, 10, 64 * 1024),
             RecoveryHint.NONE,
-            LogListener.NONE)) {
+            LogFixtures.NO_LISTENER)) {
       assertThat(again.lastIndex()).isEqualTo(last);
       for (long index = 1; index <= last; index += 7) {
         check(again.read(index), index);
@@ -144,7 +144,7 @@ class PartitionLogConcurrencyTest {
     if (random.nextInt(3) == 0) {
       long index = log.lastIndex() - random.nextInt(60);
       if (index > committed.get()) {
-        committedOffset.set(log.endOffsetAt(index));
+        committedOffset.set(LogFixtures.endOffsetAt(log, index));
         committed.set(index);
       }
     }
@@ -166,7 +166,7 @@ class PartitionLogConcurrencyTest {
         assertThat(mustBeThere && i == 0).as("committed entry %d is gone", index).isFalse();
       }
     }
-    log.endOffsetAt(index);
+    LogFixtures.endOffsetAt(log, index);
     log.termAt(index);
   }
 
@@ -200,11 +200,11 @@ class PartitionLogConcurrencyTest {
     long[] previous = {from - 1};
     log.forEachControl(
         from,
-        (index, term, batch) -> {
-          assertThat(index).isGreaterThan(previous[0]);
-          previous[0] = index;
-          assertThat(BatchHeader.isControl(batch, 0)).isTrue();
-          check(batch, index);
+        control -> {
+          assertThat(control.index()).isGreaterThan(previous[0]);
+          previous[0] = control.index();
+          assertThat(BatchHeader.isControl(control.batch(), 0)).isTrue();
+          check(control.batch(), control.index());
         });
     log.offsetForTimestamp(random.nextLong(log.lastIndex() + 1), 0, committedOffset.get());
   }

@@ -40,7 +40,7 @@ class PartitionLogCorruptionTest {
   private PartitionLog open(LogIdentity identity, FsyncPolicy fsync, RecoveryHint hint)
       throws IOException {
     LogConfig config = new LogConfig(fsync, 100, 4096);
-    return PartitionLog.open(disk, DIRECTORY, identity, config, hint, LogListener.NONE);
+    return PartitionLog.open(disk, DIRECTORY, identity, config, hint, LogFixtures.NO_LISTENER);
   }
 
   private static RecoveryHint hint(long checkpoint, boolean bootChanged) {
@@ -327,7 +327,12 @@ class PartitionLogCorruptionTest {
     LogConfig config = new LogConfig(FsyncPolicy.OS, 100, 20_000);
     PartitionLog log =
         PartitionLog.open(
-            disk, DIRECTORY, LogScript.IDENTITY, config, RecoveryHint.NONE, LogListener.NONE);
+            disk,
+            DIRECTORY,
+            LogScript.IDENTITY,
+            config,
+            RecoveryHint.NONE,
+            LogFixtures.NO_LISTENER);
     append(log, 5);
     log.sync();
     append(log, 40);
@@ -469,7 +474,7 @@ class PartitionLogCorruptionTest {
     LogConfig large = new LogConfig(FsyncPolicy.ALWAYS, 0, 1 << 20);
     PartitionLog log =
         PartitionLog.open(
-            disk, DIRECTORY, LogScript.IDENTITY, large, RecoveryHint.NONE, LogListener.NONE);
+            disk, DIRECTORY, LogScript.IDENTITY, large, RecoveryHint.NONE, LogFixtures.NO_LISTENER);
     append(log, 2000);
     RecoveryPoint mark = log.recoveryPoint();
     log.close();
@@ -480,7 +485,7 @@ class PartitionLogCorruptionTest {
             LogScript.IDENTITY,
             large,
             new RecoveryHint(1990, mark, KILLED),
-            LogListener.NONE);
+            LogFixtures.NO_LISTENER);
     assertThat(again.lastIndex()).isEqualTo(2000);
     assertThat(again.recovery().batchesChecked()).isLessThan(40);
     assertThat(again.termAt(1)).isEqualTo(1);

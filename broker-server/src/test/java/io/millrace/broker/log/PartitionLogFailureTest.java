@@ -313,7 +313,7 @@ class PartitionLogFailureTest {
     FetchSlice slice = log.slice(0, 10, 1 << 20);
     assertThat(slice.nextOffset()).isEqualTo(10);
     slice.release();
-    assertThat(log.endOffsetAt(7)).isEqualTo(7);
+    assertThat(LogFixtures.endOffsetAt(log, 7)).isEqualTo(7);
     assertThat(append.isDone()).isFalse();
     goOn.countDown();
     append.get();

@@ -47,7 +47,7 @@ class PartitionLogReadTest {
               LogScript.IDENTITY,
               new LogConfig(FsyncPolicy.OS, 0, segmentBytes),
               RecoveryHint.NONE,
-              LogListener.NONE);
+              LogFixtures.NO_LISTENER);
       log.append(List.of(new BatchEntry(1, 1, records(1, 500, 1, 1))));
       List<BatchEntry> commits = new ArrayList<>();
       for (int i = 0; i < RUN; i++) {
@@ -76,14 +76,14 @@ class PartitionLogReadTest {
       assertThat(second.bytes()).isEqualTo(700);
       second.release();
       int[] seen = {0};
-      log.forEachControl(1, (index, term, batch) -> seen[0]++);
+      log.forEachControl(1, entry -> seen[0]++);
       assertThat(seen[0]).isEqualTo(RUN);
     }
   }
 
   @Test
   void fetchLoopOverAlternatingBatchesGetsEveryRecordOnceAndNoControlBatch() throws IOException {
-    PartitionLog log = open(50_000, LogListener.NONE);
+    PartitionLog log = open(50_000, LogFixtures.NO_LISTENER);
     List<BatchEntry> entries = new ArrayList<>();
     for (int i = 1; i <= 3000; i++) {
       entries.add(new BatchEntry(i, 1, i % 2 == 0 ? control(30, i) : records(1, 100, i, i)));
@@ -109,7 +109,7 @@ class PartitionLogReadTest {
 
   @Test
   void findsTheExactRecordByTime() throws IOException {
-    PartitionLog log = open(1 << 20, LogListener.NONE);
+    PartitionLog log = open(1 << 20, LogFixtures.NO_LISTENER);
     long index = 0;
     for (int batch = 0; batch < 50; batch++) {
       BatchWriter writer =
@@ -191,7 +191,7 @@ class PartitionLogReadTest {
 
   @Test
   void lookupNearTheTailDoesNotReadTheIndexFile() throws IOException {
-    try (PartitionLog log = open(1 << 28, LogListener.NONE)) {
+    try (PartitionLog log = open(1 << 28, LogFixtures.NO_LISTENER)) {
       for (int index = 1; index <= 1000; index++) {
         log.append(List.of(new BatchEntry(index, 1, records(1, 4096, 1, 1))));
       }
@@ -228,7 +228,7 @@ class PartitionLogReadTest {
 
   @Test
   void findsEndOffsetOfTerm() throws IOException {
-    PartitionLog log = open(1 << 20, LogListener.NONE);
+    PartitionLog log = open(1 << 20, LogFixtures.NO_LISTENER);
     log.append(
         List.of(
             new BatchEntry(1, 2, records(5, 100, 0, 0)),

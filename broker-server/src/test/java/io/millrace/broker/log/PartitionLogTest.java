@@ -27,7 +27,8 @@ class PartitionLogTest {
   @TempDir Path directory;
 
   private PartitionLog open() throws IOException {
-    return PartitionLog.open(disk, directory, IDENTITY, SMALL, RecoveryHint.NONE, LogListener.NONE);
+    return PartitionLog.open(
+        disk, directory, IDENTITY, SMALL, RecoveryHint.NONE, LogFixtures.NO_LISTENER);
   }
 
   @Test
@@ -64,11 +65,11 @@ class PartitionLogTest {
             slice.release();
             offset += 3;
           }
-          assertThat(log.endOffsetAt(entry.index())).isEqualTo(offset);
+          assertThat(LogFixtures.endOffsetAt(log, entry.index())).isEqualTo(offset);
         }
         assertThat(log.logEndOffset()).isEqualTo(offset);
         List<Long> controls = new ArrayList<>();
-        log.forEachControl(1, (i, term, batch) -> controls.add(i));
+        log.forEachControl(1, control -> controls.add(control.index()));
         assertThat(controls).hasSize(34).startsWith(1L, 4L).endsWith(100L);
       }
     }

@@ -100,7 +100,12 @@ class SegmentFormatCompatTest {
     LocalDisk disk = new LocalDisk();
     PartitionLog log =
         PartitionLog.open(
-            disk, directory, LogScript.IDENTITY, config, RecoveryHint.NONE, LogListener.NONE);
+            disk,
+            directory,
+            LogScript.IDENTITY,
+            config,
+            RecoveryHint.NONE,
+            LogFixtures.NO_LISTENER);
     for (int i = 1; i <= 5; i++) {
       ByteBuffer batch = i == 2 ? TestBatches.control(9, i) : TestBatches.records(2, 300, i, i);
       log.append(List.of(new BatchEntry(i, i, batch)));
@@ -133,7 +138,7 @@ class SegmentFormatCompatTest {
             LogScript.IDENTITY,
             config,
             RecoveryHint.NONE,
-            LogListener.NONE)) {
+            LogFixtures.NO_LISTENER)) {
       for (int i = 0; i < 200; i++) {
         ByteBuffer batch = TestBatches.control(20, i);
         if (i % 4 != 0) {
@@ -194,7 +199,7 @@ class SegmentFormatCompatTest {
             LogScript.IDENTITY,
             config,
             RecoveryHint.NONE,
-            LogListener.NONE)) {
+            LogFixtures.NO_LISTENER)) {
       BatchWriter writer = new BatchWriter(Compression.ZSTD, 10_000);
       writer.tryAppend(5, key(1), key(2), List.of());
       writer.tryAppend(6, key(1), key(3), List.of());

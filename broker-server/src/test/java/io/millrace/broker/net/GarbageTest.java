@@ -4,13 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.Routes;
-import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.config.TestConfigs;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameFormat;
 import io.netty.buffer.ByteBuf;
+import io.netty.buffer.ByteBufAllocator;
 import io.netty.buffer.Unpooled;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.embedded.EmbeddedChannel;
@@ -32,7 +32,7 @@ class GarbageTest {
   private final NetworkConfig config = NetworkConfig.from(TestConfigs.defaults());
   private final NetworkMetrics metrics = new NetworkMetrics(new SimpleMeterRegistry());
   private final CountingAllocator allocator = new CountingAllocator();
-  private final ByteBudget outBudget = new ByteBudget(config.outBytes());
+
   private NettyServer server;
   private MultiThreadIoEventLoopGroup peerLoops;
 
@@ -40,7 +40,13 @@ class GarbageTest {
   void start() {
     server =
         new NettyServer(
-            config, new Routes(), metrics, TestExecutors.of(1), new NetworkFaults(), null);
+            config,
+            new Routes(),
+            metrics,
+            TestExecutors.of(1),
+            new NetworkFaults(),
+            null,
+            ByteBufAllocator.DEFAULT);
     peerLoops = new MultiThreadIoEventLoopGroup(1, NioIoHandler.newFactory());
   }
 
@@ -87,15 +93,8 @@ class GarbageTest {
   void closesConnectionWithBoundedMemory(String name, byte[] bytes, CloseReason reason) {
     EmbeddedChannel channel = new EmbeddedChannel();
     channel.config().setAllocator(allocator);
-    NettyConnection connection =
-        new NettyConnection(
-            channel,
-            config,
-            metrics,
-            outBudget,
-            peerLoops,
-            new NetworkFaults(),
-            new ConnectionAdmission(config, metrics));
+    ServerContext shared = new ServerContext(config, metrics, new NetworkFaults(), peerLoops);
+    NettyConnection connection = new NettyConnection(channel, shared);
     server.addHandlers(channel, connection);
     // Deliver the bytes in fragments.
     for (int i = 0; i < bytes.length && channel.isOpen(); i += 7) {
@@ -111,6 +110,6 @@ class GarbageTest {
     }
     channel.finishAndReleaseAll();
     assertThat(allocator.used()).isZero();
-    assertThat(outBudget.used()).isZero();
+    assertThat(shared.outBudget.used()).isZero();
   }
 }

@@ -44,6 +44,7 @@ import io.millrace.protocol.message.ProduceRequest;
 import io.millrace.protocol.message.ProduceResponse;
 import io.millrace.protocol.message.RaftHeader;
 import io.millrace.protocol.message.RaftResponseHeader;
+import io.netty.buffer.ByteBufAllocator;
 import io.netty.buffer.Unpooled;
 import io.netty.buffer.UnpooledByteBufAllocator;
 import io.netty.channel.Channel;
@@ -1269,7 +1270,8 @@ class NettyServerTest {
             new NetworkMetrics(new SimpleMeterRegistry()),
             TestExecutors.of(1),
             new NetworkFaults(),
-            null)) {
+            null,
+            ByteBufAllocator.DEFAULT)) {
       assertThatThrownBy(() -> second.start(address))
           .isInstanceOf(IOException.class)
           .hasMessageStartingWith(

@@ -11,6 +11,7 @@ import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.protocol.frame.ApiKind;
+import io.netty.buffer.ByteBufAllocator;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.nio.NioIoHandler;
@@ -45,7 +46,8 @@ class PeerNetworkTest {
             new NetworkMetrics(new SimpleMeterRegistry()),
             TestExecutors.of(1),
             new NetworkFaults(),
-            null)) {
+            null,
+            ByteBufAllocator.DEFAULT)) {
       InetSocketAddress address =
           server.start(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
       try (PeerNetwork network =

@@ -6,7 +6,7 @@ import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.segment.LogIdentity;
@@ -62,7 +62,7 @@ final class PartitionFixture implements AutoCloseable {
           new LogIdentity("test", TOPIC, number),
           new LogConfig(FsyncPolicy.OS, 0, 1 << 20),
           RecoveryHint.NONE,
-          LogListener.NONE);
+          LogFixtures.NO_LISTENER);
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }
@@ -76,7 +76,7 @@ final class PartitionFixture implements AutoCloseable {
 
   CompletableFuture<AppendResult> produce(ByteBuffer batch) {
     CompletableFuture<AppendResult> result = new CompletableFuture<>();
-    partition.append(batch, new AppendOptions(0, false, null), result::complete);
+    partition.append(batch, AppendOptions.NONE, result::complete);
     return result;
   }
 

@@ -211,10 +211,10 @@ class PartitionTest {
     fixture.raft.lead(2);
     CompletableFuture<AppendResult> retry = new CompletableFuture<>();
     ByteBuffer batch = Batches.of(id, 20);
-    restored.append(batch, new AppendOptions(0, false, null), retry::complete);
+    restored.append(batch, AppendOptions.NONE, retry::complete);
     assertThat(retry.join().duplicate()).isTrue();
     ByteBuffer next = Batches.of(new BatchId(5, (short) 0, 2, 2), 20);
-    restored.append(next, new AppendOptions(0, false, null), r -> {});
+    restored.append(next, AppendOptions.NONE, r -> {});
     assertThat(fixture.raft.inFlight()).as("no TIME entry is due").isEqualTo(1);
     fixture.raft.commitAll();
     assertThat(restored.highWatermark()).isEqualTo(3);

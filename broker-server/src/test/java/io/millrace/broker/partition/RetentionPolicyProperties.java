@@ -124,10 +124,10 @@ class RetentionPolicyProperties {
   @Example
   void deletesNothingWithoutLimits() {
     Topic topic = new Topic(new Random(1), 50, 3);
-    assertThat(RetentionPolicy.NONE.isUnlimited()).isTrue();
+    assertThat(new RetentionPolicy(0, 0).isUnlimited()).isTrue();
     assertThat(
-            RetentionPolicy.NONE.logStartOffset(
-                topic.segments, 0, topic.end(), topic.logTime, Long.MAX_VALUE / 2))
+            new RetentionPolicy(0, 0)
+                .logStartOffset(topic.segments, 0, topic.end(), topic.logTime, Long.MAX_VALUE / 2))
         .isZero();
   }
 

@@ -78,7 +78,7 @@ final class SequencerFixture {
     CompletableFuture<AppendResult> result = new CompletableFuture<>();
     sequencer.append(
         batch,
-        new AppendOptions(expectedTerm, resume, null),
+        new AppendOptions(expectedTerm, resume, null, 0),
         r -> {
           if (!result.complete(r)) {
             throw new AssertionError("completed twice: " + r);

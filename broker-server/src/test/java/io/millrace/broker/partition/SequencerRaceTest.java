@@ -156,7 +156,7 @@ class SequencerRaceTest {
   private CompletableFuture<AppendResult> send(BatchId id) {
     ByteBuffer batch = Batches.of(id, 100);
     CompletableFuture<AppendResult> result = new CompletableFuture<>();
-    sequencer.append(batch, new AppendOptions(0, false, null), result::complete);
+    sequencer.append(batch, AppendOptions.NONE, result::complete);
     return result;
   }
 

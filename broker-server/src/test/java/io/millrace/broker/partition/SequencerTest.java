@@ -111,7 +111,7 @@ class SequencerTest {
     ByteBuffer bad = Batches.of(batch(PRODUCER, 0, 2), 10);
     fixture.sequencer.append(
         bad,
-        new AppendOptions(0, false, null),
+        AppendOptions.NONE,
         r -> {
           throw new IllegalStateException("thrown by the test's receiver");
         });

@@ -38,7 +38,7 @@ class ShortLivedProducersTest {
       long producer, int sequence, boolean resume, AppendOptions.Retry retry) {
     CompletableFuture<AppendResult> result = new CompletableFuture<>();
     ByteBuffer batch = Batches.of(new BatchId(producer, (short) 0, sequence, sequence), 10);
-    fixture.sequencer.append(batch, new AppendOptions(0, resume, retry), result::complete);
+    fixture.sequencer.append(batch, new AppendOptions(0, resume, retry, 0), result::complete);
     fixture.raft.commitAll();
     return result;
   }

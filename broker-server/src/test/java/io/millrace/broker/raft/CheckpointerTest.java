@@ -10,13 +10,14 @@ import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
+import io.millrace.broker.raft.storage.ReplicaFiles;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayDeque;
@@ -50,15 +51,12 @@ class CheckpointerTest {
             new LogIdentity("c", new UUID(1, 2), 0),
             new LogConfig(FsyncPolicy.OS, 0, 1 << 20),
             RecoveryHint.NONE,
-            LogListener.NONE);
+            LogFixtures.NO_LISTENER);
+    CheckpointStore store = CheckpointStore.open(disk, DIRECTORY);
     checkpointer =
         new Checkpointer(
-            "g",
-            log,
-            CheckpointStore.open(disk, DIRECTORY),
-            new ConfigurationHistory(),
+            new ReplicaFiles("g", log, store, null, new ConfigurationHistory()),
             RaftSettings.from(TestConfigs.defaults()),
-            0,
             new DiskSpace(disk, Path.of("/data"), new DiskSpace.Limits(1 << 20, 1 << 19, 1 << 18)),
             () -> ByteString.copyFromUtf8(state),
             () -> 0,

@@ -2,7 +2,6 @@ package io.millrace.broker.raft;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.option.NodeOptions;
 import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.option.RpcOptions;
@@ -88,8 +87,7 @@ class NodeOptionsFactoryTest {
   @Test
   void derivesTimersFromElectionTimeout() {
     JRaftRuntime.ensureStarted();
-    GroupNodeOptions options =
-        new GroupNodeOptions("g", null, null, Configuration::new, r -> {}, null);
+    GroupNodeOptions options = new GroupNodeOptions(null);
     NodeOptionsFactory.apply(options, new RaftSettings(2000, 1, 1, 1, 0, 1));
     assertThat(options.getElectionTimeoutMs()).isEqualTo(2000);
     assertThat(options.getRaftOptions().getElectionHeartbeatFactor()).isEqualTo(4);
@@ -102,8 +100,7 @@ class NodeOptionsFactoryTest {
   @Test
   void retriesALostInstallSnapshotAsSoonAsOtherRequests() {
     JRaftRuntime.ensureStarted();
-    GroupNodeOptions options =
-        new GroupNodeOptions("g", null, null, Configuration::new, r -> {}, null);
+    GroupNodeOptions options = new GroupNodeOptions(null);
     NodeOptionsFactory.apply(options, new RaftSettings(2000, 1, 1, 1, 0, 1));
     assertThat(options.getRpcInstallSnapshotTimeout()).isEqualTo(options.getRpcDefaultTimeout());
   }

@@ -17,7 +17,7 @@ import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.TestBatches;
@@ -28,6 +28,7 @@ import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.broker.raft.storage.CheckpointSnapshotStorage;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
+import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.raft.storage.SegmentLogStorage;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -184,29 +185,24 @@ class PrefixTruncatorTest {
             new LogIdentity("c", new UUID(1, 2), 0),
             new LogConfig(FsyncPolicy.ALWAYS, 0, 1100),
             RecoveryHint.NONE,
-            LogListener.NONE);
+            LogFixtures.NO_LISTENER);
     checkpoints = CheckpointStore.open(disk, DIRECTORY);
     snapshots = new CheckpointSnapshotStorage(checkpoint);
-    storage = new SegmentLogStorage("g", log, checkpoint, configurations, () -> {}, this::failed);
+    ReplicaFiles files = new ReplicaFiles("g", log, checkpoints, checkpoint, configurations);
+    storage = new SegmentLogStorage(files, () -> {}, this::failed);
     storage.load();
     DiskSpace space =
         new DiskSpace(disk, Path.of("/data"), new DiskSpace.Limits(1 << 20, 1 << 19, 1 << 18));
     Checkpointer checkpointer =
         new Checkpointer(
-            "g",
-            log,
-            checkpoints,
-            configurations,
+            files,
             RaftSettings.from(TestConfigs.defaults()),
-            checkpoint == null ? 0 : checkpoint.getIndex(),
             space,
             () -> ByteString.copyFromUtf8("state"),
             () -> 0,
             Runnable::run,
             this::failed);
-    release =
-        new PrefixTruncator(
-            "g", log, storage, snapshots, checkpoints, checkpointer, configurations);
+    release = new PrefixTruncator(files, storage, snapshots, checkpointer);
     node = new FakeNode();
     node.lastSnapshot = checkpoint == null ? 0 : checkpoint.getIndex();
     node.applied = log.lastIndex();

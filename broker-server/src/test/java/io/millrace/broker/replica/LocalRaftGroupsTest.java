@@ -11,7 +11,7 @@ import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.segment.LogIdentity;
@@ -72,7 +72,7 @@ class LocalRaftGroupsTest {
                 new LogIdentity("shop", ID.topicId(), ID.partition()),
                 new LogConfig(FsyncPolicy.OS, 1_000, LogConfig.DEFAULT_SEGMENT_BYTES),
                 RecoveryHint.NONE,
-                LogListener.NONE);
+                LogFixtures.NO_LISTENER);
         SoloRaft raft = new SoloRaft(log)) {
       raft.lead(machines.create(raft, log));
       groups.appendNoOp(new RaftGroupId(ID.topicId(), ID.partition()));

@@ -8,14 +8,14 @@ import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.log.segment.LogIdentity;
-import io.millrace.broker.raft.ReplicaFiles;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.raft.storage.SmallHardState;
 import io.millrace.broker.raft.transport.PeerIds;
 import java.io.IOException;
@@ -49,7 +49,8 @@ class ReplicaLoaderTest {
   private HardStateStore hardState;
 
   private ReplicaFiles open(boolean rebooted) throws IOException, ReplicaNotStartedException {
-    return new ReplicaLoader(disk, hardState, SPEC, rebooted).load(LogListener.NONE, rebooted);
+    return new ReplicaLoader(disk, hardState, SPEC, rebooted)
+        .load(LogFixtures.NO_LISTENER, rebooted);
   }
 
   /**

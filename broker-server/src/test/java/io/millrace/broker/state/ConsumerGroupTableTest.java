@@ -219,7 +219,7 @@ class ConsumerGroupTableTest {
           0,
           0);
     }
-    assertThat(table.size()).isEqualTo(1000);
+    assertThat(table.toImage().size()).isEqualTo(1000);
     assertThat(table.get("g3")).isNull();
     assertThat(table.get("g4")).isNotNull();
   }

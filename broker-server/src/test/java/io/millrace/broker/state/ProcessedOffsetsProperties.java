@@ -3,6 +3,7 @@ package io.millrace.broker.state;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.BitSet;
 import java.util.List;
 import net.jqwik.api.Arbitraries;
@@ -46,6 +47,10 @@ class ProcessedOffsetsProperties {
     return ranges;
   }
 
+  private static boolean contains(ProcessedOffsets set, long record) {
+    return set.countUnprocessed(record, record + 1) == 0;
+  }
+
   private static BitSet bits(ProcessedOffsets set) {
     BitSet bits = new BitSet();
     bits.set(0, (int) set.offset());
@@ -83,7 +88,7 @@ class ProcessedOffsetsProperties {
   void countsUnprocessedOffsets(@ForAll("sets") ProcessedOffsets set) {
     BitSet bits = bits(set);
     for (int record = 0; record < SPACE; record++) {
-      assertThat(set.contains(record)).isEqualTo(bits.get(record));
+      assertThat(contains(set, record)).isEqualTo(bits.get(record));
       assertThat(set.firstUnprocessed(record)).isEqualTo(bits.nextClearBit(record));
     }
     for (int from = 0; from < SPACE; from += 3) {
@@ -102,14 +107,14 @@ class ProcessedOffsetsProperties {
       even[2 * i] = 10L + 2 * i;
       even[2 * i + 1] = 11L + 2 * i;
     }
-    ProcessedOffsets set = ProcessedOffsets.of(0, even);
+    ProcessedOffsets set = ProcessedOffsets.of(0, Arrays.stream(even).boxed().toList());
     assertThat(set.ranges()).isEqualTo(ProcessedOffsets.MAX_RANGES);
-    assertThat(set.contains(10)).isTrue();
+    assertThat(contains(set, 10)).isTrue();
     assertThat(set.end()).isEqualTo(10 + 2 * ProcessedOffsets.MAX_RANGES - 1);
     ProcessedOffsets more = set.union(ProcessedOffsets.of(0, List.of(3L, 4L)));
-    assertThat(more.contains(3)).isTrue();
+    assertThat(contains(more, 3)).isTrue();
     assertThat(more.ranges()).isEqualTo(ProcessedOffsets.MAX_RANGES);
-    assertThat(more.contains(set.end() - 1)).isFalse();
+    assertThat(contains(more, set.end() - 1)).isFalse();
   }
 
   @Example

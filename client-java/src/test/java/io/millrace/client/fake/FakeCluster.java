@@ -9,6 +9,7 @@ import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.Frames;
+import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.LeaderHint;
@@ -329,15 +330,12 @@ public final class FakeCluster implements AutoCloseable {
   }
 
   void reject(Channel channel, ApiKind kind, int correlation, Fault.Reject reject) {
-    channel.writeAndFlush(
-        Frames.errorResponse(
-            channel.alloc(),
-            kind.code(),
-            correlation,
-            ResponseContext.newBuilder()
-                .setError(reject.error())
-                .setThrottleMillis(reject.throttleMillis())
-                .build()));
+    ResponseContext.Builder context =
+        ResponseContext.newBuilder()
+            .setError(reject.error())
+            .setThrottleMillis(reject.throttleMillis());
+    BareResponse header = BareResponse.newBuilder().setContext(context).build();
+    channel.writeAndFlush(Frames.encode(channel.alloc(), kind, true, correlation, header, null));
   }
 
   /** Sends a response, or drops it if the channel is null. */

@@ -194,10 +194,8 @@ public final class BatchValidator {
     }
     if (header.lastOffsetDelta() != count - 1) {
       throw invalid(
-          "last offset delta "
-              + header.lastOffsetDelta()
-              + " must be record count - 1 = "
-              + (count - 1));
+          "last offset delta %s must be record count - 1 = %s"
+              .formatted(header.lastOffsetDelta(), count - 1));
     }
   }
 
@@ -208,10 +206,8 @@ public final class BatchValidator {
     if (header.maxTimestamp() != BatchHeader.NO_TIMESTAMP
         && header.maxTimestamp() < header.baseTimestamp()) {
       throw invalid(
-          "max timestamp "
-              + header.maxTimestamp()
-              + " is below base timestamp "
-              + header.baseTimestamp());
+          "max timestamp %s is below base timestamp %s"
+              .formatted(header.maxTimestamp(), header.baseTimestamp()));
     }
   }
 

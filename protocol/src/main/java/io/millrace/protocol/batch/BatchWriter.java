@@ -46,10 +46,8 @@ public final class BatchWriter {
     this.compression = Objects.requireNonNull(compression, "compression");
     if (maxBytes < BatchHeader.SIZE) {
       throw new IllegalArgumentException(
-          "batch limit of "
-              + maxBytes
-              + " bytes is less than the header size of "
-              + BatchHeader.SIZE);
+          "batch limit of %s bytes is less than the header size of %s"
+              .formatted(maxBytes, BatchHeader.SIZE));
     }
     this.maxBytes = maxBytes;
     this.buf = new byte[Math.min(maxBytes, FIRST_CAPACITY)];

@@ -48,9 +48,26 @@ public final class ControlBatch {
   }
 
   public static ByteBuffer encode(short type, byte[] value) {
-    ByteBuffer batch = allocate(type, value.length);
-    System.arraycopy(value, 0, batch.array(), batch.position(), value.length);
-    return finish(batch);
+    int bodyBytes = FIXED_BYTES + Varints.size(value.length) + value.length + 1;
+    int size = BatchHeader.SIZE + Varints.size(bodyBytes) + bodyBytes;
+    byte[] bytes = new byte[size];
+    ByteBuffer batch = ByteBuffer.wrap(bytes);
+    batch.putInt(BatchHeader.BATCH_LENGTH_OFFSET, size - BatchHeader.LOG_OVERHEAD);
+    batch.put(BatchHeader.MAGIC_OFFSET, BatchHeader.MAGIC);
+    batch.putShort(BatchHeader.ATTRIBUTES_OFFSET, (short) BatchHeader.CONTROL_BIT);
+    batch.putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, -1);
+    batch.putLong(BatchHeader.BASE_TIMESTAMP_OFFSET, BatchHeader.NO_TIMESTAMP);
+    batch.putLong(BatchHeader.MAX_TIMESTAMP_OFFSET, BatchHeader.NO_TIMESTAMP);
+    int at = Varints.write(bytes, BatchHeader.SIZE, bodyBytes);
+    at += 3; // attributes and both deltas are 0
+    at = Varints.write(bytes, at, KEY_BYTES);
+    batch.putShort(at, KEY_VERSION);
+    batch.putShort(at + 2, type);
+    at = Varints.write(bytes, at + KEY_BYTES, value.length);
+    batch.put(at, value); // The last byte, the header count, stays 0.
+    BatchWriter.restamp(
+        batch, BatchHeader.NO_PRODUCER_ID, BatchHeader.NO_PRODUCER_EPOCH, BatchHeader.NO_SEQUENCE);
+    return batch;
   }
 
   /** Returns the type code from the first bytes of a batch, without verifying its checksum. */
@@ -110,37 +127,5 @@ public final class ControlBatch {
     body.endRecord();
     body.endBatch();
     return new ControlRecord(version, type, value);
-  }
-
-  /** Returns a batch that lacks only value and checksum, positioned at the value. */
-  private static ByteBuffer allocate(short type, int valueBytes) {
-    int bodyBytes = FIXED_BYTES + Varints.size(valueBytes) + valueBytes + 1;
-    int size = BatchHeader.SIZE + Varints.size(bodyBytes) + bodyBytes;
-    byte[] bytes = new byte[size];
-    ByteBuffer batch = ByteBuffer.wrap(bytes);
-    batch.putInt(BatchHeader.BATCH_LENGTH_OFFSET, size - BatchHeader.LOG_OVERHEAD);
-    batch.put(BatchHeader.MAGIC_OFFSET, BatchHeader.MAGIC);
-    batch.putShort(BatchHeader.ATTRIBUTES_OFFSET, (short) BatchHeader.CONTROL_BIT);
-    batch.putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, -1);
-    batch.putLong(BatchHeader.BASE_TIMESTAMP_OFFSET, BatchHeader.NO_TIMESTAMP);
-    batch.putLong(BatchHeader.MAX_TIMESTAMP_OFFSET, BatchHeader.NO_TIMESTAMP);
-    batch.putLong(BatchHeader.PRODUCER_ID_OFFSET, BatchHeader.NO_PRODUCER_ID);
-    batch.putShort(BatchHeader.PRODUCER_EPOCH_OFFSET, BatchHeader.NO_PRODUCER_EPOCH);
-    batch.putInt(BatchHeader.BASE_SEQUENCE_OFFSET, BatchHeader.NO_SEQUENCE);
-    int at = Varints.write(bytes, BatchHeader.SIZE, bodyBytes);
-    at += 3; // attributes and both deltas are 0
-    at = Varints.write(bytes, at, KEY_BYTES);
-    batch.putShort(at, KEY_VERSION);
-    batch.putShort(at + 2, type);
-    return batch.position(Varints.write(bytes, at + KEY_BYTES, valueBytes));
-  }
-
-  private static ByteBuffer finish(ByteBuffer batch) {
-    int crc =
-        Crc32c.of(
-            batch.array(),
-            BatchHeader.ATTRIBUTES_OFFSET,
-            batch.capacity() - BatchHeader.ATTRIBUTES_OFFSET);
-    return batch.putInt(BatchHeader.CRC_OFFSET, crc).clear();
   }
 }

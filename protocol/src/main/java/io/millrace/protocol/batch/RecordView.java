@@ -34,15 +34,11 @@ public record RecordView(
 
   @Override
   public String toString() {
-    return "offset="
-        + offset
-        + " timestamp="
-        + timestamp
-        + " key="
-        + (key == null ? "null" : key.length + " bytes")
-        + " value="
-        + (value == null ? "null" : value.length + " bytes")
-        + " headers="
-        + headers;
+    return "offset=%s timestamp=%s key=%s value=%s headers=%s"
+        .formatted(offset, timestamp, describe(key), describe(value), headers);
+  }
+
+  private static String describe(byte @Nullable [] bytes) {
+    return bytes == null ? "null" : bytes.length + " bytes";
   }
 }

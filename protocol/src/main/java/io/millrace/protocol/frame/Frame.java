@@ -7,7 +7,7 @@ import com.google.protobuf.DiscardUnknownFieldsParser;
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
 import io.netty.buffer.ByteBuf;
-import io.netty.util.ReferenceCounted;
+import io.netty.buffer.DefaultByteBufHolder;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 
@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  * A received frame. It holds one reference to its buffer, and the receiver must release it exactly
  * once. It may be handed to another thread.
  */
-public final class Frame implements ReferenceCounted {
+public final class Frame extends DefaultByteBufHolder {
 
   /** The maximum number of list elements in a request's header, at all depths. */
   static final int MAX_REQUEST_ELEMENTS = 250_000;
@@ -47,6 +47,7 @@ public final class Frame implements ReferenceCounted {
       ByteBuf body,
       int headerStart,
       int headerBytes) {
+    super(body);
     this.kindCode = kindCode;
     this.response = response;
     this.correlation = correlation;
@@ -152,52 +153,9 @@ public final class Frame implements ReferenceCounted {
   }
 
   @Override
-  public int refCnt() {
-    return body.refCnt();
-  }
-
-  @Override
-  public Frame retain() {
-    body.retain();
-    return this;
-  }
-
-  @Override
-  public Frame retain(int increment) {
-    body.retain(increment);
-    return this;
-  }
-
-  @Override
-  public Frame touch() {
-    body.touch();
-    return this;
-  }
-
-  @Override
-  public Frame touch(Object hint) {
-    body.touch(hint);
-    return this;
-  }
-
-  @Override
-  public boolean release() {
-    return body.release();
-  }
-
-  @Override
-  public boolean release(int decrement) {
-    return body.release(decrement);
-  }
-
-  @Override
   public String toString() {
-    return describeKind()
-        + " #"
-        + Integer.toUnsignedString(correlation)
-        + " header="
-        + headerBytes
-        + " body="
-        + (refCnt() > 0 ? String.valueOf(bodyBytes()) : "released");
+    String bodySize = refCnt() > 0 ? String.valueOf(bodyBytes()) : "released";
+    return "%s #%s header=%s body=%s"
+        .formatted(describeKind(), Integer.toUnsignedString(correlation), headerBytes, bodySize);
   }
 }

@@ -142,17 +142,14 @@ public final class FrameDecoder extends ByteToMessageDecoder {
     if (available > VERSION_OFFSET && in.getByte(start + VERSION_OFFSET) != VERSION) {
       throw MalformedFrameException.garbage(
           ErrorCode.UNSUPPORTED_VERSION,
-          "Frame version "
-              + in.getUnsignedByte(start + VERSION_OFFSET)
-              + " is not supported. Use version "
-              + VERSION);
+          "Frame version %s is not supported. Use version %s"
+              .formatted(in.getUnsignedByte(start + VERSION_OFFSET), VERSION));
     }
     if (available > FLAGS_OFFSET && (in.getByte(start + FLAGS_OFFSET) & ~FLAG_RESPONSE) != 0) {
       throw MalformedFrameException.garbage(
           ErrorCode.MALFORMED_REQUEST,
-          "Frame flags 0x"
-              + Integer.toHexString(in.getUnsignedByte(start + FLAGS_OFFSET))
-              + " are not supported. Only 0x1 is defined");
+          "Frame flags 0x%x are not supported. Only 0x1 is defined"
+              .formatted(in.getUnsignedByte(start + FLAGS_OFFSET)));
     }
   }
 
@@ -198,11 +195,8 @@ public final class FrameDecoder extends ByteToMessageDecoder {
     if (headerBytes > end - at) {
       throw MalformedFrameException.rejected(
           ErrorCode.MALFORMED_REQUEST,
-          "Header length "
-              + headerBytes
-              + " exceeds the "
-              + (end - at)
-              + " bytes left in the frame",
+          "Header length %s exceeds the %s bytes left in the frame"
+              .formatted(headerBytes, end - at),
           kindCode,
           correlation);
     }

@@ -3,8 +3,6 @@ package io.millrace.protocol.frame;
 import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.Message;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.BareResponse;
-import io.millrace.protocol.message.ResponseContext;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.util.ReferenceCountUtil;
@@ -28,20 +26,11 @@ public final class Frames {
       int correlation,
       Message header,
       @Nullable ByteBuf payload) {
-    return encode(alloc, kind.code(), response, correlation, header, payload);
-  }
 
-  private static ByteBuf encode(
-      ByteBufAllocator alloc,
-      int kindCode,
-      boolean response,
-      int correlation,
-      Message header,
-      @Nullable ByteBuf payload) {
     ByteBuf prefix;
     try {
       int payloadBytes = payload == null ? 0 : payload.readableBytes();
-      prefix = prefix(alloc, kindCode, response, correlation, header, payloadBytes);
+      prefix = prefix(alloc, kind.code(), response, correlation, header, payloadBytes);
       if (payload == null || payloadBytes == 0) {
         ReferenceCountUtil.release(payload);
         return prefix;
@@ -67,33 +56,14 @@ public final class Frames {
     return prefix(alloc, kind.code(), response, correlation, header, payloadBytes);
   }
 
-  /** Encodes a response that contains only an error. */
-  public static ByteBuf errorResponse(
-      ByteBufAllocator alloc,
-      ApiKind kind,
-      int correlation,
-      ErrorCode code,
-      @Nullable String text) {
-    return errorResponse(alloc, kind.code(), correlation, code, text);
-  }
-
-  /** Encodes an error response for a request kind that may be unknown. */
+  /** Encodes a response that contains only an error. The request kind may be unknown. */
   public static ByteBuf errorResponse(
       ByteBufAllocator alloc,
       int kindCode,
       int correlation,
       ErrorCode code,
       @Nullable String text) {
-    ResponseContext context =
-        ResponseContext.newBuilder().setError(Errors.info(code, text)).build();
-    return errorResponse(alloc, kindCode, correlation, context);
-  }
-
-  /** Encodes a response that contains only the given context. */
-  public static ByteBuf errorResponse(
-      ByteBufAllocator alloc, int kindCode, int correlation, ResponseContext context) {
-    BareResponse header = BareResponse.newBuilder().setContext(context).build();
-    return encode(alloc, kindCode, true, correlation, header, null);
+    return prefix(alloc, kindCode, true, correlation, Errors.response(Errors.info(code, text)), 0);
   }
 
   private static ByteBuf prefix(
@@ -108,11 +78,8 @@ public final class Frames {
     long length = (long) varintBytes + headerBytes + payloadBytes;
     if (payloadBytes < 0 || length > Integer.MAX_VALUE - FrameFormat.PREFIX_BYTES) {
       throw new IllegalArgumentException(
-          "Frame of "
-              + headerBytes
-              + " header and "
-              + payloadBytes
-              + " payload bytes exceeds 2 GiB");
+          "Frame of %s header and %s payload bytes exceeds 2 GiB"
+              .formatted(headerBytes, payloadBytes));
     }
     int tailBytes = varintBytes + headerBytes;
     int totalBytes = FrameFormat.PREFIX_BYTES + tailBytes;

@@ -14,60 +14,45 @@ public final class MalformedFrameException extends DecoderException {
 
   private static final long serialVersionUID = 1L;
 
+  /** The kind code of input that was rejected before its kind could be read. */
+  private static final int NO_KIND = -1;
+
   private final ErrorCode code;
-  private final boolean boundaryLost;
-  private final boolean requestKnown;
+
   private final int kindCode;
   private final int correlation;
 
   private MalformedFrameException(
-      ErrorCode code,
-      String text,
-      @Nullable Throwable cause,
-      boolean boundaryLost,
-      boolean requestKnown,
-      int kindCode,
-      int correlation) {
+      ErrorCode code, String text, @Nullable Throwable cause, int kindCode, int correlation) {
+
     super(text, cause);
     this.code = code;
-    this.boundaryLost = boundaryLost;
-    this.requestKnown = requestKnown;
+
     this.kindCode = kindCode;
     this.correlation = correlation;
   }
 
   static MalformedFrameException garbage(ErrorCode code, String text) {
-    return new MalformedFrameException(code, text, null, true, false, 0, 0);
+    return new MalformedFrameException(code, text, null, NO_KIND, 0);
   }
 
   static MalformedFrameException rejected(
       ErrorCode code, String text, int kindCode, int correlation) {
-    return new MalformedFrameException(code, text, null, true, true, kindCode, correlation);
+    return new MalformedFrameException(code, text, null, kindCode, correlation);
   }
 
   static MalformedFrameException header(String text, Throwable cause, Frame frame) {
     return new MalformedFrameException(
-        ErrorCode.MALFORMED_REQUEST,
-        text,
-        cause,
-        false,
-        true,
-        frame.kindCode(),
-        frame.correlation());
+        ErrorCode.MALFORMED_REQUEST, text, cause, frame.kindCode(), frame.correlation());
   }
 
   public ErrorCode code() {
     return code;
   }
 
-  /** Returns whether the next frame can no longer be located. */
-  public boolean boundaryLost() {
-    return boundaryLost;
-  }
-
   /** Returns whether {@link #kindCode()} and {@link #correlation()} are valid. */
   public boolean requestKnown() {
-    return requestKnown;
+    return kindCode != NO_KIND;
   }
 
   public int kindCode() {

@@ -8,6 +8,7 @@ import io.netty.buffer.ByteBufUtil;
 import io.netty.buffer.Unpooled;
 import io.netty.buffer.UnpooledByteBufAllocator;
 import io.netty.channel.embedded.EmbeddedChannel;
+import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
@@ -120,7 +121,7 @@ class FrameDecoderProperties {
         channel.writeInbound(alloc.heapBuffer(READ_BYTES).writeBytes(bytes, at, length));
       } catch (MalformedFrameException e) {
         assertThat(e.code()).isNotNull();
-        assertThat(e.boundaryLost()).isTrue();
+        assertThat(e).as("a framing error").hasNoCause();
         errors++;
       }
       for (Frame f = channel.readInbound(); f != null; f = channel.readInbound()) {
@@ -128,7 +129,7 @@ class FrameDecoderProperties {
         try {
           f.header(RaftHeader.parser());
         } catch (MalformedFrameException e) {
-          assertThat(e.boundaryLost()).isFalse();
+          assertThat(e).as("a parse error").hasCauseInstanceOf(IOException.class);
         }
         f.release();
         frames++;

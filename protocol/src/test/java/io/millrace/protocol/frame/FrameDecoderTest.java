@@ -13,6 +13,7 @@ import io.netty.buffer.Unpooled;
 import io.netty.buffer.UnpooledByteBufAllocator;
 import io.netty.channel.embedded.EmbeddedChannel;
 import io.netty.util.ReferenceCountUtil;
+import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -169,7 +170,7 @@ class FrameDecoderTest {
     MalformedFrameException e = rejected(ByteBufUtil.decodeHexDump(hex));
     assertThat(e.code()).isEqualTo(code);
     assertThat(e).hasMessageContaining(text);
-    assertThat(e.boundaryLost()).isTrue();
+    assertThat(e).as("a framing error").hasNoCause();
     assertThat(e.requestKnown()).isFalse();
   }
 
@@ -189,7 +190,7 @@ class FrameDecoderTest {
     MalformedFrameException e = rejected(ByteBufUtil.decodeHexDump("4D52010000030000002A" + hex));
     assertThat(e.code()).isEqualTo(code);
     assertThat(e).hasMessageContaining(text);
-    assertThat(e.boundaryLost()).isTrue();
+    assertThat(e).as("a framing error").hasNoCause();
     assertThat(e.requestKnown()).isTrue();
     assertThat(e.kindCode()).isEqualTo(ApiKind.PRODUCE.code());
     assertThat(e.correlation()).isEqualTo(42);
@@ -241,7 +242,7 @@ class FrameDecoderTest {
         catchThrowableOfType(
             MalformedFrameException.class, () -> frame.header(DeleteTopicRequest.parser()));
     assertThat(e.code()).isEqualTo(ErrorCode.MALFORMED_REQUEST);
-    assertThat(e.boundaryLost()).isFalse();
+    assertThat(e).as("a parse error").hasCauseInstanceOf(IOException.class);
     assertThat(e.requestKnown()).isTrue();
     assertThat(e.kindCode()).isEqualTo(ApiKind.DELETE_TOPIC.code());
     assertThat(e.correlation()).isEqualTo(42);

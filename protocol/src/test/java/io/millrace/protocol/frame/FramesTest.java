@@ -230,7 +230,8 @@ class FramesTest {
   @ParameterizedTest
   @EnumSource(ApiKind.class)
   void errorResponseIsReadableAsEveryKind(ApiKind kind) throws Exception {
-    Frame frame = decode(Frames.errorResponse(ALLOC, kind, 9, ErrorCode.DISK_FULL, "0 bytes free"));
+    Frame frame =
+        decode(Frames.errorResponse(ALLOC, kind.code(), 9, ErrorCode.DISK_FULL, "0 bytes free"));
     Message response = frame.header(kind.response());
     var field = response.getDescriptorForType().findFieldByNumber(1);
     assertThat(field.getMessageType()).isEqualTo(ResponseContext.getDescriptor());

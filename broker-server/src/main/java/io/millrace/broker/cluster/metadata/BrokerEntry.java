@@ -27,11 +27,6 @@ public record BrokerEntry(
   /** The broker was registered before it had a limit, and has not started since. */
   public static final int UNKNOWN_LIMIT = 0;
 
-  public BrokerEntry(
-      int id, UUID incarnation, String host, int port, String version, int maxFeatureLevel) {
-    this(id, incarnation, host, port, version, maxFeatureLevel, false, null, UNKNOWN_LIMIT);
-  }
-
   BrokerEntry draining(boolean drains) {
     return new BrokerEntry(
         id, incarnation, host, port, version, maxFeatureLevel, drains, kafkaAddress, maxPartitions);

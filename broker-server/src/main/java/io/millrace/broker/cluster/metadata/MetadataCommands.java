@@ -64,10 +64,6 @@ public final class MetadataCommands {
     }
   }
 
-  public static MetadataCommand registerBroker(BrokerEntry broker) {
-    return registerBroker(broker, false, List.of());
-  }
-
   /**
    * Registers a broker.
    *
@@ -154,15 +150,13 @@ public final class MetadataCommands {
   }
 
   public static MetadataCommand setDraining(int broker, boolean draining) {
-    return MetadataCommand.newBuilder()
-        .setSetDraining(SetDraining.newBuilder().setBroker(broker).setDraining(draining))
-        .build();
+    var change = SetDraining.newBuilder().setBroker(broker).setDraining(draining);
+    return MetadataCommand.newBuilder().setSetDraining(change).build();
   }
 
   public static MetadataCommand forgetBroker(int broker) {
-    return MetadataCommand.newBuilder()
-        .setForgetBroker(ForgetBroker.newBuilder().setBroker(broker))
-        .build();
+    var forget = ForgetBroker.newBuilder().setBroker(broker);
+    return MetadataCommand.newBuilder().setForgetBroker(forget).build();
   }
 
   /**
@@ -203,58 +197,48 @@ public final class MetadataCommands {
 
   /** Deletes a topic. If {@code id} is empty, the metadata leader looks it up by name. */
   public static MetadataCommand deleteTopic(String name, ByteString id) {
-    return MetadataCommand.newBuilder()
-        .setDeleteTopic(DeleteTopic.newBuilder().setName(name).setId(id))
-        .build();
+    var delete = DeleteTopic.newBuilder().setName(name).setId(id);
+    return MetadataCommand.newBuilder().setDeleteTopic(delete).build();
   }
 
   /** Alters a topic. If {@code id} is empty, the metadata leader looks it up by name. */
   public static MetadataCommand alterTopic(String name, ByteString id, TopicChanges changes) {
-    return MetadataCommand.newBuilder()
-        .setAlterTopic(AlterTopic.newBuilder().setName(name).setId(id).setChanges(changes))
-        .build();
+    var alter = AlterTopic.newBuilder().setName(name).setId(id).setChanges(changes);
+    return MetadataCommand.newBuilder().setAlterTopic(alter).build();
   }
 
   public static MetadataCommand publishPartitions(UUID topicId, int count) {
-    return MetadataCommand.newBuilder()
-        .setPublishPartitions(
-            PublishPartitions.newBuilder()
-                .setTopicId(Uuids.toBytes(topicId))
-                .setPartitionCount(count))
-        .build();
+    var publish =
+        PublishPartitions.newBuilder().setTopicId(Uuids.toBytes(topicId)).setPartitionCount(count);
+    return MetadataCommand.newBuilder().setPublishPartitions(publish).build();
   }
 
   public static MetadataCommand replicasStarted(
       int broker, UUID incarnation, Collection<ReplicaId> replicas) {
-    return MetadataCommand.newBuilder()
-        .setReplicasStarted(report(broker, incarnation, replicas))
-        .build();
+    var started = report(broker, incarnation, replicas);
+    return MetadataCommand.newBuilder().setReplicasStarted(started).build();
   }
 
   public static MetadataCommand replicasRemoved(
       int broker, UUID incarnation, Collection<ReplicaId> replicas) {
-    return MetadataCommand.newBuilder()
-        .setReplicasRemoved(report(broker, incarnation, replicas))
-        .build();
+    var removed = report(broker, incarnation, replicas);
+    return MetadataCommand.newBuilder().setReplicasRemoved(removed).build();
   }
 
   public static MetadataCommand replicasLost(
       int broker, UUID incarnation, Collection<ReplicaId> replicas) {
-    return MetadataCommand.newBuilder()
-        .setReplicasLost(report(broker, incarnation, replicas))
-        .build();
+    var lost = report(broker, incarnation, replicas);
+    return MetadataCommand.newBuilder().setReplicasLost(lost).build();
   }
 
   public static MetadataCommand allocateProducerIds(int broker, int count) {
-    return MetadataCommand.newBuilder()
-        .setAllocateProducerIds(AllocateProducerIds.newBuilder().setBroker(broker).setCount(count))
-        .build();
+    var allocate = AllocateProducerIds.newBuilder().setBroker(broker).setCount(count);
+    return MetadataCommand.newBuilder().setAllocateProducerIds(allocate).build();
   }
 
   public static MetadataCommand setFeatureLevel(int level) {
-    return MetadataCommand.newBuilder()
-        .setSetFeatureLevel(SetFeatureLevel.newBuilder().setLevel(level))
-        .build();
+    var change = SetFeatureLevel.newBuilder().setLevel(level);
+    return MetadataCommand.newBuilder().setSetFeatureLevel(change).build();
   }
 
   private static ReplicaReport.Builder report(

@@ -148,7 +148,7 @@ final class MetadataImages {
   private static TopicEntry of(TopicImage image) {
     List<PartitionEntry> partitions =
         image.getPartitionsList().stream().map(MetadataImages::of).toList();
-    return new TopicEntry(
+    return TopicEntry.of(
         image.getName(),
         Uuids.of(image.getId()),
         image.hasOldSettings()

@@ -16,7 +16,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
-import java.util.Objects;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.function.Predicate;
@@ -28,8 +27,30 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>{@link #apply} is deterministic. It uses no clock, configuration or randomness, so all
  * replicas reach the same state.
+ *
+ * @param index the log index of the last applied command plus {@code skipped}. It never decreases.
+ * @param skipped the offset that unsafe recoveries added to the index. Clients and brokers may
+ *     remember indexes from the lost part of the log, so those are never reused.
+ * @param namesById the names of the topics, for lookups by id
+ * @param groups the consumer groups by name. Their offsets are stored in the partitions.
+ * @param parts the parts that modules keep in the metadata
+ * @param metadataGroup the target membership of the metadata group, or null until an initial voter
+ *     registers
+ * @param losses the unsafe recoveries that have not been cleared, oldest first
  */
-public final class MetadataState {
+public record MetadataState(
+    long index,
+    long skipped,
+    int featureLevel,
+    long nextProducerId,
+    NavigableMap<Integer, BrokerEntry> brokersById,
+    NavigableMap<String, TopicEntry> topicsByName,
+    Map<UUID, String> namesById,
+    NavigableMap<UUID, DeletedTopic> deletedById,
+    NavigableMap<String, ConsumerGroupEntry> groups,
+    MetadataParts parts,
+    @Nullable PartitionEntry metadataGroup,
+    List<AcceptedLoss> losses) {
 
   /**
    * The initial feature level. A release that adds a type of log entry raises the maximum, and
@@ -44,20 +65,7 @@ public final class MetadataState {
   /** Producer id 0 means "absent" on the wire. */
   public static final long FIRST_PRODUCER_ID = 1;
 
-  public static final MetadataState EMPTY = new MetadataState(new Draft());
-
-  private final long index;
-  private final long skipped;
-  private final int featureLevel;
-  private final long nextProducerId;
-  private final NavigableMap<Integer, BrokerEntry> brokers;
-  private final NavigableMap<String, TopicEntry> topics;
-  private final Map<UUID, String> namesById;
-  private final NavigableMap<UUID, DeletedTopic> deleted;
-  private final NavigableMap<String, ConsumerGroupEntry> groups;
-  private final MetadataParts parts;
-  private final @Nullable PartitionEntry metadataGroup;
-  private final List<AcceptedLoss> losses;
+  public static final MetadataState EMPTY = new Draft().build();
 
   /** The state after a command, and the command's result. */
   public record Step(MetadataState state, MetadataResult result) {}
@@ -111,23 +119,29 @@ public final class MetadataState {
     }
 
     MetadataState build() {
-      return new MetadataState(this);
+      return new MetadataState(
+          index,
+          skipped,
+          featureLevel,
+          nextProducerId,
+          brokers,
+          topics,
+          namesById,
+          deleted,
+          groups,
+          parts,
+          metadataGroup,
+          losses);
     }
   }
 
-  private MetadataState(Draft draft) {
-    index = draft.index;
-    skipped = draft.skipped;
-    featureLevel = draft.featureLevel;
-    nextProducerId = draft.nextProducerId;
-    brokers = Collections.unmodifiableNavigableMap(draft.brokers);
-    topics = Collections.unmodifiableNavigableMap(draft.topics);
-    namesById = Collections.unmodifiableMap(draft.namesById);
-    deleted = Collections.unmodifiableNavigableMap(draft.deleted);
-    groups = Collections.unmodifiableNavigableMap(draft.groups);
-    parts = draft.parts;
-    metadataGroup = draft.metadataGroup;
-    losses = List.copyOf(draft.losses);
+  public MetadataState {
+    brokersById = Collections.unmodifiableNavigableMap(brokersById);
+    topicsByName = Collections.unmodifiableNavigableMap(topicsByName);
+    namesById = Collections.unmodifiableMap(namesById);
+    deletedById = Collections.unmodifiableNavigableMap(deletedById);
+    groups = Collections.unmodifiableNavigableMap(groups);
+    losses = List.copyOf(losses);
   }
 
   /**
@@ -159,39 +173,15 @@ public final class MetadataState {
     draft.skipped = skipped;
     draft.featureLevel = featureLevel;
     draft.nextProducerId = nextProducerId;
-    draft.brokers = new TreeMap<>(brokers);
-    draft.topics = new TreeMap<>(topics);
+    draft.brokers = new TreeMap<>(brokersById);
+    draft.topics = new TreeMap<>(topicsByName);
     draft.namesById = new HashMap<>(namesById);
-    draft.deleted = new TreeMap<>(deleted);
+    draft.deleted = new TreeMap<>(deletedById);
     draft.groups = new TreeMap<>(groups);
     draft.parts = parts;
     draft.metadataGroup = metadataGroup;
     draft.losses = new ArrayList<>(losses);
     return draft;
-  }
-
-  /**
-   * Returns the log index of the last applied command plus {@link #skipped}. It never decreases.
-   */
-  public long index() {
-    return index;
-  }
-
-  /**
-   * Returns the offset that unsafe recoveries added to the index. Clients and brokers may remember
-   * indexes from the lost part of the log, so those are never reused.
-   */
-  long skipped() {
-    return skipped;
-  }
-
-  public int featureLevel() {
-    return featureLevel;
-  }
-
-  /** Returns the parts that modules keep in the metadata. */
-  public MetadataParts parts() {
-    return parts;
   }
 
   /** Returns this state with the initial part of another module. */
@@ -201,18 +191,14 @@ public final class MetadataState {
     return draft.build();
   }
 
-  public long nextProducerId() {
-    return nextProducerId;
-  }
-
   /** Returns the registered brokers, sorted by id. */
   public Collection<BrokerEntry> brokers() {
-    return brokers.values();
+    return brokersById.values();
   }
 
   /** Returns the broker, or null if it is not registered. */
   public @Nullable BrokerEntry broker(int id) {
-    return brokers.get(id);
+    return brokersById.get(id);
   }
 
   /** Returns a broker that the caller knows to be registered. */
@@ -222,18 +208,18 @@ public final class MetadataState {
 
   /** Returns the topics, sorted by name. */
   public Collection<TopicEntry> topics() {
-    return topics.values();
+    return topicsByName.values();
   }
 
   /** Returns the topic, or null. */
   public @Nullable TopicEntry topic(String name) {
-    return topics.get(name);
+    return topicsByName.get(name);
   }
 
   /** Returns the topic, or null. */
   public @Nullable TopicEntry topic(UUID id) {
     String name = namesById.get(id);
-    return name == null ? null : topics.get(name);
+    return name == null ? null : topicsByName.get(name);
   }
 
   /** Returns a topic that the caller knows to exist. */
@@ -248,29 +234,12 @@ public final class MetadataState {
 
   /** Returns the tombstones of deleted topics, sorted by id. */
   public Collection<DeletedTopic> deleted() {
-    return deleted.values();
+    return deletedById.values();
   }
 
   /** Returns the topic's tombstone, or null. */
   public @Nullable DeletedTopic deleted(UUID id) {
-    return deleted.get(id);
-  }
-
-  /** Returns the consumer groups by name. Their offsets are stored in the partitions. */
-  public NavigableMap<String, ConsumerGroupEntry> groups() {
-    return groups;
-  }
-
-  /**
-   * Returns the target membership of the metadata group, or null until an initial voter registers.
-   */
-  public @Nullable PartitionEntry metadataGroup() {
-    return metadataGroup;
-  }
-
-  /** Returns the unsafe recoveries that have not been cleared, oldest first. */
-  public List<AcceptedLoss> losses() {
-    return losses;
+    return deletedById.get(id);
   }
 
   /** Returns the target membership of a Raft group, or null if it does not exist. */
@@ -293,7 +262,7 @@ public final class MetadataState {
     if (metadataGroup != null) {
       keys.add(RaftGroupId.METADATA);
     }
-    for (TopicEntry topic : topics.values()) {
+    for (TopicEntry topic : topicsByName.values()) {
       for (int p = 0; p < topic.partitions().size(); p++) {
         keys.add(new RaftGroupId(topic.id(), p));
       }
@@ -359,29 +328,8 @@ public final class MetadataState {
   }
 
   @Override
-  public boolean equals(Object other) {
-    return other instanceof MetadataState that
-        && index == that.index
-        && skipped == that.skipped
-        && featureLevel == that.featureLevel
-        && nextProducerId == that.nextProducerId
-        && brokers.equals(that.brokers)
-        && topics.equals(that.topics)
-        && deleted.equals(that.deleted)
-        && groups.equals(that.groups)
-        && parts.equals(that.parts)
-        && Objects.equals(metadataGroup, that.metadataGroup)
-        && losses.equals(that.losses);
-  }
-
-  @Override
-  public int hashCode() {
-    return Long.hashCode(index);
-  }
-
-  @Override
   public String toString() {
     return "metadata index %s, %s brokers, %s topics"
-        .formatted(index, brokers.size(), topics.size());
+        .formatted(index, brokersById.size(), topicsByName.size());
   }
 }

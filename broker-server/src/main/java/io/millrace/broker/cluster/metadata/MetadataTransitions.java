@@ -96,7 +96,7 @@ final class MetadataTransitions {
           "topic %s has %d partitions but assignments for %d",
           name, settings.getPartitions(), partitions.size());
     }
-    draft.putTopic(new TopicEntry(name, id, settings, partitions, draft.index, List.of()));
+    draft.putTopic(TopicEntry.of(name, id, settings, partitions, draft.index, List.of()));
     return command.getId();
   }
 

@@ -6,8 +6,9 @@ import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.BiFunction;
 import java.util.function.Predicate;
-import java.util.function.UnaryOperator;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Applies a broker's reports about its replicas. Unknown and already reported replicas are ignored,
@@ -18,30 +19,27 @@ final class ReplicaTransitions {
   private ReplicaTransitions() {}
 
   static void started(MetadataState state, Draft draft, ReplicaReport report) {
-    for (ReplicaId id : validate(state, report)) {
-      update(
-          draft,
-          id,
-          partition -> {
-            ReplicaEntry replica = partition.replica(report.getBroker(), id.idx());
-            return replica != null && state.isRegistered(replica)
-                ? partition.with(replica.asStarted())
-                : partition;
-          });
-    }
+    updateEach(state, draft, report, (partition, replica) -> partition.with(replica.asStarted()));
   }
 
   static void lost(MetadataState state, Draft draft, ReplicaReport report) {
+    updateEach(state, draft, report, ReplicaTransitions::withSuccessor);
+  }
+
+  /** Changes the partition of each reported replica that is in a registered data directory. */
+  private static void updateEach(
+      MetadataState state,
+      Draft draft,
+      ReplicaReport report,
+      BiFunction<PartitionEntry, ReplicaEntry, PartitionEntry> change) {
     for (ReplicaId id : validate(state, report)) {
-      update(
-          draft,
-          id,
-          partition -> {
-            ReplicaEntry replica = partition.replica(report.getBroker(), id.idx());
-            return replica != null && state.isRegistered(replica)
-                ? withSuccessor(partition, replica)
-                : partition;
-          });
+      PartitionEntry partition = partitionOf(draft, id);
+      if (partition != null) {
+        ReplicaEntry replica = partition.replica(report.getBroker(), id.idx());
+        if (replica != null && state.isRegistered(replica)) {
+          draft.putGroup(id.group(), change.apply(partition, replica));
+        }
+      }
     }
   }
 
@@ -64,7 +62,10 @@ final class ReplicaTransitions {
       Predicate<ReplicaEntry> gone = r -> r.broker() == report.getBroker() && r.idx() == id.idx();
       draft.removeDeleted(
           id.topicId(), r -> r.partition() == id.partition() && gone.test(r.replica()));
-      update(draft, id, partition -> partition.withoutRemoved(gone));
+      PartitionEntry partition = partitionOf(draft, id);
+      if (partition != null) {
+        draft.putGroup(id.group(), partition.withoutRemoved(gone));
+      }
     }
   }
 
@@ -81,11 +82,8 @@ final class ReplicaTransitions {
         .toList();
   }
 
-  private static void update(Draft draft, ReplicaId id, UnaryOperator<PartitionEntry> change) {
+  private static @Nullable PartitionEntry partitionOf(Draft draft, ReplicaId id) {
     TopicEntry topic = draft.topic(id.topicId());
-    PartitionEntry partition = topic == null ? null : topic.partition(id.partition());
-    if (partition != null) {
-      draft.putGroup(id.group(), change.apply(partition));
-    }
+    return topic == null ? null : topic.partition(id.partition());
   }
 }

@@ -33,21 +33,16 @@ public record TopicEntry(
     previousCounts = List.copyOf(previousCounts);
   }
 
-  TopicEntry(
+  /** Creates an entry whose effective settings are derived from the overrides. */
+  static TopicEntry of(
       String name,
       UUID id,
       TopicSettings overrides,
       List<PartitionEntry> partitions,
       long createdIndex,
       List<Integer> previousCounts) {
-    this(
-        name,
-        id,
-        overrides,
-        TopicSetting.effective(overrides),
-        partitions,
-        createdIndex,
-        previousCounts);
+    TopicSettings settings = TopicSetting.effective(overrides);
+    return new TopicEntry(name, id, overrides, settings, partitions, createdIndex, previousCounts);
   }
 
   /** Returns the number of added partitions that clients cannot see yet. */
@@ -66,7 +61,7 @@ public record TopicEntry(
   }
 
   TopicEntry with(TopicSettings changedOverrides) {
-    return new TopicEntry(name, id, changedOverrides, partitions, createdIndex, previousCounts);
+    return of(name, id, changedOverrides, partitions, createdIndex, previousCounts);
   }
 
   TopicEntry with(int number, PartitionEntry changed) {

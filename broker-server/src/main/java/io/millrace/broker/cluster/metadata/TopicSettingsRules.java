@@ -107,14 +107,11 @@ public final class TopicSettingsRules {
   /** Returns what a new topic stores: the overrides, with any missing count filled in. */
   public static TopicSettings withCounts(TopicSettings given, int registeredBrokers) {
     int replicas = registeredBrokers >= DEFAULT_REPLICAS ? DEFAULT_REPLICAS : 1;
-    return TopicSettings.newBuilder(changed(TopicSettings.getDefaultInstance(), setting(given)))
+    TopicChanges changes = TopicChanges.newBuilder().setSet(given).build();
+    return changed(TopicSettings.getDefaultInstance(), changes).toBuilder()
         .setPartitions(given.getPartitions() == 0 ? DEFAULT_PARTITIONS : given.getPartitions())
         .setReplicas(given.getReplicas() == 0 ? replicas : given.getReplicas())
         .build();
-  }
-
-  private static TopicChanges setting(TopicSettings values) {
-    return TopicChanges.newBuilder().setSet(values).build();
   }
 
   /** Validates the changes to a topic with these overrides. */

@@ -2,6 +2,7 @@ package io.millrace.broker.raft.storage;
 
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.Quarantine;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.message.Checkpoint;
 import java.io.IOException;
@@ -153,22 +154,14 @@ public final class CheckpointStore {
       Path path = directory.resolve(NAMES[generation]);
       Checkpoint checkpoint = read(path);
       if (disk.exists(path) && (checkpoint == null || checkpoint.getIndex() > index)) {
-        disk.rename(path, quarantinePath(NAMES[generation]));
+        String prefix = NAMES[generation] + QUARANTINE_SUFFIX;
+        disk.rename(path, Quarantine.unusedPath(disk, directory, prefix));
         disk.syncDirectory(directory);
         valid.remove(checkpoint);
         indexes[generation] = 0;
       }
     }
     nextGeneration = indexes[0] <= indexes[1] ? 0 : 1;
-  }
-
-  /** Returns an unused name, so that files quarantined earlier are preserved. */
-  private Path quarantinePath(String name) {
-    int n = 1;
-    while (disk.exists(directory.resolve(name + QUARANTINE_SUFFIX + n))) {
-      n++;
-    }
-    return directory.resolve(name + QUARANTINE_SUFFIX + n);
   }
 
   public synchronized void write(Checkpoint checkpoint) throws IOException {

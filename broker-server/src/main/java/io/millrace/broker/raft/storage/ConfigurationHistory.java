@@ -6,6 +6,7 @@ import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.entity.LogId;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.protocol.batch.ControlBatch;
@@ -94,12 +95,12 @@ public final class ConfigurationHistory {
     return ControlBatch.encode(ControlType.CONF, fromEntry(entry));
   }
 
-  static ConfigurationAt fromBatch(long index, long term, ByteBuffer batch)
+  static ConfigurationAt fromBatch(BatchEntry entry)
       throws InvalidBatchException, InvalidProtocolBufferException {
     return ConfigurationAt.newBuilder()
-        .setIndex(index)
-        .setTerm(term)
-        .setConfiguration(GroupConfiguration.parseFrom(ControlBatch.decode(batch).value()))
+        .setIndex(entry.index())
+        .setTerm(entry.term())
+        .setConfiguration(GroupConfiguration.parseFrom(ControlBatch.decode(entry.batch()).value()))
         .build();
   }
 

@@ -65,21 +65,14 @@ public final class SegmentLogStorage implements LogStorage {
   /**
    * Creates the storage. Call {@link #load} before starting the node.
    *
-   * @param checkpoint the checkpoint to start from, or null to replay the whole log
    * @param onWritten called on the log thread after each append and truncation
    * @param onFailure called on any thread when a read or write fails
    */
-  public SegmentLogStorage(
-      String name,
-      PartitionLog log,
-      @Nullable Checkpoint checkpoint,
-      ConfigurationHistory configurations,
-      Runnable onWritten,
-      Consumer<Exception> onFailure) {
-    this.name = name;
-    this.log = log;
-    this.checkpoint = checkpoint;
-    this.configurations = configurations;
+  public SegmentLogStorage(ReplicaFiles files, Runnable onWritten, Consumer<Exception> onFailure) {
+    this.name = files.name();
+    this.log = files.log();
+    this.checkpoint = files.checkpoint();
+    this.configurations = files.configurations();
     this.onWritten = onWritten;
     this.onFailure = onFailure;
   }
@@ -115,13 +108,13 @@ public final class SegmentLogStorage implements LogStorage {
     return true;
   }
 
-  private void addIfConfiguration(long index, long term, ByteBuffer batch) {
+  private void addIfConfiguration(BatchEntry entry) {
     try {
-      if (ControlBatch.decode(batch).type() == ControlType.CONF) {
-        configurations.add(ConfigurationHistory.fromBatch(index, term, batch));
+      if (ControlBatch.decode(entry.batch()).type() == ControlType.CONF) {
+        configurations.add(ConfigurationHistory.fromBatch(entry));
       }
     } catch (InvalidBatchException | InvalidProtocolBufferException e) {
-      throw new IllegalStateException("entry " + index + " cannot be decoded", e);
+      throw new IllegalStateException("entry " + entry.index() + " cannot be decoded", e);
     }
   }
 

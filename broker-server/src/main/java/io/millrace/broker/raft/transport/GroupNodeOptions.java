@@ -29,36 +29,29 @@ public final class GroupNodeOptions extends NodeOptions {
     void received(int followerBrokerId, boolean running);
   }
 
-  final String groupId;
-  final PeerNetwork network;
-  final RaftTransport transport;
-  final Supplier<Configuration> members;
-  final Consumer<ReplicatorGroup> replicators;
-  final AppendResponses appendResponses;
-  HeartbeatResponses heartbeatResponses = (brokerId, running) -> {};
-  BooleanSupplier requiresFsync = () -> false;
-  private IntSupplier patienceMillis = () -> 0;
-  private int minLeaseMillis;
-
   /**
-   * Creates the options.
+   * What the RPC client needs from its broker and its replica.
    *
    * @param members supplies the current configuration
    * @param replicators receives the node's replicator group before the node can become leader
+   * @param requiresFsync whether a leader makes its followers fsync
    */
-  public GroupNodeOptions(
-      String groupId,
+  public record Group(
+      String id,
       PeerNetwork network,
       RaftTransport transport,
       Supplier<Configuration> members,
       Consumer<ReplicatorGroup> replicators,
-      AppendResponses appendResponses) {
-    this.groupId = groupId;
-    this.network = network;
-    this.transport = transport;
-    this.members = members;
-    this.replicators = replicators;
-    this.appendResponses = appendResponses;
+      AppendResponses appendResponses,
+      HeartbeatResponses heartbeatResponses,
+      BooleanSupplier requiresFsync) {}
+
+  final Group group;
+  private IntSupplier patienceMillis = () -> 0;
+  private int minLeaseMillis;
+
+  public GroupNodeOptions(Group group) {
+    this.group = group;
   }
 
   /**
@@ -69,16 +62,6 @@ public final class GroupNodeOptions extends NodeOptions {
   public void extendTimeoutsTo(IntSupplier millis) {
     minLeaseMillis = super.getLeaderLeaseTimeoutMs();
     patienceMillis = millis;
-  }
-
-  /** Sets the observer of heartbeat responses. Call this before the node starts. */
-  public void onHeartbeatResponse(HeartbeatResponses observer) {
-    heartbeatResponses = observer;
-  }
-
-  /** Sets when a leader makes its followers fsync. Call this before the node starts. */
-  public void requireFsyncIf(BooleanSupplier condition) {
-    requiresFsync = condition;
   }
 
   @Override

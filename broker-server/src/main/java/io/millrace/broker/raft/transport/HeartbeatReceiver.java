@@ -117,15 +117,13 @@ final class HeartbeatReceiver {
       this.ready = new ArrayList<>(missing);
     }
 
-    void startWindow() {
-      synchronized (this) {
-        if (responded) {
-          return;
-        }
-        if (missing == 0) { // An empty frame.
-          respond();
-          return;
-        }
+    synchronized void startWindow() {
+      if (responded) {
+        return;
+      }
+      if (missing == 0) { // An empty frame.
+        respond();
+      } else {
         window = later(this::windowOver);
       }
     }

@@ -27,36 +27,19 @@ import org.jspecify.annotations.Nullable;
  * recipient. The second check keeps a replacement replica from voting as its predecessor. Requests
  * are handled one at a time.
  */
-public final class NodeMessages implements RaftMessageHandler {
+public record NodeMessages(
+    PeerId self,
+    RaftServerService node,
+    AppendEntriesGuard guard,
+    InstallSnapshotGuard snapshots,
+    DiskSpace diskSpace,
+    PreVoteListener preVotes,
+    LongConsumer fsyncUpTo)
+    implements RaftMessageHandler {
 
   /** Observes a pre-vote request before the node handles it. */
   public interface PreVoteListener {
     void requested(int candidateBrokerId, long nextTerm);
-  }
-
-  private final PeerId self;
-  private final RaftServerService node;
-  private final AppendEntriesGuard guard;
-  private final InstallSnapshotGuard snapshots;
-  private final DiskSpace diskSpace;
-  private final PreVoteListener preVotes;
-  private final LongConsumer fsyncUpTo;
-
-  public NodeMessages(
-      PeerId self,
-      RaftServerService node,
-      AppendEntriesGuard guard,
-      InstallSnapshotGuard.Log log,
-      DiskSpace diskSpace,
-      PreVoteListener preVotes,
-      LongConsumer fsyncUpTo) {
-    this.fsyncUpTo = fsyncUpTo;
-    this.preVotes = preVotes;
-    this.self = self;
-    this.node = node;
-    this.guard = guard;
-    this.diskSpace = diskSpace;
-    this.snapshots = new InstallSnapshotGuard(log);
   }
 
   @Override

@@ -49,10 +49,7 @@ final class PeerRpcClient implements RpcClient {
   private static final long MIN_HEARTBEAT_TIMEOUT_MILLIS = 1000;
 
   @SuppressWarnings("NullAway.Init") // Set by init.
-  private PeerNetwork network;
-
-  @SuppressWarnings("NullAway.Init") // Set by init.
-  GroupNodeOptions group;
+  GroupNodeOptions.Group group;
 
   @SuppressWarnings("NullAway.Init") // Set by registerConnectEventListener.
   private ReplicatorGroup replicators;
@@ -61,18 +58,17 @@ final class PeerRpcClient implements RpcClient {
 
   @Override
   public boolean init(RpcOptions options) {
-    group = (GroupNodeOptions) options;
-    network = group.network;
-    group.replicators.accept(replicators);
+    group = ((GroupNodeOptions) options).group;
+    group.replicators().accept(replicators);
     // The work takes the node lock, so it must not run on the event loop.
     reconnector = brokerId -> RpcUtils.runInThread(() -> restartReplicators(brokerId));
-    network.addConnectListener(reconnector);
+    group.network().addConnectListener(reconnector);
     return true;
   }
 
   /** Resumes replication as soon as a peer reconnects, instead of waiting for JRaft's timer. */
   private void restartReplicators(int brokerId) {
-    Configuration members = group.members.get();
+    Configuration members = group.members().get();
     for (PeerId peer : members.getPeers()) {
       if (PeerIds.brokerOf(peer) == brokerId) {
         ForgottenReplicators.start(replicators, peer, false);
@@ -88,13 +84,13 @@ final class PeerRpcClient implements RpcClient {
   @Override
   public void shutdown() {
     if (reconnector != null) {
-      network.removeConnectListener(reconnector);
+      group.network().removeConnectListener(reconnector);
     }
   }
 
   @Override
   public boolean checkConnection(Endpoint endpoint) {
-    return network.isConnected(PeerIds.brokerOf(endpoint));
+    return group.network().isConnected(PeerIds.brokerOf(endpoint));
   }
 
   /**
@@ -151,7 +147,7 @@ final class PeerRpcClient implements RpcClient {
     if (HeartbeatBatch.isHeartbeat(append)) {
       return RaftPools.heartbeats();
     }
-    Executor throttled = group.appendResponses.executorFor(brokerId, append);
+    Executor throttled = group.appendResponses().executorFor(brokerId, append);
     return handler -> RaftPools.entriesTo(brokerId).execute(() -> throttled.execute(handler));
   }
 
@@ -159,12 +155,12 @@ final class PeerRpcClient implements RpcClient {
       throws PeerRequestException {
     RaftMessageType type = RaftMessageType.of(request);
 
-    if (!network.isConnected(brokerId)) {
+    if (!group.network().isConnected(brokerId)) {
       throw PeerRequestException.notSent("not connected to broker " + brokerId);
     }
     if (HeartbeatBatch.isHeartbeat(request)) {
       group
-          .transport
+          .transport()
           .heartbeatsTo(brokerId)
           .send(
               (AppendEntriesRequest) request,
@@ -175,20 +171,22 @@ final class PeerRpcClient implements RpcClient {
     RaftHeader header =
         RaftHeader.newBuilder()
             .setType(type.code())
-            .setGroup(group.groupId)
-            .setFsync(group.requiresFsync.getAsBoolean())
+            .setGroup(group.id())
+            .setFsync(group.requiresFsync().getAsBoolean())
             .build();
     ByteBuf payload = RaftMessages.encode(PooledByteBufAllocator.DEFAULT, (Message) request);
-    network.request(
-        brokerId,
-        channelOf(request),
-        ApiKind.RAFT,
-        header,
-        payload,
-        request instanceof RequestVoteRequest
-            ? Math.max(timeoutMs, MIN_VOTE_TIMEOUT_MILLIS)
-            : timeoutMs,
-        new CallbackAdapter(callback));
+    group
+        .network()
+        .request(
+            brokerId,
+            channelOf(request),
+            ApiKind.RAFT,
+            header,
+            payload,
+            request instanceof RequestVoteRequest
+                ? Math.max(timeoutMs, MIN_VOTE_TIMEOUT_MILLIS)
+                : timeoutMs,
+            new CallbackAdapter(callback));
   }
 
   private InvokeCallback observed(
@@ -196,7 +194,9 @@ final class PeerRpcClient implements RpcClient {
     return new OnSharedPool(
         (response, error) -> {
           if (response != null) {
-            group.heartbeatResponses.received(brokerId, response instanceof AppendEntriesResponse);
+            group
+                .heartbeatResponses()
+                .received(brokerId, response instanceof AppendEntriesResponse);
           }
           callback.complete(response, error);
           if (response instanceof AppendEntriesResponse) {
@@ -234,13 +234,13 @@ final class PeerRpcClient implements RpcClient {
         RaftResponseHeader header = frame.header(RaftResponseHeader.parser());
         RaftMessageType type = RaftMessageType.of(header.getType());
         if (type == null) {
-          fail(new RemotingException("response of unknown type " + header.getType()));
+          fail(callback, new RemotingException("response of unknown type " + header.getType()));
           return;
         }
         // Responses have no bytes fields, so they do not reference the released frame.
         message = RaftMessages.decode(type, frame.payload());
       } catch (MalformedFrameException | InvalidProtocolBufferException e) {
-        fail(new RemotingException("malformed response: " + e.getMessage(), e));
+        fail(callback, new RemotingException("malformed response: " + e.getMessage(), e));
         return;
       } finally {
         frame.release();
@@ -251,13 +251,10 @@ final class PeerRpcClient implements RpcClient {
     @Override
     public void onFailure(PeerRequestException failure) {
       fail(
+          callback,
           failure.isTimeout()
               ? new InvokeTimeoutException(failure.getMessage())
               : new RemotingException(failure.getMessage()));
-    }
-
-    private void fail(Throwable error) {
-      PeerRpcClient.fail(callback, error);
     }
   }
 }

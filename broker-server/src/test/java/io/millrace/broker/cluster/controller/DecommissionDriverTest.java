@@ -50,7 +50,7 @@ class DecommissionDriverTest {
   private void register(int id, int initialVoters) {
     List<Integer> voters = IntStream.rangeClosed(1, initialVoters).boxed().toList();
     BrokerEntry broker =
-        new BrokerEntry(id, FakeCluster.incarnation(id), "host" + id, 9000 + id, "1", 1);
+        Commands.broker(id, FakeCluster.incarnation(id), "host" + id, 9000 + id, "1", 1);
     commit(
         MetadataCommands.registerBroker(
             broker, id > initialVoters, id > initialVoters ? List.of() : voters));

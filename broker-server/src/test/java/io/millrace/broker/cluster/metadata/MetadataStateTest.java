@@ -45,8 +45,8 @@ class MetadataStateTest {
 
   @Test
   void aBrokerMayChangeItsAddress() {
-    BrokerEntry moved = new BrokerEntry(2, FakeCluster.incarnation(2), "10.0.0.9", 4711, "1.1", 1);
-    assertThat(MetadataResults.isDone(apply(MetadataCommands.registerBroker(moved)))).isTrue();
+    BrokerEntry moved = Commands.broker(2, FakeCluster.incarnation(2), "10.0.0.9", 4711, "1.1", 1);
+    assertThat(MetadataResults.isDone(apply(Commands.register(moved)))).isTrue();
     assertThat(state.broker(2)).isEqualTo(moved);
     assertThat(state.brokers()).extracting(BrokerEntry::id).containsExactly(1, 2, 3);
   }
@@ -76,9 +76,7 @@ class MetadataStateTest {
   @Test
   void aBrokerWithoutTheClustersFeatureLevelIsRejected() {
     for (int id = 1; id <= 3; id++) {
-      apply(
-          MetadataCommands.registerBroker(
-              new BrokerEntry(id, FakeCluster.incarnation(id), "h", 1, "2", 2)));
+      apply(Commands.register(Commands.broker(id, FakeCluster.incarnation(id), "h", 1, "2", 2)));
     }
     assertThat(MetadataResults.isDone(apply(MetadataCommands.setFeatureLevel(2)))).isTrue();
     assertThat(state.featureLevel()).isEqualTo(2);

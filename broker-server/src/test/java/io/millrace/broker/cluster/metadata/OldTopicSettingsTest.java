@@ -57,7 +57,7 @@ class OldTopicSettingsTest {
                 .setTombstoneRetentionMillis(5000),
             OldTopicChanges.newBuilder().setCleanupPolicy(CleanupPolicy.CLEANUP_DELETE),
             OldTopicChanges.newBuilder().setRetentionMillis(0).setPartitions(4))) {
-      var topic = new TopicEntry("t", new UUID(0, 1), overrides, List.of(), 1, List.of());
+      var topic = TopicEntry.of("t", new UUID(0, 1), overrides, List.of(), 1, List.of());
       overrides =
           OldTopicSettings.changed(topic, AlterTopic.newBuilder().setOldChanges(changes).build());
     }

@@ -35,7 +35,7 @@ class ReassignmentTransitionsTest {
 
   private static MetadataCommand register(int id, UUID incarnation, boolean joins) {
     return MetadataCommands.registerBroker(
-        new BrokerEntry(id, incarnation, "host" + id, 9000 + id, "1", 1),
+        Commands.broker(id, incarnation, "host" + id, 9000 + id, "1", 1),
         joins,
         joins ? List.of() : List.of(1, 2, 3));
   }

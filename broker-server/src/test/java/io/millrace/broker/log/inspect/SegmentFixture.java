@@ -7,7 +7,7 @@ import io.millrace.broker.io.Throttler;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.LogScript;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
@@ -33,7 +33,12 @@ public abstract class SegmentFixture {
     LogConfig config = new LogConfig(FsyncPolicy.ALWAYS, 0, 4096);
     try (PartitionLog log =
         PartitionLog.open(
-            disk, DIRECTORY, LogScript.IDENTITY, config, RecoveryHint.NONE, LogListener.NONE)) {
+            disk,
+            DIRECTORY,
+            LogScript.IDENTITY,
+            config,
+            RecoveryHint.NONE,
+            LogFixtures.NO_LISTENER)) {
       for (int i = 1; i <= ENTRIES; i++) {
         ByteBuffer batch =
             i % 7 == 0

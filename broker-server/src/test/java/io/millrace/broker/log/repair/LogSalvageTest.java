@@ -10,7 +10,7 @@ import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.LogFailedException;
-import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.LogScript;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
@@ -55,7 +55,7 @@ class LogSalvageTest {
         LogScript.IDENTITY,
         new LogConfig(FsyncPolicy.OS, 0, 4096),
         RecoveryHint.NONE,
-        LogListener.NONE);
+        LogFixtures.NO_LISTENER);
   }
 
   private LogSalvage salvage() {

@@ -59,7 +59,8 @@ class PeerRpcClientTest {
   @Test
   void slowCallbackDoesNotDelayOtherBrokers() {
     client.group =
-        new GroupNodeOptions("g", null, null, null, null, (id, request) -> Runnable::run);
+        new GroupNodeOptions.Group(
+            "g", null, null, null, null, (id, request) -> Runnable::run, null, null);
     CompletableFuture<Void> read = new CompletableFuture<>();
     List<Integer> order = new CopyOnWriteArrayList<>();
     for (int i = 0; i < 20; i++) {

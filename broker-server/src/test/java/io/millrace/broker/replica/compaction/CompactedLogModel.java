@@ -8,7 +8,7 @@ import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.OffsetAndTimestamp;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
@@ -80,7 +80,7 @@ final class CompactedLogModel implements KillPoints.Scenario {
             IDENTITY,
             new LogConfig(FsyncPolicy.OS, 0, 1024),
             new RecoveryHint(0, null, true),
-            LogListener.NONE);
+            LogFixtures.NO_LISTENER);
     all.subList((int) log.logEndOffset(), all.size()).clear();
     CompactedInfo file = log.compacted().info();
     point =

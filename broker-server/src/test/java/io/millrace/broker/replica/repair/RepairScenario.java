@@ -11,6 +11,7 @@ import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
+import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
@@ -200,7 +201,7 @@ final class RepairScenario implements KillPoints.Scenario {
   }
 
   private static PartitionLog openOn(SimulatedDisk on, RecoveryHint hint) throws IOException {
-    return PartitionLog.open(on, DIRECTORY, IDENTITY, CONFIG, hint, LogListener.NONE);
+    return PartitionLog.open(on, DIRECTORY, IDENTITY, CONFIG, hint, LogFixtures.NO_LISTENER);
   }
 
   private BatchEntry entry(long index, long term, long salt) {
@@ -224,7 +225,9 @@ final class RepairScenario implements KillPoints.Scenario {
       checkpoints.write(checkpointAt(index));
     }
     if (kind == Kind.FAR_BEHIND) {
-      leader.prefix().drop(leader.prefix().firstIndexAbove(leader.endOffsetAt(35), 40));
+      leader
+          .prefix()
+          .drop(leader.prefix().firstIndexAbove(LogFixtures.endOffsetAt(leader, 35), 40));
       leader.prefix().deleteDropped(0, 0, 0);
       assertThat(leader.firstIndex()).isBetween(25L, 36L);
     }

@@ -7,7 +7,7 @@ import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.TestBatches;
@@ -60,7 +60,7 @@ class ReplicaSourceTest {
         new LogIdentity("cluster-1", new UUID(7, 8), 0),
         new LogConfig(FsyncPolicy.OS, 0, 1 << 20),
         RecoveryHint.NONE,
-        LogListener.NONE);
+        LogFixtures.NO_LISTENER);
   }
 
   @Test

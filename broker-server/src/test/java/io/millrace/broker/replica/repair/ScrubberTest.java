@@ -7,7 +7,7 @@ import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
-import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.TestBatches;
@@ -60,7 +60,7 @@ class ScrubberTest {
             SPEC.identity(),
             SPEC.logConfig(),
             RecoveryHint.NONE,
-            LogListener.NONE);
+            LogFixtures.NO_LISTENER);
     for (long index = 1; index <= 60; index++) {
       log.append(List.of(new BatchEntry(index, 1, TestBatches.records(2, 200, index, index))));
     }

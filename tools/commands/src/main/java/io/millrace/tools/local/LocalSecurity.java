@@ -1,8 +1,8 @@
 package io.millrace.tools.local;
 
 import io.millrace.auth.AdminFile;
+import io.millrace.auth.CertificateAuthority;
 import io.millrace.broker.config.TlsFiles;
-import io.millrace.broker.credentials.CertificateAuthority;
 import io.millrace.tools.cli.ClusterFile;
 import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.ClusterHome;

@@ -3,6 +3,7 @@ package io.millrace.broker.credentials;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.auth.CertificateAuthority;
 import io.millrace.broker.config.TlsFiles;
 import io.netty.handler.ssl.SslContext;
 import java.io.IOException;

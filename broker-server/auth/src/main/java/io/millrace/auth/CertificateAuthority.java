@@ -1,4 +1,4 @@
-package io.millrace.broker.credentials;
+package io.millrace.auth;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
@@ -7,12 +7,15 @@ import io.netty.util.NetUtil;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.security.GeneralSecurityException;
 import java.security.KeyStore;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.List;
+import java.util.Set;
 import java.util.StringJoiner;
 import java.util.UUID;
 
@@ -26,6 +29,8 @@ public final class CertificateAuthority {
   private static final String STORE_PASSWORD = "changeit";
 
   private static final String CA = "ca";
+  private static final Set<PosixFilePermission> OWNER_ONLY =
+      PosixFilePermissions.fromString("rw-------");
 
   private final Path store;
 
@@ -83,7 +88,7 @@ public final class CertificateAuthority {
     if (keytool.onExit().join().exitValue() != 0) {
       throw new IOException("cannot create a certificate for " + name + ": " + output.strip());
     }
-    Files.setPosixFilePermissions(store, ClusterSecretFile.OWNER_ONLY);
+    Files.setPosixFilePermissions(store, OWNER_ONLY);
     export(alias, filesOf(name));
   }
 
@@ -100,8 +105,11 @@ public final class CertificateAuthority {
     }
   }
 
+  /** Writes a PEM file (RFC 7468). */
   private static void write(Path file, String label, byte[] content) throws IOException {
-    Files.writeString(file, Pem.encode(label, content));
-    Files.setPosixFilePermissions(file, ClusterSecretFile.OWNER_ONLY);
+    String text = Base64.getMimeEncoder(64, new byte[] {'\n'}).encodeToString(content);
+    Files.writeString(
+        file, "-----BEGIN " + label + "-----\n" + text + "\n-----END " + label + "-----\n");
+    Files.setPosixFilePermissions(file, OWNER_ONLY);
   }
 }

@@ -5,12 +5,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import io.millrace.auth.CertificateAuthority;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.api.TestRoutes;
 import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.config.TestConfigs;
 import io.millrace.broker.config.TlsFiles;
-import io.millrace.broker.credentials.CertificateAuthority;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.PeerCredentials;
 import io.millrace.broker.credentials.PeerTls;
