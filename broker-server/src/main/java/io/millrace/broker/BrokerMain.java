@@ -38,7 +38,7 @@ public final class BrokerMain {
           "usage: --config FILE, or --format FILE (see docs/reference/broker-configuration.md)", 2);
     }
     try {
-      BrokerConfig config = BrokerConfig.load(Path.of(arguments[1]), Extensions.settings());
+      BrokerConfig config = Extensions.readConfig(Path.of(arguments[1]));
       if (arguments[0].equals("--format")) {
         format(config);
       } else {

@@ -31,6 +31,13 @@ public interface Extension {
   String name();
 
   /**
+   * Returns the names of the modules that this one uses through {@link BrokerServices#extension}.
+   */
+  default List<String> requires() {
+    return List.of();
+  }
+
+  /**
    * Returns the module's broker settings. A key that makes the module bind a port must end in
    * {@code listen}, so that the broker does not open it to other machines without logins.
    */

@@ -6,6 +6,7 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.config.ConfigKey;
+import java.nio.file.Path;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -30,6 +31,21 @@ public record Extensions(List<Extension> all) {
     return onClassPath().flatMap(extension -> extension.settings().stream()).toList();
   }
 
+  /**
+   * Reads a configuration file with the settings of all modules, and lets the modules check it.
+   *
+   * @throws ConfigException if a broker would not start with it
+   */
+  public static BrokerConfig readConfig(Path file) {
+    BrokerConfig config = BrokerConfig.load(file, settings());
+    try {
+      load(config);
+    } catch (ConfigException e) {
+      throw new ConfigException(file + ": " + e.getMessage(), e);
+    }
+    return config;
+  }
+
   /** Sorts them, so that nothing depends on the order of the class path. */
   private static Stream<Extension> onClassPath() {
     return ServiceLoader.load(Extension.class, Extension.class.getClassLoader()).stream()
@@ -47,6 +63,14 @@ public record Extensions(List<Extension> all) {
     if (config.get(BrokerConfig.AUTH_ENABLED) && !loaded.has(AUTH)) {
       throw new ConfigException(BrokerConfig.describeMissingModule("auth.enabled is set", AUTH));
     }
+    for (Extension extension : loaded.all) {
+      for (String needed : extension.requires()) {
+        if (!loaded.has(needed)) {
+          String need = extension.name() + " is enabled";
+          throw new ConfigException(BrokerConfig.describeMissingModule(need, needed));
+        }
+      }
+    }
     return loaded;
   }
 
@@ -62,7 +86,8 @@ public record Extensions(List<Extension> all) {
     String module = MODULE_BY_FIRST_FIELD.get(field - field % 10);
     if (module != null && !has(module)) {
       handler.fatal(
-          BrokerConfig.describeMissingModule("The cluster has state of a module", module));
+          BrokerConfig.describeMissingModule(
+              "The metadata has, or once had, state of a module", module));
     }
   }
 

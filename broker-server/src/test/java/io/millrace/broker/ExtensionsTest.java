@@ -57,6 +57,13 @@ class ExtensionsTest {
     assertThat(Extensions.load(config("auth.enabled", "false")).all()).isEmpty();
   }
 
+  @Test
+  void blankSettingNeedsNoModuleAndATypoIsNotBlamedOnOne() {
+    assertThat(Extensions.load(config("kafka.listen", "")).all()).isEmpty();
+    assertThatThrownBy(() -> config("auth.enabeld", "true"))
+        .hasMessageContaining("Did you mean auth.enabled?");
+  }
+
   @ParameterizedTest
   @CsvSource({"30, millrace-queue", "31, millrace-queue", "40, millrace-auth", "41, millrace-auth"})
   void metadataOfAMissingModuleIsFatal(int field, String module) {

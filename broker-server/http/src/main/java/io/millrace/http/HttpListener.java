@@ -49,6 +49,11 @@ public final class HttpListener implements Extension {
   }
 
   @Override
+  public List<String> requires() {
+    return List.of("millrace-auth");
+  }
+
+  @Override
   public List<ConfigKey<?>> settings() {
     return List.of(LISTEN, ALLOWED_HOSTS);
   }

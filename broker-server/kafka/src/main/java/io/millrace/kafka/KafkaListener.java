@@ -50,6 +50,11 @@ public final class KafkaListener implements Extension {
   }
 
   @Override
+  public List<String> requires() {
+    return List.of("millrace-auth");
+  }
+
+  @Override
   public List<ConfigKey<?>> settings() {
     return List.of(LISTEN, ADVERTISED, FORWARDED_LISTEN, AUTO_CREATE_TOPICS);
   }

@@ -85,6 +85,12 @@ class QueuesTest {
         .hasMessageContainingAll("8 replicas", "each queue");
   }
 
+  @Test
+  void noOtherPartMayUseItsFieldNumbers() {
+    assertThatThrownBy(() -> state.with(Queues.NONE))
+        .hasMessageContaining("create_queue has the field number 30, which is taken");
+  }
+
   /** These bytes are in existing data directories. */
   @Test
   void commandsKeepTheirStoredForm() {

@@ -33,6 +33,7 @@ public final class BrokerConfig {
   private static final int MIN_PEER_FRAME_BYTES = 20 << 20;
 
   private static final Pattern VARIABLE = Pattern.compile("\\$\\{(\\w+)}");
+  private static final int MAX_TYPO_DISTANCE = 2;
   private static final int KIB = 1024;
   private static final int MIB = 1024 * KIB;
 
@@ -340,7 +341,7 @@ public final class BrokerConfig {
     moduleKeys.forEach(key -> keys.put(key.name(), key));
     for (String name : new TreeSet<>(properties.stringPropertyNames())) {
       if (!keys.containsKey(name)) {
-        throw unknown(name, moduleKeys);
+        checkUnknown(name, properties.getProperty(name), moduleKeys);
       }
       if (!properties.getProperty(name).isBlank()) {
         configured.put(name, properties.getProperty(name).trim());
@@ -350,16 +351,19 @@ public final class BrokerConfig {
     checkConsistency();
   }
 
-  private ConfigException unknown(String name, List<ConfigKey<?>> moduleKeys) {
-    for (String module : MODULES) {
-      if (name.startsWith(module + ".")
-          && moduleKeys.stream().noneMatch(key -> key.name().startsWith(module + "."))) {
-        return new ConfigException(describeMissingModule(name + " is set", "millrace-" + module));
-      }
+  /** Throws, unless the key belongs to a missing module and its blank value leaves it unset. */
+  private void checkUnknown(String name, String value, List<ConfigKey<?>> moduleKeys) {
+    String closest = EditDistance.closest(name, keys.keySet());
+    String prefix = name.split("\\.", 2)[0];
+    boolean moduleIsMissing =
+        MODULES.contains(prefix)
+            && moduleKeys.stream().noneMatch(key -> key.name().startsWith(prefix + "."));
+    if (!moduleIsMissing || EditDistance.between(name, closest) <= MAX_TYPO_DISTANCE) {
+      throw new ConfigException("Unknown key %s. Did you mean %s?".formatted(name, closest));
     }
-    return new ConfigException(
-        "Unknown key %s. Did you mean %s?"
-            .formatted(name, EditDistance.closest(name, keys.keySet())));
+    if (!value.isBlank()) {
+      throw new ConfigException(describeMissingModule(name + " is set", "millrace-" + prefix));
+    }
   }
 
   /** Returns the error for a setting or stored state that needs a module which is not there. */

@@ -184,7 +184,10 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
   }
 
   private void rejectUnknownKind(Frame frame) {
-    String text = "Request kind " + frame.kindCode() + " is not supported by this broker";
+    String text =
+        frame.kind() == null
+            ? "Request kind " + frame.kindCode() + " is not supported by this broker"
+            : frame.kind() + " needs a module that this broker lacks. Run it from the release";
     connection.requestStarted();
     connection.send(
         OutboundResponse.of(

@@ -120,7 +120,7 @@ final class GroupCommandBatcher {
     List<GroupOutcome> outcomes = new ArrayList<>(batch.size());
     GroupCommandsEntry.Builder entry = GroupCommandsEntry.newBuilder();
     batch.forEach(each -> entry.addCommands(each.command));
-    sequencer.appendGroupCommands(
+    sequencer.appendControl(
         ControlBatch.encode(type(batch), entry.build()),
         outcomes::addAll,
         status -> complete(batch, outcomes, status));

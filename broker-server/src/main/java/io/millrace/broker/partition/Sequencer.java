@@ -111,6 +111,7 @@ final class Sequencer {
     }
   }
 
+  /** Like {@link #append}, for a batch whose records are known to be valid. */
   void appendValid(ByteBuffer batch, AppendOptions options, Consumer<AppendResult> done) {
     proposeInOrder(proposals -> admit(batch, options, done, proposals), done);
   }
@@ -121,7 +122,17 @@ final class Sequencer {
    * @param done receives OK when the entry is applied, or else the error
    */
   void appendControl(ByteBuffer entry, Consumer<Status> done) {
-    appendGroupCommands(entry, outcomes -> {}, done);
+    appendControl(entry, outcomes -> {}, done);
+  }
+
+  /** Also passes on the outcomes of the claims and commits in the entry, before {@code done}. */
+  void appendControl(
+      ByteBuffer entry, Consumer<List<GroupOutcome>> outcomes, Consumer<Status> done) {
+    command(
+        ANY_TERM,
+        done,
+        proposals ->
+            proposals.add(new Proposal.OfCommand(this, entry, leaderTerm, outcomes, done)));
   }
 
   /**
@@ -142,21 +153,6 @@ final class Sequencer {
   void appendInTerm(ByteBuffer entry, long term, Consumer<Status> done) {
     var proposal = new Proposal.OfCommand(this, entry, term, outcomes -> {}, done);
     command(term, done, proposals -> proposals.add(proposal));
-  }
-
-  /**
-   * Like {@link #appendControl}, for a batch of consumer-group commands (claims and offset
-   * commits).
-   *
-   * @param outcomes receives each command's outcome before {@code done} is called
-   */
-  void appendGroupCommands(
-      ByteBuffer entry, Consumer<List<GroupOutcome>> outcomes, Consumer<Status> done) {
-    command(
-        ANY_TERM,
-        done,
-        proposals ->
-            proposals.add(new Proposal.OfCommand(this, entry, leaderTerm, outcomes, done)));
   }
 
   /** Proposes control entries if this replica leads in the term and has room for them. */
@@ -205,7 +201,8 @@ final class Sequencer {
   }
 
   /**
-   * Checks leadership, the producer's sequence and capacity. Runs under both locks.
+   * Checks leadership, the producer's sequence, the topic's rules and capacity. Runs under both
+   * locks.
    *
    * @param proposals receives the entries to propose, in order
    */

@@ -70,7 +70,7 @@ public final class TrainingRun {
   private static Broker startBroker(int id) throws IOException {
     Path file =
         Files.writeString(Path.of(id + ".properties"), CONFIG.formatted(id, HOST, SECRET_FILE));
-    BrokerConfig config = BrokerConfig.load(file, Extensions.settings());
+    BrokerConfig config = Extensions.readConfig(file);
     var disk = new LocalDisk();
     BrokerStorage.format(disk, config.get(BrokerConfig.DATA_DIR), "training", id, List.of(1, 2, 3));
     return Broker.start(config, disk, System.err::println);

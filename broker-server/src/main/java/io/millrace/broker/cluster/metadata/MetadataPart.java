@@ -22,7 +22,7 @@ import java.util.Optional;
  * <pre>
  * MetadataCommand    field 2     create a topic    applied by the core
  *                    field 30    create a queue    applied by the part whose command has field 30
- *                    field 77    ?                 no part has it, so the broker stops
+ *                    field 77    ?                 no part has it, so the replica stops
  * </pre>
  *
  * <p>Skipping field 77 instead would leave this broker with other metadata than its peers.

@@ -1,6 +1,7 @@
 package io.millrace.broker.cluster.metadata;
 
 import com.google.protobuf.Descriptors.Descriptor;
+import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import com.google.protobuf.UnknownFieldSet;
@@ -17,6 +18,8 @@ import java.util.function.Function;
 /** The {@link MetadataPart}s of all installed modules. Immutable. */
 public record MetadataParts(List<MetadataPart> all) {
 
+  private static final int FIRST_FIELD = 30;
+
   static final MetadataParts NONE = new MetadataParts(List.of());
 
   /** The stored metadata has a field that neither the core nor an installed module knows. */
@@ -26,7 +29,10 @@ public record MetadataParts(List<MetadataPart> all) {
     final int field;
 
     UnknownFieldException(int field) {
-      super("metadata field " + field + " was written by a newer broker; upgrade this one");
+      super(
+          "metadata field "
+              + field
+              + " comes from a newer broker or a missing module; upgrade this broker or add the module");
       this.field = field;
     }
   }
@@ -68,10 +74,27 @@ public record MetadataParts(List<MetadataPart> all) {
     }
   }
 
+  /** Two parts with one field number would each take the other's commands for their own. */
   MetadataParts with(MetadataPart added) {
+    for (Descriptor type : List.of(added.commandType(), imageType(added))) {
+      for (FieldDescriptor field : type.getFields()) {
+        int number = field.getNumber();
+        if (number < FIRST_FIELD
+            || hasField(MetadataPart::commandType, number)
+            || hasField(MetadataParts::imageType, number)) {
+          throw new IllegalArgumentException(
+              "%s has the field number %s, which is taken; choose an unused one from %s up"
+                  .formatted(field.getFullName(), number, FIRST_FIELD));
+        }
+      }
+    }
     List<MetadataPart> parts = new ArrayList<>(all);
     parts.add(added);
     return new MetadataParts(List.copyOf(parts));
+  }
+
+  private static Descriptor imageType(MetadataPart part) {
+    return part.toImage().getDescriptorForType();
   }
 
   MetadataParts apply(MetadataCommand command, MetadataState next, MetadataResult.Builder result) {
@@ -94,7 +117,8 @@ public record MetadataParts(List<MetadataPart> all) {
   MetadataParts restore(MetadataImage image) throws InvalidProtocolBufferException {
     UnknownFieldSet fields = image.getUnknownFields();
     for (int field : fields.asMap().keySet()) {
-      if (!hasField(part -> part.toImage().getDescriptorForType(), field)) {
+      // A lower field is the core's own, from a later release. That release must allow skipping it.
+      if (field >= FIRST_FIELD && !hasField(MetadataParts::imageType, field)) {
         throw new UnknownFieldException(field);
       }
     }

@@ -50,7 +50,7 @@ public final class BrokerCommand extends BaseCommand {
       })
   void start(@Mixin ConfigFile file) throws Exception {
     // Validate here, so that configuration errors are reported like those of other commands.
-    BrokerConfig.load(file.path, Extensions.settings());
+    Extensions.readConfig(file.path);
     BrokerMain.main(new String[] {"--config", file.path.toString()});
   }
 
@@ -64,7 +64,7 @@ public final class BrokerCommand extends BaseCommand {
       @Mixin ConfigFile file,
       @Parameters(paramLabel = "USER", description = "User name.") String user)
       throws IOException {
-    Path data = BrokerConfig.load(file.path, Extensions.settings()).get(BrokerConfig.DATA_DIR);
+    Path data = Extensions.readConfig(file.path).get(BrokerConfig.DATA_DIR);
     var disk = new LocalDisk();
     if (!DataDirectory.isFormatted(disk, data)) {
       throw new CommandException("%s is not formatted; use broker format --admin", data);
@@ -117,7 +117,7 @@ public final class BrokerCommand extends BaseCommand {
         throw new UsageException(
             "invalid --cluster-id '%s'; use 1 to 64 letters, digits, '.', '_' or '-'", id);
       }
-      BrokerConfig config = BrokerConfig.load(file.path, Extensions.settings());
+      BrokerConfig config = Extensions.readConfig(file.path);
       var disk = new LocalDisk();
       validate(config, disk);
       char[] password = admin == null ? null : readAdminPassword();

@@ -47,6 +47,8 @@ public final class ForgottenReplicators {
    * </pre>
    *
    * <p>Heartbeats keep succeeding, so the follower would get no entry until the next election.
+   *
+   * <p>A failed heartbeat leaves an idle replicator in the same state. It sends one needless probe.
    */
   public static void resumeIfStalled(ReplicatorGroup group, PeerId member) {
     ThreadId id = group.getReplicator(member);
