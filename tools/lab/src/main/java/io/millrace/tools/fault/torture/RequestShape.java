@@ -2,6 +2,7 @@ package io.millrace.tools.fault.torture;
 
 import io.millrace.common.Compression;
 import io.millrace.common.Header;
+import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchWriter;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -13,6 +14,7 @@ import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.function.Supplier;
+import java.util.zip.CRC32C;
 
 /**
  * Supplies the field values of the greedy client's requests, for both protocols. A field is named
@@ -223,8 +225,8 @@ final class RequestShape {
   /** Returns a record batch. If it is idempotent, its producer id is new. */
   ByteBuffer batch() {
     var writer = new BatchWriter(flag("gzip") ? Compression.GZIP : Compression.NONE, 1 << 26);
-    long timestamp =
-        extremeOr(".batch.timestamp", Long.MAX_VALUE, false, System.currentTimeMillis());
+    long wanted = extremeOr(".batch.timestamp", Long.MAX_VALUE, false, System.currentTimeMillis());
+    long timestamp = Math.max(wanted, BatchHeader.NO_TIMESTAMP); // The writer refuses a lower one.
     Supplier<Header> header =
         () -> new Header(text(".batch.headers.id", MAX_FIELD_BYTES), bytes(".batch.headers.value"));
     Supplier<Boolean> record =
@@ -238,8 +240,18 @@ final class RequestShape {
       writer.tryAppend(timestamp, null, null, List.of());
     }
     long producerId = (Long) echoed.getOrDefault("producer_id", -1L);
-    return producerId < 0 || flag("no producer id")
-        ? writer.build(-1, (short) -1, -1)
-        : writer.build(producerId + index, (short) 0, 0);
+    ByteBuffer batch =
+        producerId < 0 || flag("no producer id")
+            ? writer.build(-1, (short) -1, -1)
+            : writer.build(producerId + index, (short) 0, 0);
+    return wanted == timestamp ? batch : withTimestamp(batch, wanted);
+  }
+
+  private static ByteBuffer withTimestamp(ByteBuffer batch, long timestamp) {
+    batch.putLong(BatchHeader.BASE_TIMESTAMP_OFFSET, timestamp);
+    batch.putLong(BatchHeader.MAX_TIMESTAMP_OFFSET, timestamp);
+    var crc = new CRC32C();
+    crc.update(batch.duplicate().position(BatchHeader.ATTRIBUTES_OFFSET));
+    return batch.putInt(BatchHeader.CRC_OFFSET, (int) crc.getValue());
   }
 }
