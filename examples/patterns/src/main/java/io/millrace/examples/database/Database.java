@@ -34,7 +34,8 @@ final class Database implements AutoCloseable {
       execute(connection, "CREATE SCHEMA " + name);
     }
     pool.setDataSource(server);
-    pool.setMinimumIdle(0);
+    // The pool keeps its default, fixed size. Growing on demand, it can miss one of several
+    // simultaneous requests, which then waits until another thread returns a connection.
     Schema.create(pool);
   }
 
