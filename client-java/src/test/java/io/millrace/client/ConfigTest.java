@@ -88,6 +88,17 @@ class ConfigTest {
   }
 
   @Test
+  void defaultCommitIntervalGrowsWithTheAssignment() {
+    ConsumerConfig scaled = ConsumerConfig.builder("g", "t").build();
+    ConsumerConfig fixed = ConsumerConfig.builder("g", "t").commitInterval(Duration.ZERO).build();
+
+    assertThat(Stream.of(0, 10, 11, 300, 500, 4096))
+        .map(partitions -> scaled.commitInterval(partitions).toMillis())
+        .containsExactly(100L, 100L, 110L, 3000L, 5000L, 5000L);
+    assertThat(fixed.commitInterval(300)).isZero();
+  }
+
+  @Test
   void readsKafkaStyleProperties() {
     Properties defaults = new Properties();
     defaults.setProperty("client.id", "billing");

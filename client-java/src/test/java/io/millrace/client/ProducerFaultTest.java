@@ -126,7 +126,7 @@ class ProducerFaultTest {
       Producer<byte[], byte[]> producer, int from, int count) {
     List<CompletableFuture<RecordMetadata>> sent = new ArrayList<>();
     for (int i = from; i < from + count; i++) {
-      sent.add(producer.send(to("t", 0, String.format("%03d", i) + "x".repeat(150))));
+      sent.add(producer.send(to("t", 0, String.format("%03d", i) + "x".repeat(256))));
     }
     return sent;
   }

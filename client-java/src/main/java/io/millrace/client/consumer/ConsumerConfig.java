@@ -207,8 +207,11 @@ public final class ConsumerConfig {
     return releaseTimeout;
   }
 
-  public Duration commitInterval() {
-    return commitInterval;
+  /** Returns the interval between the background commits of a member with so many partitions. */
+  public Duration commitInterval(int assignedPartitions) {
+    return commitInterval != null
+        ? commitInterval
+        : Duration.ofMillis(Math.max(100, Math.min(5_000, 10L * assignedPartitions)));
   }
 
   public Duration handlerTimeout() {
@@ -246,7 +249,7 @@ public final class ConsumerConfig {
     private DataLossPolicy dataLossPolicy = DataLossPolicy.SKIP;
     private Duration sessionTimeout = Duration.ofSeconds(10);
     private Duration releaseTimeout = Duration.ofSeconds(60);
-    private Duration commitInterval = Duration.ofMillis(100);
+    private Duration commitInterval;
     private Duration handlerTimeout = Duration.ZERO;
     private boolean leaveOnHandlerTimeout;
     private FailurePolicy failurePolicy = FailurePolicy.builder().build();
@@ -355,7 +358,11 @@ public final class ConsumerConfig {
 
     /**
      * Sets the interval between background commits. Records processed since the last commit are
-     * redelivered after a crash. Default: 100 ms.
+     * redelivered after a crash.
+     *
+     * <p>The default is 10 ms per assigned partition, at least 100 ms and at most 5 s. Each
+     * partition replicates its commits in its own log. At a fixed 100 ms, a member with 300
+     * partitions would cause 3,000 log entries per second, often more than its producers do.
      */
     public Builder commitInterval(Duration commitInterval) {
       this.commitInterval =

@@ -134,8 +134,8 @@ public final class ProducerConfig {
     /**
      * Sets how long a batch waits for more records. It may leave earlier together with an older
      * batch for the same broker. Batches form even at zero, because one that is not full also waits
-     * up to 50 ms for the response to the previous request to its broker. Default: 5 ms. Property:
-     * {@code linger.ms}.
+     * for the ack of its partition's previous batch, and up to 50 ms for the response to the
+     * previous request to its broker. Default: 5 ms. Property: {@code linger.ms}.
      */
     public Builder linger(Duration linger) {
       this.linger = linger;
@@ -190,7 +190,8 @@ public final class ProducerConfig {
 
     /**
      * Limits the unacknowledged batches per partition; at most 5, because brokers detect duplicates
-     * among the last five. Default: 5. Property: {@code max.in.flight.requests.per.connection}.
+     * among the last five. Only full or flushed batches are sent while another is unacknowledged.
+     * Default: 5. Property: {@code max.in.flight.requests.per.connection}.
      */
     public Builder maxInFlightPerPartition(int maxInFlightPerPartition) {
       this.maxInFlightPerPartition = maxInFlightPerPartition;

@@ -193,6 +193,26 @@ class ProducerTest {
   }
 
   @Test
+  void partialBatchesOfOnePartitionAreNotPipelined() {
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().linger(Duration.ZERO).build());
+    get(producer.send(to("t", 0, "connects")));
+    CompletableFuture<Void> release = new CompletableFuture<>();
+    cluster.script(
+        (broker, kind, request) -> kind == ApiKind.PRODUCE ? new Fault.Hold(release) : Fault.NONE);
+    producer.send(to("t", 0, "held"));
+    await().until(() -> cluster.seen(ApiKind.PRODUCE).size() == 2);
+    cluster.script((broker, kind, request) -> Fault.NONE);
+
+    CompletableFuture<RecordMetadata> waiting = producer.send(to("t", 0, "waits"));
+    get(producer.send(to("t", 3, "same broker, but another partition")));
+    assertThat(cluster.sequences()).doesNotContain(2);
+
+    release.complete(null);
+    assertThat(get(waiting).offset()).isEqualTo(2);
+  }
+
+  @Test
   void lingerEndsABatch() {
     long start = System.nanoTime();
     Producer<byte[], byte[]> producer =

@@ -83,7 +83,8 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   private void finishLastPoll() {
     session.checkOpen();
     if (config.ackMode() != AckMode.MANUAL) {
-      lastPoll.forEach(this::acknowledge);
+      session.counters().handled += lastPoll.size();
+      session.acknowledge(lastPoll);
     }
     lastPoll.clear();
   }

@@ -121,21 +121,30 @@ final class FetchCollector {
         batch.records =
             new ArrayDeque<>(BatchReader.records(batch.bytes.duplicate(), maxDecompressedBytes));
       }
-      while (out.size() < limit && !batch.records.isEmpty()) {
-        RecordView record = batch.records.getFirst();
-        Fetcher.Verdict verdict =
-            record.offset() < position ? Fetcher.Verdict.SKIP : handle.filter().check(record);
-        if (verdict == Fetcher.Verdict.DELIVER) {
-          out.add(new Fetcher.Delivery(handle, toConsumerRecord(handle.partition(), record)));
-        } else if (verdict == Fetcher.Verdict.PAUSE) {
-          return true;
-        }
-        batch.records.removeFirst();
-      }
-      return false;
+      return handle.filter().checkBatch(() -> filter(handle, batch.records, position, limit, out));
     } finally {
       state.lock.lock();
     }
+  }
+
+  private static boolean filter(
+      Fetcher.Handle handle,
+      ArrayDeque<RecordView> records,
+      long position,
+      int limit,
+      List<Fetcher.Delivery> out) {
+    while (out.size() < limit && !records.isEmpty()) {
+      RecordView record = records.getFirst();
+      Fetcher.Verdict verdict =
+          record.offset() < position ? Fetcher.Verdict.SKIP : handle.filter().check(record);
+      if (verdict == Fetcher.Verdict.DELIVER) {
+        out.add(new Fetcher.Delivery(handle, toConsumerRecord(handle.partition(), record)));
+      } else if (verdict == Fetcher.Verdict.PAUSE) {
+        return true;
+      }
+      records.removeFirst();
+    }
+    return false;
   }
 
   private static ConsumerRecord<byte[], byte[]> toConsumerRecord(

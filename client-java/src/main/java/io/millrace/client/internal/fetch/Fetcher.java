@@ -15,6 +15,7 @@ import io.millrace.protocol.batch.RecordView;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
 
 /**
  * Fetches a changing set of partitions in the background and delivers their records on demand.
@@ -33,7 +34,16 @@ public final class Fetcher {
 
   /** Decides whether a record is delivered. Called by {@link #take} without the fetcher's lock. */
   public interface Filter {
+    /** Called only inside {@link #checkBatch}. */
     Verdict check(RecordView record);
+
+    /**
+     * Runs the checks for one batch, so that a filter that needs a lock can take it only once.
+     * Returns their result, which is whether the partition was paused.
+     */
+    default boolean checkBatch(Supplier<Boolean> checks) {
+      return checks.get();
+    }
   }
 
   /** The decision of a {@link Filter}. */

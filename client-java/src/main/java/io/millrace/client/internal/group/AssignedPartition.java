@@ -142,6 +142,10 @@ public final class AssignedPartition {
     return committedVersion < acknowledgedVersion;
   }
 
+  void releaseCredit(int records) {
+    fetch.release(records, progress.committed());
+  }
+
   /** Decides whether the fetcher delivers a record, as specified by {@link Fetcher.Filter}. */
   Fetcher.Verdict admit(RecordView record) {
     if (!isActive() || paused) {

@@ -62,7 +62,7 @@ final class Commits {
 
   /** Arranges for the partition's new progress to be committed. */
   void onProgress(AssignedPartition partition) {
-    Duration interval = session.config.commitInterval();
+    Duration interval = session.config.commitInterval(session.partitions.size());
     if (partition.state == State.RELEASING || interval.isZero()) {
       flush();
     } else if (!flushScheduled) {

@@ -45,6 +45,7 @@ import java.util.concurrent.locks.Condition;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -92,7 +93,12 @@ public final class GroupSession {
       implements Fetcher.Filter {
     @Override
     public Fetcher.Verdict check(RecordView record) {
-      return lock.get(() -> partition.admit(record));
+      return partition.admit(record);
+    }
+
+    @Override
+    public boolean checkBatch(Supplier<Boolean> checks) {
+      return lock.get(checks);
     }
   }
 
@@ -496,6 +502,25 @@ public final class GroupSession {
 
   /** Marks a record as processed, so that the next commit includes it. */
   public void acknowledge(PendingRecord record) {
+    acknowledge(List.of(record));
+  }
+
+  /** Acknowledges records, and releases the credit of each run from one partition in one step. */
+  public void acknowledge(List<PendingRecord> records) {
+    int credit = 0;
+    for (int i = 0; i < records.size(); i++) {
+      AssignedPartition partition = records.get(i).partition();
+      markProcessed(records.get(i));
+      credit += records.get(i).stopTracking() ? 1 : 0;
+      if (i + 1 == records.size() || records.get(i + 1).partition() != partition) {
+        partition.releaseCredit(credit);
+        commits.onProgress(partition);
+        credit = 0;
+      }
+    }
+  }
+
+  private void markProcessed(PendingRecord record) {
     AssignedPartition partition = record.partition();
     if (record.isStale() || record.isSettled()) {
       counters.staleResults++;
@@ -509,8 +534,6 @@ public final class GroupSession {
         fetcher.wakeup();
       }
     }
-    record.settle();
-    commits.onProgress(partition);
   }
 
   /** Leaves a record of a partition that is no longer active to the next owner. */

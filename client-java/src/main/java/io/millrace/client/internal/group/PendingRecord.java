@@ -60,14 +60,22 @@ public final class PendingRecord {
 
   /** Stops tracking the record and releases its credit. Idempotent. */
   void settle() {
-    if (!settled) {
-      settled = true;
-      partition.pendingRecords--;
-      if (partition.manualAck) {
-        partition.awaitingAck.remove(record.offset());
-      }
-      partition.fetch.release(1, partition.progress.committed());
+    if (stopTracking()) {
+      partition.releaseCredit(1);
     }
+  }
+
+  /** Returns true on the first call, whose caller must release the record's credit. */
+  boolean stopTracking() {
+    if (settled) {
+      return false;
+    }
+    settled = true;
+    partition.pendingRecords--;
+    if (partition.manualAck) {
+      partition.awaitingAck.remove(record.offset());
+    }
+    return true;
   }
 
   @Override

@@ -22,6 +22,16 @@ import java.util.concurrent.TimeUnit;
  * <p>A broker's cost is mostly per batch, so batches grow with its load, as in Nagle's algorithm
  * (RFC 896): a partial batch waits for the response to the broker's previous request. Then all the
  * broker's batches leave in one request, as soon as the oldest has lingered long enough.
+ *
+ * <p>The wait for the broker is limited, so that a slow partition delays only those whose batches
+ * shared its request. The wait for the partition's own previous batch is not limited. Otherwise an
+ * overload would feed itself:
+ *
+ * <pre>
+ * the broker falls behind, and acks take 250 ms
+ * each partition sends a tiny batch every 50 ms, and so has five in flight
+ * the broker replicates five entries where one would do, and falls further behind
+ * </pre>
  */
 final class BatchScheduler {
 
@@ -135,7 +145,8 @@ final class BatchScheduler {
       more = false;
       for (int i = 0; i < active.size(); i++) {
         PartitionQueue queue = active.get((firstQueue + i) % active.size());
-        boolean due = dueBrokers.contains(leader(queue)) || dueNanos(queue) <= now;
+        boolean due =
+            queue.state.idle() && (dueBrokers.contains(leader(queue)) || dueNanos(queue) <= now);
         more |= sendOne(queue, now, due ? now : flushNanos);
       }
       requests.sendAll(now);
@@ -161,7 +172,7 @@ final class BatchScheduler {
   /** Returns when the queue's first batch stops waiting for records, or {@link Ticks#NEVER}. */
   private long dueNanos(PartitionQueue queue) {
     long created = queue.oldestNanos();
-    if (created == Ticks.NEVER || queue.state.windowFull(config.maxInFlightPerPartition())) {
+    if (created == Ticks.NEVER || !queue.state.idle()) {
       return Ticks.NEVER;
     }
     boolean busy = requests.awaitsResponse(leader(queue));

@@ -24,7 +24,7 @@ final class PartitionQueue {
     DONE,
     /** Appended to a new batch, whose linger time the sender must schedule. */
     DONE_NEW_BATCH,
-    /** Appended to a new batch. The previous one is full and ready to send. */
+    /** Appended to a new batch. It or the previous one is full and ready to send. */
     DONE_CLOSED_BATCH,
     /** Not appended, because the caller did not allow a new batch. */
     NEEDS_BATCH,
@@ -157,7 +157,9 @@ final class PartitionQueue {
       registered = true;
     }
     batches.addLast(batch);
-    return closedOne ? AppendResult.DONE_CLOSED_BATCH : AppendResult.DONE_NEW_BATCH;
+    return closedOne || isFull(batch)
+        ? AppendResult.DONE_CLOSED_BATCH
+        : AppendResult.DONE_NEW_BATCH;
   }
 
   /**
@@ -185,8 +187,13 @@ final class PartitionQueue {
     if (head == null) {
       return null;
     }
-    boolean due = head.full || batches.size() > 1 || head.createdNanos <= flushNanos;
+    boolean due = isFull(head) || batches.size() > 1 || head.createdNanos <= flushNanos;
     return due ? batches.pollFirst() : null;
+  }
+
+  /** One large record fills a batch, which then has no reason to wait for a second. */
+  private boolean isFull(ProducerBatch batch) {
+    return batch.full || !batch.hasSpaceFor(1, batchBytes);
   }
 
   /** Returns the creation time of the first batch, or {@link Ticks#NEVER}. */

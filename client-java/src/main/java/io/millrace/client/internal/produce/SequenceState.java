@@ -139,7 +139,7 @@ final class SequenceState {
    * Measures the window from the oldest unacknowledged batch. Responses can arrive out of order,
    * and that batch must stay among the last five, which the broker checks for duplicates.
    */
-  boolean windowFull(int maxInFlight) {
+  private boolean windowFull(int maxInFlight) {
     ProducerBatch oldest = unresolved.peekFirst();
     return oldest != null && nextIndex - oldest.index >= maxInFlight;
   }
