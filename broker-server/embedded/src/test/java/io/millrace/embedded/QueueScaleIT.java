@@ -115,7 +115,9 @@ class QueueScaleIT {
     kill();
     start();
     assertOnlyANewRecordIsDelivered(Duration.ZERO);
-    assertThat(counts().delayed()).isEqualTo(5_000_000);
+    // The scan of the delayed records takes many seconds, and the delivery did not wait for it.
+    assertThat(counts().delayed()).isLessThan(5_000_000);
+    await().atMost(WAIT).until(() -> counts().delayed() == 5_000_000);
   }
 
   @Test

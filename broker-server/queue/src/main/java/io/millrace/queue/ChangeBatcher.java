@@ -1,14 +1,15 @@
 package io.millrace.queue;
 
 import io.millrace.broker.api.RequestRejectedException;
-import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
+import io.millrace.broker.partition.Status;
 import io.millrace.common.ErrorCode;
 import io.millrace.queue.message.Change;
 import io.millrace.queue.message.QueueEntry;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import java.util.function.Consumer;
 
 /**
@@ -21,16 +22,25 @@ final class ChangeBatcher {
   private static final int MAX_PENDING_BYTES = 8 << 20;
   private static final int MAX_WAITERS = 10_000;
   private static final long THROTTLED_RETRY_MILLIS = 5;
+  private static final long LINGER_MILLIS = 2;
+
+  /** Appends an entry to the partition's log, or fails if the dispatcher's term has ended. */
+  interface Log {
+    void append(QueueEntry entry, Consumer<Status> done);
+  }
 
   private record Waiter(long changeCount, CompletableFuture<Void> committed) {}
 
-  private final Partition partition;
-  private final long term;
+  private final Log log;
   private final long queueId;
   private final QueueThread thread;
   private final Consumer<PartitionError> onResult;
   private final Deque<Change> pending = new ArrayDeque<>();
   private final Deque<Waiter> waiters = new ArrayDeque<>();
+
+  /** The timer that ends the linger, or null if changes are proposed at once. */
+  private Future<?> lingering;
+
   private long added;
   private long committed;
   private long pendingBytes;
@@ -38,18 +48,12 @@ final class ChangeBatcher {
   private boolean closed;
 
   /**
-   * Creates a batcher whose entries can be appended only in the given term.
+   * Creates a batcher.
    *
    * @param onResult receives null after each commit, or the error that ends replication
    */
-  ChangeBatcher(
-      Partition partition,
-      long term,
-      long queueId,
-      QueueThread thread,
-      Consumer<PartitionError> onResult) {
-    this.partition = partition;
-    this.term = term;
+  ChangeBatcher(Log log, long queueId, QueueThread thread, Consumer<PartitionError> onResult) {
+    this.log = log;
     this.queueId = queueId;
     this.thread = thread;
     this.onResult = onResult;
@@ -80,9 +84,41 @@ final class ChangeBatcher {
     return waiters.getLast().committed();
   }
 
-  /** Proposes the pending changes, unless an entry is in flight. */
+  /**
+   * Makes the next change wait briefly for others. Has no effect if changes are pending, because an
+   * ack must not delay an earlier lease. A worker that acks a record asks for the next one at once,
+   * but in a separate request:
+   *
+   * <pre>
+   * without a linger                          with it
+   * ack 7     entry: 7 is finished            ack 7     waits
+   * receive   waits for that entry            receive   entry: 7 is finished, 8 is leased
+   *           entry: 8 is leased
+   * </pre>
+   */
+  void linger() {
+    if (lingering == null && pending.isEmpty()) {
+      lingering =
+          thread.schedule(
+              LINGER_MILLIS,
+              () -> {
+                lingering = null;
+                flush();
+              });
+    }
+  }
+
+  /** Lets the next {@link #flush} propose the changes. */
+  void stopLingering() {
+    if (lingering != null) {
+      lingering.cancel(false);
+      lingering = null;
+    }
+  }
+
+  /** Proposes the pending changes, unless an entry is in flight or they linger. */
   void flush() {
-    if (inFlight || pending.isEmpty()) {
+    if (inFlight || lingering != null || pending.isEmpty()) {
       return;
     }
     QueueEntry.Builder entry = QueueEntry.newBuilder();
@@ -97,9 +133,8 @@ final class ChangeBatcher {
   private void append(QueueEntry.Builder entry) {
     if (!closed) {
       inFlight = true;
-      partition.appendExtensionEntry(
+      log.append(
           entry.setQueueId(queueId).build(),
-          term,
           status -> thread.execute(() -> complete(entry, status.errorOrNull())));
     }
   }

@@ -23,6 +23,7 @@ import io.millrace.protocol.message.QueueResolveResponse;
 import io.millrace.protocol.message.SettleAction;
 import io.millrace.protocol.message.Settlement;
 import io.millrace.protocol.queue.PriorityTurns.Turn;
+import io.millrace.queue.QueueIndex.Span;
 import io.millrace.queue.message.Disposition;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.Unpooled;
@@ -58,6 +59,9 @@ final class Dispatcher implements PartitionChooser.Candidate {
   private static final int MAX_KEY_BYTES = 256;
   private static final int MAX_DESCRIBED_RECORDS = 100;
   private static final long TICK_MILLIS = 1000;
+
+  /** A new leader indexes this many records in about 30 ms, so a shorter skip is not recorded. */
+  private static final long RESUME_DISTANCE = 16_384;
 
   /** The heap for deliveries, which fits about 100,000, and again for the index. */
   private static final long MEMORY_BYTES = 18 << 20;
@@ -118,7 +122,12 @@ final class Dispatcher implements PartitionChooser.Candidate {
     thread = owner.thread;
     log = owner.log;
     wake = thread.coalesce(() -> guarded(this::step));
-    batcher = new ChangeBatcher(partition, term, queue.getId(), thread, this::replicated);
+    batcher =
+        new ChangeBatcher(
+            (entry, done) -> partition.appendExtensionEntry(entry, term, done),
+            queue.getId(),
+            thread,
+            this::replicated);
     barrier = partition.holds().newHold(queue.getName(), queue.getId(), wake);
   }
 
@@ -161,6 +170,9 @@ final class Dispatcher implements PartitionChooser.Candidate {
     long indexBytes = engine.compressIndex();
     bitmapBytes = indexBytes + state.compressFinished();
     indexFull = indexBytes >= (service.memory.available() > 0 ? MEMORY_BYTES : SCARCE_INDEX_BYTES);
+    if (indexFull) {
+      engine.stopSkipping();
+    }
     step();
     lastStats = new QueueService.Stats(queue.getName(), queue.getTopic(), stats());
     thread.schedule(TICK_MILLIS, () -> guarded(this::tick));
@@ -216,12 +228,15 @@ final class Dispatcher implements PartitionChooser.Candidate {
    */
   private void scan() {
     int passes = Math.max(1, QueueDefinitions.patternCount(queue.getSettings()));
-    long from = Math.max(engine.nextOffsetToIndex(), partition.logStartOffset());
-    long end = Math.min(partition.readableEnd(), from + QueueEngine.STEP_RECORDS / passes);
-    if (from < end && !indexFull) {
-      engine.index(log.scan(from, end, SCAN_BYTES / passes));
-      wake.run();
+    for (Span span : engine.unindexed(partition.readableEnd())) {
+      long from = Math.max(span.from(), partition.logStartOffset());
+      long end = Math.min(span.end(), from + QueueEngine.STEP_RECORDS / passes);
+      if (from < end && !indexFull) {
+        engine.index(log.scan(from, end, SCAN_BYTES / passes));
+        wake.run();
+      }
     }
+    engine.saveResumeOffset(RESUME_DISTANCE);
   }
 
   // Delivery
@@ -302,6 +317,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
             : request.getLeaseMillis();
     var acquired =
         engine.lease(selection.offsets(), request.getLease(), request.getConsumer(), millis);
+    batcher.stopLingering();
     boolean suspect = engine.isSuspect(selection.offsets().get(0));
     limitDeliveries();
     poll.take();
@@ -405,6 +421,11 @@ final class Dispatcher implements PartitionChooser.Candidate {
           .filter(poll -> poll.request.getLease() == settlement.getLease())
           .findAny()
           .ifPresent(Poll::respondEmpty);
+    }
+    // The worker's next receive can share the ack's entry, but only if it finds a record to lease.
+    if (settlement.getAction() == SettleAction.SETTLE_ACK
+        && PartitionChooser.hasReadyFrom(QueuePriority.PRIORITY_NONE, List.of(this))) {
+      batcher.linger();
     }
     try {
       engine.settle(settlement);

@@ -12,6 +12,7 @@ import io.millrace.protocol.message.QueueRecordState;
 import io.millrace.protocol.message.QueueSettings;
 import io.millrace.protocol.message.SettleAction;
 import io.millrace.protocol.message.Settlement;
+import io.millrace.queue.QueueIndex.Span;
 import io.millrace.queue.message.Change;
 import io.millrace.queue.message.Delivery;
 import io.millrace.queue.message.Delivery.Phase;
@@ -130,7 +131,7 @@ final class QueueEngine implements AutoCloseable {
     this.store = store;
     this.random = random;
     this.changes = changes;
-    index = new QueueIndex(queue, state, due, store, indexStart);
+    index = new QueueIndex(queue, state, due, store, indexStart, state.resumeOffset());
     state.deliveries().forEach(this::track);
   }
 
@@ -148,14 +149,41 @@ final class QueueEngine implements AutoCloseable {
 
   // Records and time
 
-  /** Returns the offset of the next record that {@link #index} needs. */
-  long nextOffsetToIndex() {
-    return index.nextOffset();
+  /** Returns the ranges below an offset that {@link #index} has yet to receive. */
+  List<Span> unindexed(long logEnd) {
+    return index.unindexed(logEnd);
   }
 
-  /** Indexes consecutive records, and finishes those that are filtered or duplicates. */
+  /** Indexes the first records of a range, and finishes those that are filtered or duplicates. */
   void index(List<QueueRecord> records) {
     index.addAll(records, now).forEach((disposition, offsets) -> finish(offsets, disposition));
+  }
+
+  /**
+   * Tells the next leader where records are being delivered, if that saves it a scan of at least
+   * {@code distance} records; see {@link QueueIndex}. The offset is that of the first ready record,
+   * or of a delivery up to {@code distance} below it, whose worker may be about to return it.
+   */
+  void saveResumeOffset(long distance) {
+    long fresh = index.firstFresh();
+    Long delivered = state.deliveries().ceilingKey(fresh - distance);
+    long offset = delivered == null ? fresh : Math.min(delivered, fresh);
+    long gain = offset - Math.max(state.resumeOffset(), state.firstUnfinished());
+    if (gain >= distance && index.canSkip()) {
+      emit(Change.newBuilder().setResumeOffset(offset));
+    }
+  }
+
+  /**
+   * Restarts a rebuild that has skipped records, this time from the oldest. Call it when the index
+   * is full. Otherwise, the skipped retries would wait for room in the index, while the records
+   * that fill the index wait for those retries to finish and free their memory.
+   */
+  void stopSkipping() {
+    if (index.hasSkippedRecords()) {
+      index.close();
+      index = new QueueIndex(queue, state, due, store, state.firstUnfinished(), 0);
+    }
   }
 
   /** Sets the time, and ends the leases, delays and TTLs that have run out. */
@@ -485,7 +513,7 @@ final class QueueEngine implements AutoCloseable {
       state.deliveries().headMap(endOffset).keySet().forEach(this::untrack);
       emit(Change.newBuilder().addOffsets(endOffset).setTruncated(disposition));
       index.close();
-      index = new QueueIndex(queue, state, due, store, endOffset);
+      index = new QueueIndex(queue, state, due, store, endOffset, state.resumeOffset());
     }
   }
 
@@ -523,9 +551,11 @@ final class QueueEngine implements AutoCloseable {
   }
 
   QueuePartitionStats.Builder stats(long highWatermark) {
-    long indexed = index.nextOffset();
-    long unindexed =
-        state.countUnfinished(indexed, highWatermark) - state.deliveries().tailMap(indexed).size();
+    long unindexed = 0;
+    for (Span span : index.unindexed(highWatermark)) {
+      unindexed += countUntouched(span.from(), highWatermark);
+      unindexed -= countUntouched(span.end(), highWatermark);
+    }
     long ready = index.ready().freshCount() + due.size();
     long inFlight = leases.values().stream().mapToLong(OffsetSet::size).sum();
     long failed = dead.size() + blocking.size() + index.undeliverable().size();
@@ -540,6 +570,11 @@ final class QueueEngine implements AutoCloseable {
         .setFirstUnfinishedOffset(state.firstUnfinished())
         .setHighWatermark(highWatermark)
         .setTotals(state.totals());
+  }
+
+  /** Counts the records from an offset on that are neither finished nor have a delivery. */
+  private long countUntouched(long from, long highWatermark) {
+    return state.countUnfinished(from, highWatermark) - state.deliveries().tailMap(from).size();
   }
 
   /** Compresses the index and returns its approximate heap usage. */

@@ -39,8 +39,10 @@ public final class QueueExtension implements Extension {
     broker.metadataGroup().addPart(Queues.NONE);
     broker.onMetadataChange(
         (command, before, after) -> {
-          report(broker.events(), "Created", Queues.of(after), Queues.of(before));
-          report(broker.events(), "Deleted", Queues.of(before), Queues.of(after));
+          if (Queues.of(before) != Queues.of(after)) { // Most commands keep the instance.
+            report(broker.events(), "Created", Queues.of(after), Queues.of(before));
+            report(broker.events(), "Deleted", Queues.of(before), Queues.of(after));
+          }
         });
     queues =
         new QueueService(

@@ -23,8 +23,21 @@ import java.util.stream.Stream;
  * <p>The index is a function of the records, the {@link QueueState} and the time, so only the
  * leader has one and can rebuild it at any moment. The heap holds only bitmaps. Times, keys and
  * message ids are in the {@link IndexStore}, which plain records never touch. Not thread-safe.
+ *
+ * <p>A rebuild that only went from the oldest record to the newest would keep ready records waiting
+ * behind all delayed ones, for ten seconds behind five million. So it also starts at the resume
+ * offset, where the previous leader was delivering, and the two scans take turns:
+ *
+ * <pre>
+ * indexed | skipped: mostly delayed records | indexed | new records
+ *         ^ skippedFrom                     ^ skippedEnd, which is the resume offset
+ *                                                     ^ endOffset
+ * </pre>
  */
 final class QueueIndex implements AutoCloseable {
+
+  /** The offsets from {@code from} up to, but not including, {@code end}. */
+  record Span(long from, long end) {}
 
   private record Filter(String header, List<WordPattern> patterns) {
 
@@ -62,14 +75,24 @@ final class QueueIndex implements AutoCloseable {
   /** Maps an offset to its expiry time, so that finishing a record can cancel its timer. */
   private final IndexStore.Table expiryTimes;
 
+  private final long skippedEnd;
+  private long skippedFrom;
   private long endOffset;
 
   /** {@code due} is the engine's live set of the records whose retry delay has passed. */
-  QueueIndex(QueueInfo queue, QueueState state, OffsetSet due, IndexStore store, long startOffset) {
+  QueueIndex(
+      QueueInfo queue,
+      QueueState state,
+      OffsetSet due,
+      IndexStore store,
+      long startOffset,
+      long resumeOffset) {
     this.due = due;
     this.queue = queue;
     this.state = state;
-    endOffset = startOffset;
+    skippedFrom = startOffset;
+    skippedEnd = Math.max(startOffset, resumeOffset);
+    endOffset = skippedEnd;
     filters = queue.getSettings().getFiltersList().stream().map(Filter::new).toList();
     chains = new KeyChains(store);
     dedup = new DedupWindow(store, queue.getSettings());
@@ -83,10 +106,37 @@ final class QueueIndex implements AutoCloseable {
     }
   }
 
-  /** Returns the offset of the next record to add. */
-  long nextOffset() {
+  /** Returns the ranges below an offset whose records have yet to be added, the newest first. */
+  List<Span> unindexed(long logEnd) {
+    skippedFrom = Math.min(skippedEnd, nextToAdd(skippedFrom));
+    return Stream.of(
+            new Span(nextToAdd(endOffset), logEnd),
+            new Span(skippedFrom, Math.min(skippedEnd, logEnd)))
+        .filter(span -> span.from() < span.end())
+        .toList();
+  }
+
+  boolean hasSkippedRecords() {
+    return nextToAdd(skippedFrom) < skippedEnd;
+  }
+
+  private long nextToAdd(long from) {
     // Finished records matter only for their message ids.
-    return deduplicates() ? endOffset : state.nextUnfinished(endOffset);
+    return deduplicates() ? from : state.nextUnfinished(from);
+  }
+
+  private boolean isIndexed(long offset) {
+    return offset < skippedFrom || (offset >= skippedEnd && offset < endOffset);
+  }
+
+  /** Returns false if a record's fate depends on earlier ones, which must then be added first. */
+  boolean canSkip() {
+    return !queue.getSettings().getOrdered() && !deduplicates();
+  }
+
+  /** Returns the first record that is ready for its first delivery, or the end of the index. */
+  long firstFresh() {
+    return Math.min(ready.firstFresh(), endOffset);
   }
 
   private boolean deduplicates() {
@@ -109,7 +159,11 @@ final class QueueIndex implements AutoCloseable {
 
   private Disposition add(QueueRecord record, long now) {
     long offset = record.offset();
-    endOffset = offset + 1;
+    if (offset < skippedEnd) {
+      skippedFrom = offset + 1;
+    } else {
+      endOffset = offset + 1;
+    }
     Disposition skipped = screen(record);
     if (state.isFinished(offset)) {
       return null;
@@ -197,7 +251,7 @@ final class QueueIndex implements AutoCloseable {
 
   /** Called after a record's delivery has changed or become due. */
   void updated(long offset) {
-    if (offset < endOffset) {
+    if (isIndexed(offset)) {
       ready.take(offset);
       undeliverable.remove(offset);
       classify(offset);
@@ -251,7 +305,7 @@ final class QueueIndex implements AutoCloseable {
 
   /** Returns the state of an unfinished record without a delivery. */
   QueueRecordState stateOf(long offset) {
-    if (offset >= endOffset) {
+    if (!isIndexed(offset)) {
       return QueueRecordState.RECORD_UNINDEXED;
     } else if (blocked.contains(offset)) {
       return QueueRecordState.RECORD_BLOCKED;

@@ -36,6 +36,7 @@ final class QueueState {
 
   private long startOffset;
   private long firstUnfinished;
+  private long resumeOffset;
   private long deliveryBytes;
 
   QueueState(long id, long startOffset) {
@@ -51,6 +52,7 @@ final class QueueState {
     id = image.getId();
     startOffset = image.getStartOffset();
     firstUnfinished = image.getFirstUnfinished();
+    resumeOffset = image.getResumeOffset();
     finished = OffsetSet.of(image.getFinishedList());
     totals = image.getTotals().toBuilder();
     image.getDeliveriesList().forEach(this::apply);
@@ -75,6 +77,7 @@ final class QueueState {
       case DELIVERY -> forEachOffset(change, offset -> update(offset, change.getDelivery()));
       case FINISHED -> forEachOffset(change, offset -> finish(offset, change.getFinished()));
       case TRUNCATED -> truncate(change.getOffsets(0), change.getTruncated());
+      case RESUME_OFFSET -> resumeOffset = change.getResumeOffset();
       default -> throw new IllegalStateException("unknown queue change; upgrade this broker");
     }
     if (finished.contains(firstUnfinished)) {
@@ -137,6 +140,11 @@ final class QueueState {
     return firstUnfinished;
   }
 
+  /** Returns the offset of the last {@link QueueEngine#saveResumeOffset}, or 0. */
+  long resumeOffset() {
+    return resumeOffset;
+  }
+
   long nextUnfinished(long from) {
     return finished.nextAbsent(Math.max(from, firstUnfinished));
   }
@@ -189,6 +197,7 @@ final class QueueState {
             .setId(id)
             .setStartOffset(startOffset)
             .setFirstUnfinished(firstUnfinished)
+            .setResumeOffset(resumeOffset)
             .addAllFinished(finished.toImage())
             .setTotals(totals);
     groupByDelivery(deliveries.keySet())

@@ -108,6 +108,17 @@ final class ReadyRecords {
     return high.fresh.size() + normal.fresh.size() + low.fresh.size();
   }
 
+  /** Returns the lowest offset that awaits its first delivery, or {@code Long.MAX_VALUE}. */
+  long firstFresh() {
+    long first = Long.MAX_VALUE;
+    for (Level level : levels.values()) {
+      if (!level.fresh.isEmpty()) {
+        first = Math.min(first, level.fresh.first(1).get(0));
+      }
+    }
+    return first;
+  }
+
   /** See {@link OffsetSet#compress}. */
   long compress() {
     return levels.values().stream()

@@ -16,6 +16,7 @@ import io.millrace.protocol.message.QueueRecordState;
 import io.millrace.protocol.message.QueueSettings;
 import io.millrace.protocol.message.SettleAction;
 import io.millrace.protocol.message.Settlement;
+import io.millrace.queue.QueueIndex.Span;
 import io.millrace.queue.QueueModel.Job;
 import io.millrace.queue.message.Disposition;
 import java.io.IOException;
@@ -71,17 +72,17 @@ class QueueEngineTest {
     }
   }
 
-  @Property(tries = 150)
+  @Property(tries = 200)
   void matchesTheModelWhenTheIndexIsDroppedAtRandom(@ForAll long seed) {
     random = new Random(seed);
-    boolean ordered = random.nextInt(3) > 0;
+    boolean ordered = random.nextBoolean();
     start(
         QueueSettings.newBuilder()
             .setMaxAttempts(1 + random.nextInt(4))
             .setOrdered(ordered)
             .setBlockKeyOnFailure(ordered && random.nextBoolean())
             .setDeadLetterExpired(random.nextBoolean())
-            .setDedupWindowMillis(random.nextInt(3) * 20_000L)
+            .setDedupWindowMillis(random.nextInt(2) * random.nextInt(1, 3) * 20_000L)
             .addFilters(QueueFilter.newBuilder().setHeader("type").addPatterns("order.*")));
     for (int step = 0; step < 200; step++) {
       switch (random.nextInt(16)) {
@@ -96,6 +97,7 @@ class QueueEngineTest {
       catchUp();
       model.runTimers();
       compare();
+      engine.saveResumeOffset(1 + random.nextInt(3));
     }
     assertThat(follower.toImage()).isEqualTo(leader.toImage());
   }
@@ -177,8 +179,20 @@ class QueueEngineTest {
 
   private void failOverAndWorkOnAPartialIndex() {
     failOver();
-    int from = (int) engine.nextOffsetToIndex();
-    engine.index(log.subList(from, random.nextInt(from, log.size() + 1)));
+    for (Span span : engine.unindexed(log.size())) {
+      engine.index(
+          log.subList((int) span.from(), (int) random.nextLong(span.from(), span.end() + 1)));
+    }
+    long unindexed =
+        model.jobs.stream()
+            .filter(
+                job -> engine.describe(job.offset).getState() == QueueRecordState.RECORD_UNINDEXED)
+            .count();
+    assertThat(engine.stats(log.size()).getUnindexed()).isEqualTo(unindexed);
+    engine.saveResumeOffset(1);
+    if (random.nextInt(4) == 0) {
+      engine.stopSkipping();
+    }
     engine.advance(model.now);
     leaseAndCheck();
     settleAny();
@@ -220,6 +234,60 @@ class QueueEngineTest {
                   .boxed()
                   .toList());
     }
+  }
+
+  @Example
+  void newLeaderFindsReadyRecordsBeforeItRescansTheDelayedOnes() {
+    start(QueueSettings.newBuilder());
+    appendDelayedAndThenReady(1000, 3);
+    assertThat(lease(1)).containsExactly(1000L);
+    engine.saveResumeOffset(100);
+
+    failOver();
+
+    assertThat(engine.unindexed(1003)).containsExactly(new Span(1000, 1003), new Span(0, 1000));
+    engine.index(log.subList(1000, 1003));
+    engine.settle(settlement(SettleAction.SETTLE_RELEASE, 1000).build());
+    assertThat(peek(10)).containsExactly(1000L, 1001L, 1002L);
+    model.now += 60_000;
+    catchUp();
+    assertThat(peek(2000)).hasSize(1003);
+  }
+
+  @Example
+  void aFullIndexIsRebuiltFromTheOldestRecord() {
+    start(QueueSettings.newBuilder());
+    appendDelayedAndThenReady(1000, 3);
+    engine.saveResumeOffset(100);
+    failOver();
+    engine.index(log.subList(1000, 1003));
+
+    engine.stopSkipping();
+
+    assertThat(engine.unindexed(1003)).containsExactly(new Span(0, 1003));
+  }
+
+  @Example
+  void queuesWithKeyOrderOrDeduplicationAreRescannedInOrder() {
+    for (var settings :
+        List.of(
+            QueueSettings.newBuilder().setOrdered(true),
+            QueueSettings.newBuilder().setDedupWindowMillis(1000))) {
+      start(settings);
+      appendDelayedAndThenReady(1000, 3);
+      engine.saveResumeOffset(100);
+
+      failOver();
+
+      assertThat(engine.unindexed(1003)).containsExactly(new Span(0, 1003));
+    }
+  }
+
+  private void appendDelayedAndThenReady(int delayed, int ready) {
+    for (int i = 0; i < delayed + ready; i++) {
+      append(null, Map.of(QueueHeaders.DELIVER_AT, i < delayed ? model.now + 60_000 : 0));
+    }
+    catchUp();
   }
 
   @Example
@@ -359,7 +427,9 @@ class QueueEngineTest {
   }
 
   private void catchUp() {
-    engine.index(log.subList((int) engine.nextOffsetToIndex(), log.size()));
+    for (Span span : engine.unindexed(log.size())) {
+      engine.index(log.subList((int) span.from(), (int) span.end()));
+    }
     do {
       engine.advance(model.now);
     } while (engine.nextTimer() <= model.now);
