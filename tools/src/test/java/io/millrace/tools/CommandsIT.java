@@ -419,6 +419,12 @@ class CommandsIT {
 
     assertThat(rows.getAsJsonArray())
         .map(JsonElement::getAsJsonObject)
+        .anySatisfy(
+            row -> {
+              assertThat(row.get("metric").getAsString()).isEqualTo("roundsPerRecord");
+              assertThat(row.get("millrace").getAsDouble()).isPositive();
+            })
+        .filteredOn(row -> !row.get("metric").getAsString().matches("rounds.*|.*PerRound"))
         .allSatisfy(row -> assertThat(row.getAsJsonArray("kafkaRuns")).hasSize(2))
         .filteredOn(
             row -> row.get("millrace").getAsDouble() > 0 && row.get("kafka").getAsDouble() > 0)

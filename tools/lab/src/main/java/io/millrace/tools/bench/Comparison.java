@@ -21,12 +21,9 @@ record Comparison(Scenario scenario, Runs millrace, Runs kafka) {
     }
   }
 
-  /** Returns the metrics that were measured on both sides. */
+  /** Returns the metrics that were measured for Millrace. Kafka may lack some. */
   List<Metric> metrics() {
-    return millrace.results().get(0).keySet().stream()
-        .filter(kafka.results().get(0)::containsKey)
-        .sorted()
-        .toList();
+    return millrace.results().get(0).keySet().stream().sorted().toList();
   }
 
   /** Returns whether a system kept up. If not, its latency grows with the length of the run. */
@@ -41,7 +38,7 @@ record Comparison(Scenario scenario, Runs millrace, Runs kafka) {
 
   private Map<String, Object> row(Metric metric, boolean withRuns) {
     double ours = millrace.median(metric);
-    double theirs = kafka.median(metric);
+    Double theirs = kafka.results().get(0).containsKey(metric) ? kafka.median(metric) : null;
     List<String> overloaded = new ArrayList<>();
     if (!sustained(millrace)) {
       overloaded.add("millrace");
@@ -49,7 +46,8 @@ record Comparison(Scenario scenario, Runs millrace, Runs kafka) {
     if (!sustained(kafka)) {
       overloaded.add("kafka");
     }
-    boolean comparable = theirs > 0 && (overloaded.isEmpty() || metric == Metric.THROUGHPUT);
+    boolean comparable =
+        theirs != null && theirs > 0 && (overloaded.isEmpty() || metric == Metric.THROUGHPUT);
     var row = new LinkedHashMap<String, Object>();
     row.put("scenario", scenario.toString());
     row.put("metric", metric.key);
@@ -59,7 +57,7 @@ record Comparison(Scenario scenario, Runs millrace, Runs kafka) {
     row.put("overloaded", overloaded);
     if (withRuns) {
       row.put("millraceRuns", millrace.values(metric));
-      row.put("kafkaRuns", kafka.values(metric));
+      row.put("kafkaRuns", theirs == null ? List.of() : kafka.values(metric));
     }
     return row;
   }

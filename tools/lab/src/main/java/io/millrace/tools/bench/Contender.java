@@ -4,6 +4,7 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.tools.cli.Stopwatch;
 import java.time.Duration;
 import java.util.Map;
+import java.util.OptionalLong;
 import java.util.UUID;
 
 /**
@@ -45,7 +46,7 @@ final class Contender implements AutoCloseable {
         driver.sender(topic, scenario.partitions(), config),
         new Trial.Load(scenario.valueBytes(), scenario.keyed() ? Long.MAX_VALUE : 0));
     trial.sendToEach(scenario.partitions());
-    if (scenario.backlog() == 0) {
+    if (scenario.backlog() == 0 && scenario.consumed()) {
       trial.consumeInBackground(() -> driver.receiver(topic, uniqueName()));
     }
     trial.send(scenario.backlog() - trial.acked(), ThroughputBench.NO_TIME_LIMIT, Scenario.PEAK);
@@ -57,14 +58,24 @@ final class Contender implements AutoCloseable {
   }
 
   private Map<Metric, Double> stream(Duration duration) throws InterruptedException {
+    OptionalLong roundsBefore = driver.rounds(topic);
     CpuMeter.Sample start = meter.sample();
     Trial.Phase run = trial.send(Long.MAX_VALUE, duration, scenario.rate());
     Map<Metric, Double> metrics = meter.since(start, run.records());
+    if (roundsBefore.isPresent()) {
+      double rounds = driver.rounds(topic).orElseThrow() - roundsBefore.getAsLong();
+      metrics.put(Metric.ROUNDS, rounds / run.records());
+      if (metrics.containsKey(Metric.BROKER_CPU)) {
+        metrics.put(Metric.ROUND_CPU, metrics.get(Metric.BROKER_CPU) * run.records() / rounds);
+      }
+    }
     if (scenario.rate() != Scenario.PEAK) { // At peak, latency only reflects the buffer size.
       metrics.put(Metric.ACK_P50, run.latencyMicros().getValueAtPercentile(50) / 1e3);
       metrics.put(Metric.ACK_P99, run.latencyMicros().getValueAtPercentile(99) / 1e3);
-      metrics.put(Metric.END_TO_END_P50, run.endToEndMicros().getValueAtPercentile(50) / 1e3);
-      metrics.put(Metric.END_TO_END_P99, run.endToEndMicros().getValueAtPercentile(99) / 1e3);
+      if (scenario.consumed()) {
+        metrics.put(Metric.END_TO_END_P50, run.endToEndMicros().getValueAtPercentile(50) / 1e3);
+        metrics.put(Metric.END_TO_END_P99, run.endToEndMicros().getValueAtPercentile(99) / 1e3);
+      }
     }
     return metrics;
   }

@@ -16,6 +16,10 @@ enum Metric {
   JOIN("joinMillis"),
   /** CPU time of all brokers per record, in microseconds. */
   BROKER_CPU("brokerCpuMicros"),
+  /** Raft entries per record, including offset commits. Millrace only. */
+  ROUNDS("roundsPerRecord"),
+  /** CPU time of all brokers per Raft entry, in microseconds. Millrace only. */
+  ROUND_CPU("brokerCpuMicrosPerRound"),
   /** CPU time of the clients per record, in microseconds. */
   CLIENT_CPU("clientCpuMicros"),
   /** Cores used by the other, idle cluster during the run. */

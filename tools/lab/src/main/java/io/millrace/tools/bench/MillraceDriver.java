@@ -6,9 +6,13 @@ import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.inspect.ClusterOperations;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.OptionalLong;
 import java.util.function.Consumer;
 
 /** Drives Millrace through its native client. */
@@ -32,6 +36,21 @@ record MillraceDriver(MillraceClient client, Duration requestTimeout) implements
   @Override
   public void deleteTopic(String topic) throws InterruptedException {
     Calls.await(client.admin().deleteTopic(topic), requestTimeout);
+  }
+
+  @Override
+  public OptionalLong rounds(String topic) throws InterruptedException {
+    Map<Integer, Long> lastIndexes = new HashMap<>();
+    for (var broker : Calls.await(client.admin().describeCluster(), requestTimeout).brokers()) {
+      if (!broker.reachable()) {
+        continue;
+      }
+      var status = ClusterOperations.of(client.admin()).brokerStatus(broker.id());
+      Calls.await(status, requestTimeout).getReplicasList().stream()
+          .filter(replica -> replica.getTopic().equals(topic))
+          .forEach(each -> lastIndexes.merge(each.getPartition(), each.getLastIndex(), Math::max));
+    }
+    return OptionalLong.of(lastIndexes.values().stream().mapToLong(Long::longValue).sum());
   }
 
   @Override

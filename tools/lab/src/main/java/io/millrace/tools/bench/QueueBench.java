@@ -42,7 +42,8 @@ final class QueueBench extends ThroughputBench {
   @Option(
       names = "--records",
       paramLabel = "N",
-      description = "Number of records. Default: 300 times the prefetch, from 2000 to 300000")
+      description =
+          "Number of records. Default: 300000; 20000 below a prefetch of 100; 2000 with --lone")
   private Long records;
 
   @Option(
@@ -81,7 +82,7 @@ final class QueueBench extends ThroughputBench {
     Quantities.requireInRange(
         "--size", size, lone ? Long.BYTES : 0L, (long) ProducerOptions.MAX_RECORD_BYTES);
     if (records == null) {
-      records = lone || prefetch < 100 ? 2_000L : 300_000L;
+      records = lone ? 2_000L : prefetch < 100 ? 20_000L : 300_000L;
     }
     topic += "-" + System.currentTimeMillis();
     QueueSpec queue = QueueSpec.builder(topic, topic).ordered(ordered).build();

@@ -6,7 +6,8 @@ import io.millrace.inspect.Formats;
  * One workload of {@code bench compare}.
  *
  * @param rate records per second, or {@link #PEAK}
- * @param backlog the number of records to store and then read, or 0 to read while producing
+ * @param backlog the number of records to store and then read, or 0 to produce during the runs
+ * @param consumed whether a consumer group reads the records
  */
 record Scenario(
     int rate,
@@ -15,7 +16,8 @@ record Scenario(
     int partitions,
     int replicas,
     boolean keyed,
-    boolean fsync) {
+    boolean fsync,
+    boolean consumed) {
   static final int PEAK = 0;
 
   @Override
@@ -27,6 +29,6 @@ record Scenario(
         Formats.bytes(valueBytes),
         Formats.count(partitions, "partition"),
         keyed ? "keyed" : "keyless",
-        fsync ? "fsync" : "no fsync");
+        (fsync ? "fsync" : "no fsync") + (consumed ? "" : ", producer only"));
   }
 }

@@ -40,6 +40,12 @@ final class ScenarioOptions {
       description = "Whether brokers fsync before the ack. Default: off,on")
   private List<Toggle> fsyncs = List.of(Toggle.off, Toggle.on);
 
+  @Option(
+      names = "--consumer",
+      paramLabel = "on|off",
+      description = "Whether a consumer group reads while the producer sends. Default: on")
+  private Toggle consumer = Toggle.on;
+
   @Option(names = "--replicas", paramLabel = "N", description = "Replication factor. Default: 3")
   private int replicas = 3;
 
@@ -85,6 +91,7 @@ final class ScenarioOptions {
         partitions,
         replicas,
         keyed == Toggle.on,
-        fsync == Toggle.on);
+        fsync == Toggle.on,
+        consumer == Toggle.on || rate.equals("backlog"));
   }
 }
