@@ -351,7 +351,10 @@ public final class BrokerConfig {
     checkConsistency();
   }
 
-  /** Throws, unless the key belongs to a missing module and its blank value leaves it unset. */
+  /**
+   * Rejects a key that no module declares, with the likely cause: a typo, or a missing module. A
+   * missing module's key is accepted if it is blank, because a blank value means that it is unset.
+   */
   private void checkUnknown(String name, String value, List<ConfigKey<?>> moduleKeys) {
     String closest = EditDistance.closest(name, keys.keySet());
     String prefix = name.split("\\.", 2)[0];

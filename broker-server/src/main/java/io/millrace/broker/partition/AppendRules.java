@@ -54,7 +54,10 @@ public final class AppendRules {
     }
   }
 
-  /** Rejects the batches that were routed with fewer partitions. Call it before the proposal. */
+  /**
+   * From now on, rejects the batches that were routed with fewer partitions. Call it before
+   * proposing the barrier, or such a batch could be appended behind the barrier while it commits.
+   */
   void barrierProposed(int partitionCount) {
     proposedBarrier.accumulateAndGet(partitionCount, Math::max);
   }

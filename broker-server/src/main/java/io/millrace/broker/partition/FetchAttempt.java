@@ -195,7 +195,7 @@ final class FetchAttempt {
     }
   }
 
-  /** A target without a local replica fails its check, so it is never read. */
+  /** Returns the replica of a target that has passed its check, which it cannot without one. */
   private static Partition readablePartition(FetchParams.Target target) {
     return requireNonNull(target.partition());
   }

@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.metadata;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.InvalidProtocolBufferException;
@@ -122,9 +123,10 @@ public record MetadataParts(List<MetadataPart> all) {
         throw new UnknownFieldException(field);
       }
     }
+    ByteString bytes = fields.toByteString();
     List<MetadataPart> parts = new ArrayList<>();
     for (MetadataPart part : all) {
-      parts.add(part.restore(fields.toByteString()));
+      parts.add(part.restore(bytes));
     }
     return new MetadataParts(List.copyOf(parts));
   }
