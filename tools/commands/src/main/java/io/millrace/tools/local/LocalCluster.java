@@ -53,6 +53,26 @@ import java.util.stream.Stream;
 public final class LocalCluster {
   public static final int DEFAULT_BASE_PORT = 19_801;
   public static final String DEFAULT_HEAP = "512m";
+
+  /**
+   * On a small machine, the optimizing compiler would compete with the brokers for minutes. With
+   * less inlining it needs less than half the time, and with higher thresholds it stays out of the
+   * way while they start.
+   */
+  private static final List<String> FRUGAL_COMPILER =
+      List.of(
+          "-XX:MaxInlineLevel=5",
+          "-XX:FreqInlineSize=80",
+          "-XX:InlineSmallCode=800",
+          "-XX:CompileThresholdScaling=3");
+
+  /**
+   * Maps the class-data archive at a fixed address, so that the brokers share its pages instead of
+   * each relocating a copy. A random address makes exploits harder, so a secure cluster keeps that.
+   */
+  private static final List<String> SHARED_CLASSES =
+      List.of("-XX:+UnlockDiagnosticVMOptions", "-XX:ArchiveRelocationMode=0");
+
   static final int DEFAULT_BROKERS = 3;
   static final String DEFAULT_HOST = "127.0.0.1";
   private static final long READY_POLL_MILLIS = 50;
@@ -264,7 +284,7 @@ public final class LocalCluster {
           prepareDataDirectory(file.member(id));
           broker.start(
               BrokerProcess.javaCommand(
-                  file.heap(), withCompilerChoice(javaOptions), writeConfig(id)));
+                  file.heap(), withLocalOptions(javaOptions), writeConfig(id)));
           launched.add(broker);
         }
       }
@@ -272,16 +292,18 @@ public final class LocalCluster {
     return launched;
   }
 
-  /**
-   * Disables the optimizing compiler on a small machine, where it would compete with the brokers
-   * for minutes. TLS needs its AES intrinsics. The user's options come last, so they take
-   * precedence.
-   */
-  private List<String> withCompilerChoice(List<String> javaOptions) {
-    var options = new ArrayList<>(javaOptions);
-    if (!file.secure() && Runtime.getRuntime().availableProcessors() < 2 * file.brokers().size()) {
-      options.add(0, "-XX:TieredStopAtLevel=1");
+  /** Adds the options for several JVMs on one machine. The user's come last, and so prevail. */
+  private List<String> withLocalOptions(List<String> javaOptions) {
+    var options = new ArrayList<String>();
+    boolean smallMachine = Runtime.getRuntime().availableProcessors() < 2 * file.brokers().size();
+    if (smallMachine
+        && javaOptions.stream().noneMatch(each -> each.contains("TieredStopAtLevel"))) {
+      options.addAll(FRUGAL_COMPILER);
     }
+    if (!file.secure()) {
+      options.addAll(SHARED_CLASSES);
+    }
+    options.addAll(javaOptions);
     return options;
   }
 
