@@ -100,6 +100,13 @@ public enum ErrorCode {
   INVALID_FILTER(
       59, NOT_DONE, false, "Use words separated by dots. `*` and `#` must be whole words."),
   INVALID_DELAY(60, NOT_DONE, false, "Use a duration in the allowed range."),
+  INVALID_TRANSACTION_STATE(
+      61, NOT_DONE, false, "Write inside a transaction, and end each transaction once."),
+  TRANSACTION_ABORTED(62, NOT_DONE, false, "Nothing has taken effect. Run the transaction again."),
+  UNKNOWN_TRANSACTIONAL_ID(
+      63, NOT_DONE, false, "Check the id with `transaction list --all`. An idle id expires."),
+  CONCURRENT_TRANSACTION(
+      64, NOT_DONE, true, "The previous transaction is still ending. Retry shortly."),
   NOT_AUTHORIZED(70, NOT_DONE, false, "Ask an administrator for access. See `acl list`."),
   UNKNOWN_USER(71, NOT_DONE, false, "Check the name with `user list`."),
   USER_EXISTS(72, NOT_DONE, false, "Choose another name, or change the user's password."),

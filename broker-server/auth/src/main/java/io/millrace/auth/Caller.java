@@ -63,6 +63,16 @@ final class Caller implements Scope {
     return can(Permission.GROUP_DESCRIBE, group);
   }
 
+  @Override
+  public boolean canSeeTopic(String topic) {
+    return can(Permission.TOPIC_DESCRIBE, topic);
+  }
+
+  @Override
+  public boolean canSeeTransactionalId(String id) {
+    return can(Permission.TRANSACTION_DESCRIBE, id);
+  }
+
   void require(Permission permission, String name) {
     authorizer.require(principal, permission, name, kind.name());
     if (permission.isAdministrative()) {

@@ -12,6 +12,7 @@ import static io.millrace.protocol.message.AclOperation.OPERATION_WRITE;
 import static io.millrace.protocol.message.AclResource.RESOURCE_CLUSTER;
 import static io.millrace.protocol.message.AclResource.RESOURCE_GROUP;
 import static io.millrace.protocol.message.AclResource.RESOURCE_TOPIC;
+import static io.millrace.protocol.message.AclResource.RESOURCE_TRANSACTION;
 
 import io.millrace.protocol.message.AclEntry;
 import io.millrace.protocol.message.AclOperation;
@@ -22,7 +23,7 @@ import java.util.Locale;
  * A right that a request needs on a named resource. The cluster's name is empty.
  *
  * <p>An admin ACL grants every permission on its resource, and on the cluster it grants everything.
- * Any ACL on a topic or group grants describing it, and so does a read ACL on the cluster.
+ * Any ACL on another resource grants describing it, and so does a read ACL on the cluster.
  *
  * <p>Native requests that change something need an admin permission. Kafka's need only the finer
  * one that Kafka checks, so that a user who may create a topic cannot also read or delete it.
@@ -41,6 +42,9 @@ public enum Permission {
   GROUP_ADMIN(RESOURCE_GROUP, OPERATION_ADMIN),
   GROUP_DELETE(RESOURCE_GROUP, OPERATION_DELETE),
   GROUP_ALTER_CONFIGS(RESOURCE_GROUP, OPERATION_ALTER_CONFIGS),
+  TRANSACTION_DESCRIBE(RESOURCE_TRANSACTION, OPERATION_DESCRIBE),
+  TRANSACTION_WRITE(RESOURCE_TRANSACTION, OPERATION_WRITE),
+  TRANSACTION_ADMIN(RESOURCE_TRANSACTION, OPERATION_ADMIN),
   CLUSTER_DESCRIBE(RESOURCE_CLUSTER, OPERATION_DESCRIBE),
   CLUSTER_DESCRIBE_CONFIGS(RESOURCE_CLUSTER, OPERATION_DESCRIBE_CONFIGS),
   CLUSTER_READ(RESOURCE_CLUSTER, OPERATION_READ),

@@ -8,6 +8,8 @@ import static io.millrace.auth.Permission.TOPIC_ADMIN;
 import static io.millrace.auth.Permission.TOPIC_DESCRIBE;
 import static io.millrace.auth.Permission.TOPIC_READ;
 import static io.millrace.auth.Permission.TOPIC_WRITE;
+import static io.millrace.auth.Permission.TRANSACTION_ADMIN;
+import static io.millrace.auth.Permission.TRANSACTION_WRITE;
 
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
@@ -20,6 +22,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.ClaimRequest;
+import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.CommitRequest;
 import io.millrace.protocol.message.CreateTopicRequest;
 import io.millrace.protocol.message.DeleteRecordsRequest;
@@ -33,6 +36,7 @@ import io.millrace.protocol.message.GroupResetRequest;
 import io.millrace.protocol.message.HeartbeatKind;
 import io.millrace.protocol.message.ListOffsetsRequest;
 import io.millrace.protocol.message.OffsetFetchRequest;
+import io.millrace.protocol.message.ProduceRequest;
 import io.millrace.protocol.message.QueueCreateRequest;
 import io.millrace.protocol.message.QueueDeleteRequest;
 import io.millrace.protocol.message.QueueDescribeRequest;
@@ -43,6 +47,9 @@ import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.protocol.message.QueueResolveRequest;
 import io.millrace.protocol.message.QueueSettleRequest;
 import io.millrace.protocol.message.QueueWhereRequest;
+import io.millrace.protocol.message.TransactionAbortRequest;
+import io.millrace.protocol.message.TransactionEndRequest;
+import io.millrace.protocol.message.TransactionInitRequest;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
 
@@ -94,8 +101,13 @@ public record RequestRules(
       case HELLO, AUTHENTICATE, PEER_HELLO, PEER_PROOF, PEER_PING, RAFT, METADATA_COMMAND -> null;
       case LEADER_ANNOUNCEMENT, TRANSFER_LEADER, DEAD_LETTER, BARRIER_PROGRESS -> null;
       case REPLICA_STATE, REPLICA_FETCH, REPLICA_CHECKPOINT -> null;
+      case TRANSACTION_ENLIST, TRANSACTION_MARKER -> null;
 
-      case METADATA, BROKER_STATUS, GROUP_LIST, USER_LIST, PRODUCE -> ANY_USER;
+      case METADATA, BROKER_STATUS, GROUP_LIST, USER_LIST, TRANSACTION_LIST -> ANY_USER;
+      case PRODUCE ->
+          rule(
+              ProduceRequest.parser(),
+              (c, r) -> c.requireIfNamed(TRANSACTION_WRITE, r.getTransactionalId()));
       case INIT_PRODUCER_ID -> (caller, request) -> caller.requireWritableTopic();
       case FETCH -> rule(FetchRequest.parser(), RequestRules::fetch);
       case LIST_OFFSETS -> rule(ListOffsetsRequest.parser(), RequestRules::listOffsets);
@@ -130,6 +142,14 @@ public record RequestRules(
       case QUEUE_RECEIVE -> rule(QueueReceiveRequest.parser(), RequestRules::receive);
       case QUEUE_SETTLE -> rule(QueueSettleRequest.parser(), RequestRules::settle);
       case QUEUE_RESOLVE -> rule(QueueResolveRequest.parser(), RequestRules::resolve);
+
+      case TRANSACTION_INIT ->
+          needs(
+              TRANSACTION_WRITE, TransactionInitRequest.parser(), r -> r.getTransaction().getId());
+      case TRANSACTION_END ->
+          needs(TRANSACTION_WRITE, TransactionEndRequest.parser(), r -> r.getTransaction().getId());
+      case TRANSACTION_ABORT ->
+          needs(TRANSACTION_ADMIN, TransactionAbortRequest.parser(), r -> r.getId());
 
       case USER_ALTER,
           REASSIGN,
@@ -184,7 +204,12 @@ public record RequestRules(
   private static void commit(Caller caller, CommitRequest request) {
     boolean fences = request.getPartitionsList().stream().anyMatch(p -> p.getFenceEpoch() != 0);
     caller.require(fences ? GROUP_ADMIN : GROUP_READ, request.getGroup());
-    request.getPartitionsList().forEach(p -> caller.requireTopic(TOPIC_READ, p.getTopicId()));
+    for (CommitPartition partition : request.getPartitionsList()) {
+      caller.requireTopic(TOPIC_READ, partition.getTopicId());
+      if (partition.hasTransaction()) {
+        caller.require(TRANSACTION_WRITE, partition.getTransaction().getId());
+      }
+    }
   }
 
   private static void fetchOffsets(Caller caller, OffsetFetchRequest request) {

@@ -77,9 +77,10 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
       case GROUP_HEARTBEAT, CLAIM, COMMIT, GROUP_DELETE, GROUP_RESET, GROUP_ERASE -> response;
       case QUEUE_CREATE, QUEUE_DELETE, QUEUE_PURGE -> response;
       case QUEUE_RECEIVE, QUEUE_SETTLE, QUEUE_RESOLVE -> response;
+      case TRANSACTION_INIT, TRANSACTION_END, TRANSACTION_ABORT -> response;
 
       // Their handlers limit the response to what belongs to the caller.
-      case PRODUCE, INIT_PRODUCER_ID, USER_LIST -> response;
+      case PRODUCE, INIT_PRODUCER_ID, USER_LIST, TRANSACTION_LIST -> response;
 
       // Only a cluster administrator may send these.
       case USER_ALTER, REASSIGN, DECOMMISSION, REBUILD_REPLICA, RECOVER_GROUP -> response;
@@ -96,6 +97,8 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
           TRANSFER_LEADER,
           DEAD_LETTER,
           BARRIER_PROGRESS,
+          TRANSACTION_ENLIST,
+          TRANSACTION_MARKER,
           REPLICA_STATE,
           REPLICA_FETCH,
           REPLICA_CHECKPOINT ->

@@ -76,13 +76,15 @@ final class UserChanges {
             && acl.getResource() != AclResource.RESOURCE_UNSPECIFIED
             && acl.getResource() != AclResource.UNRECOGNIZED
             && (acl.getOperation() != AclOperation.OPERATION_WRITE
-                || acl.getResource() == AclResource.RESOURCE_TOPIC),
-        "Use read, write or admin on a topic, and read or admin on a group or the cluster");
+                || acl.getResource() == AclResource.RESOURCE_TOPIC
+                || acl.getResource() == AclResource.RESOURCE_TRANSACTION),
+        "Use read, write or admin on a topic, write or admin on a transactional id, and read or"
+            + " admin on a group or the cluster");
     boolean named = acl.getPrefix() || !acl.getName().isEmpty();
     check(
         named != (acl.getResource() == AclResource.RESOURCE_CLUSTER),
-        "An ACL needs a name or prefix for a topic or group, and none for the cluster");
-    if (acl.getResource() == AclResource.RESOURCE_GROUP && !acl.getName().isEmpty()) {
+        "An ACL needs a name or prefix, except on the cluster, which has none");
+    if (acl.getResource() != AclResource.RESOURCE_TOPIC && !acl.getName().isEmpty()) {
       String problem = GroupNames.validateFreeForm(acl.getName());
       check(problem == null, problem);
       // Clients write a prefix with a final asterisk, and could not tell the two apart.

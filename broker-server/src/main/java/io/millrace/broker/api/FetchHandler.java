@@ -11,7 +11,6 @@ import io.millrace.protocol.message.FetchPartition;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
 import io.millrace.protocol.message.FetchResult;
-import io.millrace.protocol.message.Isolation;
 import io.millrace.protocol.message.ResponseContext;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
@@ -73,9 +72,6 @@ public record FetchHandler(FetchCoordinator fetches, PartitionLookup partitions)
     if (count == 0 || count > MAX_PARTITIONS) {
       throw RequestLimits.malformed(
           "the fetch has " + count + " partitions; it must have 1 to " + MAX_PARTITIONS);
-    }
-    if (request.getIsolation() != Isolation.READ_COMMITTED_ENTRIES) {
-      throw RequestLimits.malformed("isolation " + request.getIsolation() + " is not supported");
     }
     String group = request.getGroup();
     if (!group.isEmpty() && request.getMember().isEmpty()) {

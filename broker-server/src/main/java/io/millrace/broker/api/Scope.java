@@ -35,4 +35,12 @@ public interface Scope {
   default boolean canSeeGroup(String group) {
     return true;
   }
+
+  default boolean canSeeTopic(String topic) {
+    return true;
+  }
+
+  default boolean canSeeTransactionalId(String id) {
+    return true;
+  }
 }

@@ -67,7 +67,7 @@ public sealed interface ControlEntry {
         case CLEAN_POINT -> new Clean(CleanPoint.parseFrom(record.value()));
         case CONF, NO_OP -> new Neutral(record.type());
         // These types belong to segment files, the metadata log or a future version.
-        case SEGMENT_HEADER, SEGMENT_FOOTER, METADATA -> throw unknown(record);
+        case SEGMENT_HEADER, SEGMENT_FOOTER, METADATA, TRANSACTION -> throw unknown(record);
       };
     } catch (InvalidBatchException | InvalidProtocolBufferException e) {
       throw new UnknownControlEntryException("unreadable control entry: " + e.getMessage(), e);

@@ -13,7 +13,6 @@ import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.FetchRequest;
-import io.millrace.protocol.message.Isolation;
 import io.millrace.protocol.message.OffsetRange;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -260,9 +259,7 @@ class FetchTest {
     assertMalformed(request(first.from(0)).setMaxBytes(-1), "max_bytes is -1");
     assertMalformed(request(first.from(0).setMaxBytes(-7)), "max_bytes is -7");
     assertMalformed(request(first.from(0).setInFlightRecords(-1)), "in-flight count is -1");
-    assertMalformed(
-        request(first.from(0)).setIsolation(Isolation.READ_COMMITTED_TRANSACTIONS),
-        "not supported");
+    assertMalformed("not supported");
     assertMalformed(request(first.from(0).setClaimEpoch(5)), "claim_epoch is 5");
     assertMalformed(request(first.from(0)).setGroup("g").setMember("m"), "claim_epoch is 0");
     assertMalformed(request(first.from(0).setClaimEpoch(5)).setGroup("g"), "must name its member");

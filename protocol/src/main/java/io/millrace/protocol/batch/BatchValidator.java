@@ -40,8 +40,9 @@ public final class BatchValidator {
 
   static final int MAX_RECORDS = 1_000_000;
 
-  /** A control or transactional bit from a client would forge a broker command. */
-  private static final int CLIENT_ATTRIBUTES = BatchHeader.CODEC_MASK;
+  /** A control bit from a client would forge a broker command. */
+  private static final int CLIENT_ATTRIBUTES =
+      BatchHeader.CODEC_MASK | BatchHeader.TRANSACTIONAL_BIT;
 
   private BatchValidator() {}
 
@@ -206,7 +207,10 @@ public final class BatchValidator {
     }
     if (header.compression() == null) {
       throw invalid(
-          "codec " + attributes + " is unknown; supported: 0 to " + Compression.ZSTD.id());
+          "codec "
+              + (attributes & BatchHeader.CODEC_MASK)
+              + " is unknown; supported: 0 to "
+              + Compression.ZSTD.id());
     }
   }
 
@@ -226,7 +230,8 @@ public final class BatchValidator {
     // Epoch and sequence mean nothing without a producer id, and KafkaJS sets them to 0.
     boolean all =
         header.producerId() >= 0 && header.producerEpoch() >= 0 && header.baseSequence() >= 0;
-    if (header.hasProducerId() && !all) {
+    boolean transactional = (header.attributes() & BatchHeader.TRANSACTIONAL_BIT) != 0;
+    if ((header.hasProducerId() || transactional) && !all) {
       throw invalid(
           String.format(
               "producer id %s, epoch %s and base sequence %s must not be negative",

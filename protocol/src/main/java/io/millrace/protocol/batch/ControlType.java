@@ -3,9 +3,8 @@ package io.millrace.protocol.batch;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The types of control batches. Codes are stored on disk and never reused; 1040 to 1059 are
- * reserved for transactions. A replica stops at an unknown type, because skipping it would let
- * replicas diverge.
+ * The types of control batches. Codes are stored on disk and never reused. A replica stops at an
+ * unknown type, because skipping it would let replicas diverge.
  */
 public enum ControlType {
   /** Configuration of the Raft group. */
@@ -29,7 +28,9 @@ public enum ControlType {
   /** Separates the records that were routed with different partition counts. */
   BARRIER(1012),
   /** Changes to the state of a queue group. */
-  QUEUE(1013);
+  QUEUE(1013),
+  /** Begins or ends a transaction in a partition, or changes its state in the metadata log. */
+  TRANSACTION(1014);
 
   private static final int FIRST_CODE = 1000;
   private static final ControlType[] BY_CODE = values();

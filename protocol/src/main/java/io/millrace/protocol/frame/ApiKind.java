@@ -6,6 +6,7 @@ import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.AlterTopicResponse;
 import io.millrace.protocol.message.AuthenticateRequest;
 import io.millrace.protocol.message.AuthenticateResponse;
+import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.BarrierProgressRequest;
 import io.millrace.protocol.message.BarrierProgressResponse;
 import io.millrace.protocol.message.BrokerStatusRequest;
@@ -98,6 +99,16 @@ import io.millrace.protocol.message.ReplicaFetchRequest;
 import io.millrace.protocol.message.ReplicaFetchResponse;
 import io.millrace.protocol.message.ReplicaStateRequest;
 import io.millrace.protocol.message.ReplicaStateResponse;
+import io.millrace.protocol.message.TransactionAbortRequest;
+import io.millrace.protocol.message.TransactionEndRequest;
+import io.millrace.protocol.message.TransactionEnlistRequest;
+import io.millrace.protocol.message.TransactionEnlistResponse;
+import io.millrace.protocol.message.TransactionEpochResponse;
+import io.millrace.protocol.message.TransactionInitRequest;
+import io.millrace.protocol.message.TransactionListRequest;
+import io.millrace.protocol.message.TransactionListResponse;
+import io.millrace.protocol.message.TransactionMarkerRequest;
+import io.millrace.protocol.message.TransactionMarkerResponse;
 import io.millrace.protocol.message.TransferLeaderRequest;
 import io.millrace.protocol.message.TransferLeaderResponse;
 import io.millrace.protocol.message.UserAlterRequest;
@@ -150,6 +161,10 @@ public enum ApiKind {
   AUTHENTICATE(50, AuthenticateRequest.parser(), AuthenticateResponse.parser()),
   USER_ALTER(51, UserAlterRequest.parser(), UserAlterResponse.parser()),
   USER_LIST(52, UserListRequest.parser(), UserListResponse.parser()),
+  TRANSACTION_INIT(60, TransactionInitRequest.parser(), TransactionEpochResponse.parser()),
+  TRANSACTION_END(61, TransactionEndRequest.parser(), TransactionEpochResponse.parser()),
+  TRANSACTION_LIST(62, TransactionListRequest.parser(), TransactionListResponse.parser()),
+  TRANSACTION_ABORT(63, TransactionAbortRequest.parser(), BareResponse.parser()),
 
   PEER_HELLO(100, PeerHelloRequest.parser(), PeerHelloResponse.parser()),
   RAFT(101, RaftHeader.parser(), RaftResponseHeader.parser()),
@@ -162,7 +177,9 @@ public enum ApiKind {
   REPLICA_CHECKPOINT(108, ReplicaCheckpointRequest.parser(), ReplicaCheckpointResponse.parser()),
   PEER_PROOF(110, PeerProofRequest.parser(), PeerProofResponse.parser()),
   DEAD_LETTER(111, DeadLetterRequest.parser(), DeadLetterResponse.parser()),
-  BARRIER_PROGRESS(115, BarrierProgressRequest.parser(), BarrierProgressResponse.parser());
+  BARRIER_PROGRESS(115, BarrierProgressRequest.parser(), BarrierProgressResponse.parser()),
+  TRANSACTION_ENLIST(116, TransactionEnlistRequest.parser(), TransactionEnlistResponse.parser()),
+  TRANSACTION_MARKER(117, TransactionMarkerRequest.parser(), TransactionMarkerResponse.parser());
 
   private static final ApiKind[] BY_CODE = new ApiKind[128];
 
