@@ -18,6 +18,7 @@
     <module>broker-server</module>
     <module>broker-server/auth</module>
     <module>broker-server/queue</module>
+    <module>broker-server/transaction</module>
     <module>broker-server/http</module>
     <module>broker-server/kafka</module>
     <module>tools/commands</module>
@@ -147,6 +148,11 @@
       <dependency>
         <groupId>io.millrace</groupId>
         <artifactId>millrace-queue</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.millrace</groupId>
+        <artifactId>millrace-transaction</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

@@ -10,6 +10,7 @@ import io.millrace.broker.cluster.ClusterMetadata;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataSidecar;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.Scheduler;
@@ -27,6 +28,7 @@ import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionExtension;
 import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.partition.PartitionTransactions;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.protocol.message.ReplicaStatus;
@@ -75,6 +77,13 @@ public final class BrokerServices {
       throw new IllegalStateException("only one module can keep state in the partitions");
     }
     broker.partitions.extension = factory;
+  }
+
+  /** Sets the hooks of the transaction module. Call it in {@link Extension#install}. */
+  public void installTransactions(
+      MetadataSidecar registry, Function<Partition, PartitionTransactions> factory) {
+    broker.raft.metadataGroup.setSidecar(registry);
+    broker.partitions.transactions = factory;
   }
 
   /** Publishes the address that a module has bound for a setting, whose port may be 0. */

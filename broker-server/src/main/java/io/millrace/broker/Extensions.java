@@ -2,6 +2,7 @@ package io.millrace.broker;
 
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
@@ -21,11 +22,12 @@ import java.util.stream.Stream;
 public record Extensions(List<Extension> all) {
 
   static final String QUEUE = "millrace-queue";
+  static final String TRANSACTION = "millrace-transaction";
   private static final String AUTH = "millrace-auth";
 
   /** Each module has ten field numbers in the metadata; see {@code MetadataPart}. */
   private static final Map<Integer, String> MODULE_BY_FIRST_FIELD =
-      Map.of(30, QUEUE, 40, AUTH, 50, "millrace-kafka");
+      Map.of(30, QUEUE, 40, AUTH, 50, "millrace-kafka", MetadataGroup.SIDECAR_FIELD, TRANSACTION);
 
   /** Returns the settings of all modules on the class path, for {@link BrokerConfig#load}. */
   public static List<ConfigKey<?>> settings() {

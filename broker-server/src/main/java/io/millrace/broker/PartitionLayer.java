@@ -22,6 +22,7 @@ import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionEnvironment;
 import io.millrace.broker.partition.PartitionExtension;
 import io.millrace.broker.partition.PartitionMetrics;
+import io.millrace.broker.partition.PartitionTransactions;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.replica.LeaderTransfers;
 import io.millrace.broker.replica.LocalPartitions;
@@ -45,6 +46,9 @@ final class PartitionLayer {
 
   /** Null unless a module sets it, which happens before the first replica opens. */
   volatile @Nullable Function<Partition, PartitionExtension> extension;
+
+  /** Likewise. */
+  volatile @Nullable Function<Partition, PartitionTransactions> transactions;
 
   private final ControlLoop reconcilerLoop;
   private final ControlLoop growthLoop;
@@ -70,7 +74,8 @@ final class PartitionLayer {
             new PartitionMetrics(context.meters),
             context.events,
             executors.fatalErrorHandler(),
-            this::extend);
+            this::extend,
+            this::transactionsOf);
     var directories =
         new ReplicaDirectories(
             context.disk, context.directory.topics(), self.clusterId(), self.incarnation());
@@ -149,6 +154,15 @@ final class PartitionLayer {
     String reason =
         BrokerConfig.describeMissingModule(partition.id() + " has queue state", Extensions.QUEUE);
     return new NoExtension(() -> environment.fatalErrorHandler().fatal(reason));
+  }
+
+  private PartitionTransactions transactionsOf(Partition partition) {
+    if (transactions != null) {
+      return transactions.apply(partition);
+    }
+    String need = partition.id() + " has transactions";
+    String reason = BrokerConfig.describeMissingModule(need, Extensions.TRANSACTION);
+    return PartitionTransactions.missing(() -> environment.fatalErrorHandler().fatal(reason));
   }
 
   void start() {

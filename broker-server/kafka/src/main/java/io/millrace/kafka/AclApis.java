@@ -85,7 +85,9 @@ record AclApis(BrokerServices broker, AuthApis auth) {
 
   private static AclBinding toKafka(String user, AclEntry acl) {
     ResourceType type =
-        ResourceType.valueOf(acl.getResource().name().substring("RESOURCE_".length()));
+        acl.getResource() == AclResource.RESOURCE_TRANSACTION
+            ? ResourceType.TRANSACTIONAL_ID
+            : ResourceType.valueOf(acl.getResource().name().substring("RESOURCE_".length()));
     String operation = acl.getOperation().name().substring("OPERATION_".length());
     boolean prefix = acl.getPrefix() && !acl.getName().isEmpty();
     String name =
@@ -120,7 +122,10 @@ record AclApis(BrokerServices broker, AuthApis auth) {
     boolean wildcard = pattern == PatternType.LITERAL && acl.resourceName().equals(ANY);
     try {
       return AclEntry.newBuilder()
-          .setResource(AclResource.valueOf("RESOURCE_" + type))
+          .setResource(
+              type == ResourceType.TRANSACTIONAL_ID
+                  ? AclResource.RESOURCE_TRANSACTION
+                  : AclResource.valueOf("RESOURCE_" + type))
           .setOperation(
               io.millrace.protocol.message.AclOperation.valueOf(
                   "OPERATION_" + (operation == AclOperation.ALL ? "ADMIN" : operation)))

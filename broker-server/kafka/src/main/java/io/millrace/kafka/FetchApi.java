@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import org.apache.kafka.common.IsolationLevel;
 import org.apache.kafka.common.message.FetchRequestData;
 import org.apache.kafka.common.message.FetchRequestData.FetchPartition;
 import org.apache.kafka.common.message.FetchRequestData.FetchTopic;
@@ -21,12 +22,17 @@ import org.apache.kafka.common.message.FetchResponseData.FetchableTopicResponse;
 import org.apache.kafka.common.message.FetchResponseData.PartitionData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.record.internal.ControlRecordType;
+import org.apache.kafka.common.record.internal.EndTransactionMarker;
 import org.apache.kafka.common.record.internal.MemoryRecords;
+import org.apache.kafka.common.record.internal.RecordBatch;
 
 /**
- * Handles Fetch as a native fetch without a group or credit. Both isolation levels read up to the
- * high watermark, because there are no transactions. Session id 0 in the response declines a fetch
- * session (KIP-227).
+ * Handles Fetch as a native fetch without a group or credit. Session id 0 in the response declines
+ * a fetch session (KIP-227).
+ *
+ * <p>Kafka sends aborted records, and a list that tells a {@code read_committed} consumer to drop
+ * them. Millrace leaves them out, so that list is always empty.
  */
 record FetchApi(BrokerServices broker, Partitions partitions) {
 
@@ -71,7 +77,8 @@ record FetchApi(BrokerServices broker, Partitions partitions) {
             maxBytes(data.maxBytes()),
             data.minBytes() > 0 ? waitMillis : 0,
             UNLIMITED,
-            UNLIMITED);
+            UNLIMITED,
+            data.isolationLevel() == IsolationLevel.READ_UNCOMMITTED.id());
     return read(params).thenApply(fetched -> toResponse(data, leaders, fetched));
   }
 
@@ -123,8 +130,8 @@ record FetchApi(BrokerServices broker, Partitions partitions) {
     if (leader.partition() == null) {
       return result.setErrorCode(leader.error().code());
     }
-    long end = leader.partition().highWatermark();
-    result.setHighWatermark(end).setLastStableOffset(end);
+    result.setLastStableOffset(leader.partition().lastStableOffset());
+    result.setHighWatermark(leader.partition().highWatermark());
     result.setLogStartOffset(leader.partition().logStartOffset());
     if (fetched.error() != null) {
       ErrorCode code = fetched.error().code();
@@ -137,7 +144,24 @@ record FetchApi(BrokerServices broker, Partitions partitions) {
       result.setErrorCode(KafkaErrors.ofRead(read.failure().error().code()).code());
     } else if (read.slice() != null) {
       result.setRecords(new ZeroCopyFetchResponse.Batches(read.slice()));
+    } else if (!read.aborted().isEmpty()) {
+      result.setRecords(markerAt(read.aborted().get(0).getEnd() - 1));
     }
     return result;
+  }
+
+  /**
+   * Stands in for aborted records that nothing follows. A consumer advances only over batches, so
+   * it would otherwise never reach the end offset. Clients skip a marker without delivering it.
+   */
+  private static MemoryRecords markerAt(long offset) {
+    var marker = new EndTransactionMarker(ControlRecordType.COMMIT, 0);
+    return MemoryRecords.withEndTransactionMarker(
+        offset,
+        RecordBatch.NO_TIMESTAMP,
+        RecordBatch.NO_PARTITION_LEADER_EPOCH,
+        0,
+        (short) 0,
+        marker);
   }
 }

@@ -19,7 +19,11 @@ final class KafkaErrors {
       // A client has at most five batches in flight, so it never retries one below the window.
       case OUT_OF_ORDER_SEQUENCE, SEQUENCE_BELOW_WINDOW -> Errors.OUT_OF_ORDER_SEQUENCE_NUMBER;
       case UNKNOWN_PRODUCER -> Errors.NOT_ENOUGH_REPLICAS; // Retriable; see UnknownProducers.
-      case PRODUCER_FENCED -> Errors.INVALID_PRODUCER_EPOCH;
+      case PRODUCER_FENCED, TRANSACTION_ABORTED -> Errors.INVALID_PRODUCER_EPOCH;
+      case CONCURRENT_TRANSACTION -> Errors.NOT_ENOUGH_REPLICAS; // As in Kafka.
+      case INVALID_TRANSACTION_STATE -> Errors.INVALID_TXN_STATE;
+      case UNKNOWN_TRANSACTIONAL_ID -> Errors.INVALID_PRODUCER_ID_MAPPING;
+      case LIMIT_EXCEEDED -> Errors.POLICY_VIOLATION;
       case RECORD_TOO_LARGE -> Errors.MESSAGE_TOO_LARGE;
       case NOT_AUTHORIZED -> Errors.TOPIC_AUTHORIZATION_FAILED;
       case CORRUPT_BATCH -> Errors.CORRUPT_MESSAGE;

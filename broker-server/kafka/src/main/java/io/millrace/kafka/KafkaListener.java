@@ -10,6 +10,8 @@ import io.millrace.kafka.group.KafkaGroups;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.KafkaLogin;
 import io.millrace.kafka.protocol.KafkaProtocol;
+import io.millrace.kafka.protocol.TransactionCalls;
+import io.millrace.transaction.TransactionExtension;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.List;
@@ -48,7 +50,7 @@ public final class KafkaListener implements Extension {
 
   @Override
   public List<String> requires() {
-    return List.of("millrace-auth");
+    return List.of("millrace-auth", "millrace-transaction");
   }
 
   @Override
@@ -95,8 +97,12 @@ public final class KafkaListener implements Extension {
     new ProduceApis(broker, partitions).register(apis);
     new FetchApi(broker, partitions).register(apis);
     new LogOffsetApis(broker, partitions).register(apis);
+    var transactions = new TransactionCalls(broker.extension(TransactionExtension.class).service());
+    new TransactionApis(broker, transactions).register(apis);
+    new TransactionAdminApis(transactions, partitions).register(apis);
     groups =
-        new KafkaGroups(broker, apis, broker.config().get(KafkaSettings.INITIAL_REBALANCE_DELAY));
+        new KafkaGroups(
+            broker, apis, transactions, broker.config().get(KafkaSettings.INITIAL_REBALANCE_DELAY));
     if (broker.tls() != null && auth.authorizer().enabled()) {
       hashing = broker.executors().newPool("kafka-login", 1);
     }

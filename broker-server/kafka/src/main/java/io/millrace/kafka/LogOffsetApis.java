@@ -20,6 +20,7 @@ import java.io.IOException;
 import java.util.Iterator;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
+import org.apache.kafka.common.IsolationLevel;
 import org.apache.kafka.common.message.DeleteRecordsRequestData;
 import org.apache.kafka.common.message.DeleteRecordsRequestData.DeleteRecordsPartition;
 import org.apache.kafka.common.message.DeleteRecordsRequestData.DeleteRecordsTopic;
@@ -63,19 +64,23 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
 
   private CompletableFuture<ListOffsetsResponseData> lookUp(
       Caller caller, ListOffsetsRequestData request) {
-    return Futures.inOrder(request.topics().stream().map(topic -> lookUp(caller, topic)).toList())
+    boolean uncommitted = request.isolationLevel() == IsolationLevel.READ_UNCOMMITTED.id();
+    return Futures.inOrder(
+            request.topics().stream().map(topic -> lookUp(caller, topic, uncommitted)).toList())
         .thenApply(new ListOffsetsResponseData()::setTopics);
   }
 
   private CompletableFuture<ListOffsetsTopicResponse> lookUp(
-      Caller caller, ListOffsetsTopic topic) {
+      Caller caller, ListOffsetsTopic topic, boolean uncommitted) {
     return Futures.inOrder(
-            topic.partitions().stream().map(item -> lookUp(caller, topic.name(), item)).toList())
+            topic.partitions().stream()
+                .map(item -> lookUp(caller, topic.name(), item, uncommitted))
+                .toList())
         .thenApply(new ListOffsetsTopicResponse().setName(topic.name())::setPartitions);
   }
 
   private CompletableFuture<ListOffsetsPartitionResponse> lookUp(
-      Caller caller, String topic, ListOffsetsPartition item) {
+      Caller caller, String topic, ListOffsetsPartition item, boolean uncommitted) {
     var result = new ListOffsetsPartitionResponse().setPartitionIndex(item.partitionIndex());
     var leader =
         partitions.leader(
@@ -93,11 +98,12 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
         || item.timestamp() == ListOffsetsRequest.EARLIEST_LOCAL_TIMESTAMP) {
       lookup = completedFuture(leader.partition().offsets().earliest());
     } else if (item.timestamp() == ListOffsetsRequest.LATEST_TIMESTAMP) {
-      lookup = leader.partition().offsets().latest();
+      OffsetLookup offsets = leader.partition().offsets();
+      lookup = uncommitted ? offsets.latest() : offsets.lastStable();
     } else if (item.timestamp() == ListOffsetsRequest.MAX_TIMESTAMP) {
-      lookup = newest(leader.partition());
+      lookup = newest(leader.partition(), uncommitted);
     } else if (item.timestamp() >= 0) {
-      lookup = leader.partition().offsets().atTimestamp(item.timestamp());
+      lookup = leader.partition().offsets().atTimestamp(item.timestamp(), uncommitted);
     } else {
       return completedFuture(result.setErrorCode(Errors.UNSUPPORTED_VERSION.code()));
     }
@@ -118,10 +124,13 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
    * stored records. If that record is deleted or not yet committed, a binary search finds the
    * largest time at or after which there still is a readable record.
    */
-  private static CompletableFuture<OffsetLookup.Result> newest(Partition partition) {
+  private static CompletableFuture<OffsetLookup.Result> newest(
+      Partition partition, boolean uncommitted) {
     PartitionLog log = partition.log();
     long start = partition.logStartOffset();
-    long end = partition.readableEnd();
+    long end =
+        Math.min(
+            partition.readableEnd(), uncommitted ? Long.MAX_VALUE : partition.lastStableOffset());
     long low = 0;
     long high = log.maxTimestamp();
     try {
@@ -136,7 +145,7 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
     } catch (IOException | CorruptLogException e) {
       return completedFuture(new OffsetLookup.Result(partition.readFailed(start, e), -1, -1));
     }
-    return partition.offsets().atTimestamp(low);
+    return partition.offsets().atTimestamp(low, uncommitted);
   }
 
   /** Consumers ask for the end of their last epoch after a failover, to detect truncation. */

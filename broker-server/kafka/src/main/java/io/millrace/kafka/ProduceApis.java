@@ -17,6 +17,7 @@ import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.CloseConnectionException;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.message.TransactionRef;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.Iterator;
@@ -24,8 +25,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.apache.kafka.common.errors.InvalidRequiredAcksException;
 import org.apache.kafka.common.errors.TransactionalIdAuthorizationException;
-import org.apache.kafka.common.message.InitProducerIdRequestData;
-import org.apache.kafka.common.message.InitProducerIdResponseData;
 import org.apache.kafka.common.message.ProduceRequestData;
 import org.apache.kafka.common.message.ProduceRequestData.PartitionProduceData;
 import org.apache.kafka.common.message.ProduceRequestData.TopicProduceData;
@@ -37,13 +36,15 @@ import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.record.internal.MemoryRecords;
 
 /**
- * Handles Produce and InitProducerId. Batches take the same path as native ones, so {@code acks=1}
- * waits for a majority just as {@code acks=all} does.
+ * Handles Produce. Batches take the same path as native ones, so {@code acks=1} waits for a
+ * majority just as {@code acks=all} does.
  */
 final class ProduceApis {
 
   /** Lets an unknown producer start at any sequence. */
   private static final AppendOptions RESUME = new AppendOptions(0, true, null, 0);
+
+  private static final int FIRST_VERSION_THAT_ADDS_PARTITIONS = 12;
 
   /** Identifies a batch without retaining it. The id is null without idempotence. */
   private record Target(String topic, int partition, BatchId id, RecordErrors recordErrors) {}
@@ -60,24 +61,7 @@ final class ProduceApis {
 
   void register(ApiTable apis) {
     // Versions below 3 are rejected, but older librdkafka compresses only if they are listed.
-    apis.add(ApiKeys.PRODUCE, 0, 9, this::produce);
-    apis.add(ApiKeys.INIT_PRODUCER_ID, 0, 4, this::initProducerId);
-  }
-
-  /** Always issues a new id, as Kafka does for a producer without a transactional id. */
-  private CompletableFuture<InitProducerIdResponseData> initProducerId(
-      KafkaRequest<InitProducerIdRequestData> request) {
-    rejectTransaction(request.data().transactionalId());
-    request.caller().requireAnyTopicWrite();
-    var response = new InitProducerIdResponseData();
-    return broker
-        .metadataApis()
-        .producerIds()
-        .next()
-        .thenApply(request.caller()::assignProducerId)
-        .thenApply(response::setProducerId)
-        .exceptionally(
-            unavailable -> response.setErrorCode(Errors.COORDINATOR_LOAD_IN_PROGRESS.code()));
+    apis.add(ApiKeys.PRODUCE, 0, 12, this::produce);
   }
 
   private CompletableFuture<ProduceResponseData> produce(KafkaRequest<ProduceRequestData> request) {
@@ -85,7 +69,7 @@ final class ProduceApis {
     if (data.acks() < -1 || data.acks() > 1) {
       throw new InvalidRequiredAcksException("acks is " + data.acks() + ". Use 0, 1 or all");
     }
-    rejectTransaction(data.transactionalId());
+    var options = new AppendOptions(0, false, null, 0, transactionOf(request));
     PartitionWrites<PartitionProduceResponse> writes = partitions.newWrites(data.timeoutMs());
     RecordErrors recordErrors = new RecordErrors();
     for (TopicProduceData topic : data.topicData()) {
@@ -106,7 +90,8 @@ final class ProduceApis {
         writes.start(
             topicId,
             item.index(),
-            (partition, done) -> append(request.connection(), target, partition, batch, done),
+            (partition, done) ->
+                append(request.connection(), target, partition, batch, options, done),
             error -> toResult(target, ErrorCode.of(error.getCode()), null));
       }
     }
@@ -118,6 +103,7 @@ final class ProduceApis {
       Target target,
       Partition partition,
       ByteBuffer batch,
+      AppendOptions options,
       Consumer<PartitionProduceResponse> done) {
     long maxBytes = partitions.maxBatchBytes(target.topic);
     if (batch.remaining() > maxBytes) {
@@ -136,7 +122,7 @@ final class ProduceApis {
             connection,
             partition,
             batch,
-            AppendOptions.NONE,
+            options,
             result -> {
               if (result.error() != null
                   && result.error().code() == ErrorCode.UNKNOWN_PRODUCER
@@ -200,12 +186,27 @@ final class ProduceApis {
     return toResult(new Target(topic, item.index(), null, null), ErrorCode.NOT_AUTHORIZED, null);
   }
 
-  /** Uses the one error that all clients treat as fatal instead of retrying. */
-  private static void rejectTransaction(String transactionalId) {
-    if (transactionalId != null && !transactionalId.isEmpty()) {
-      throw new TransactionalIdAuthorizationException(
-          "Millrace does not support transactions. Remove transactional.id");
+  /** Authorizes the request's transactional id, if it has a transactional batch. */
+  private static TransactionRef transactionOf(KafkaRequest<ProduceRequestData> request) {
+    boolean transactional =
+        request.data().topicData().stream()
+            .flatMap(topic -> topic.partitionData().stream())
+            .anyMatch(
+                item ->
+                    item.records() instanceof MemoryRecords records
+                        && records.sizeInBytes() >= BatchHeader.SIZE
+                        && BatchHeader.isTransactional(records.buffer(), 0));
+    if (!transactional) {
+      return TransactionRef.getDefaultInstance();
     }
+    String id = request.data().transactionalId();
+    if (id == null) {
+      throw new TransactionalIdAuthorizationException(
+          "A transactional batch needs a transactional id");
+    }
+    request.caller().require(Permission.TRANSACTION_WRITE, id);
+    boolean verifyOnly = request.version() < FIRST_VERSION_THAT_ADDS_PARTITIONS;
+    return TransactionRef.newBuilder().setId(id).setVerifyOnly(verifyOnly).build();
   }
 
   /** Moves a batch to the heap, because it must outlive the receive buffer. */

@@ -136,7 +136,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
     boolean latest =
         queue.getSettings().getStartAtLatest()
             && partition.id().partition() < queue.getInitialPartitions();
-    batcher.open(latest ? openHighWatermark : partition.logStartOffset());
+    batcher.open(latest ? partition.lastStableOffset() : partition.logStartOffset());
   }
 
   private void replicated(PartitionError error) {
@@ -228,7 +228,8 @@ final class Dispatcher implements PartitionChooser.Candidate {
    */
   private void scan() {
     int passes = Math.max(1, QueueDefinitions.patternCount(queue.getSettings()));
-    for (Span span : engine.unindexed(partition.readableEnd())) {
+    long stableEnd = Math.min(partition.lastStableOffset(), partition.readableEnd());
+    for (Span span : engine.unindexed(stableEnd)) {
       long from = Math.max(span.from(), partition.logStartOffset());
       long end = Math.min(span.end(), from + QueueEngine.STEP_RECORDS / passes);
       if (from < end && !indexFull) {
@@ -437,7 +438,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
 
   QueuePurgeResponse purge() {
     long before = state.totals().getPurged();
-    engine.truncate(partition.highWatermark(), Disposition.PURGED);
+    engine.truncate(partition.lastStableOffset(), Disposition.PURGED);
     return QueuePurgeResponse.newBuilder().setPurged(state.totals().getPurged() - before).build();
   }
 
@@ -485,8 +486,10 @@ final class Dispatcher implements PartitionChooser.Candidate {
     } else if (indexFull) {
       stats.setProblem(
           "the index is at its memory limit; new records wait until older ones finish");
-    } else if (queue.getSettings().getOrdered()) {
+    } else if (queue.getSettings().getOrdered() && !barrier.describe().isEmpty()) {
       stats.setProblem(barrier.describe());
+    } else {
+      stats.setProblem(partition.transactions().describeHold(state.firstUnfinished()));
     }
     return stats.build();
   }

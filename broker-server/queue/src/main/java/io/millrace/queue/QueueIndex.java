@@ -192,6 +192,9 @@ final class QueueIndex implements AutoCloseable {
   }
 
   private Disposition screen(QueueRecord record) {
+    if (record.aborted()) {
+      return Disposition.ABORTED; // First, so that its retry is not taken for a duplicate.
+    }
     String redrivenTo = record.text(QueueHeaders.REDRIVE_GROUP);
     if (redrivenTo != null) {
       return redrivenTo.equals(queue.getName()) ? null : Disposition.FILTERED;

@@ -62,8 +62,9 @@ final class QueueLog {
     for (long bytes = 0; offset < end && bytes < maxBytes; ) {
       IndexedBatch batch = batchAt(offset);
       long logTime = timeOf(offset);
+      boolean aborted = partition.transactions().aborted().contains(offset);
       for (; offset < Math.min(end, batch.header().nextOffset()) && bytes < maxBytes; offset++) {
-        records.add(new QueueRecord(decode(batch, offset, false), logTime));
+        records.add(new QueueRecord(decode(batch, offset, false), logTime, aborted));
         bytes += batch.sizeOf(offset);
       }
     }

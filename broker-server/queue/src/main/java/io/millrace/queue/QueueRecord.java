@@ -11,8 +11,9 @@ import java.util.Objects;
  * Interprets a record's key and {@link QueueHeaders}.
  *
  * @param logTime the log time at which the record was appended
+ * @param aborted whether its transaction was aborted
  */
-record QueueRecord(RecordView view, long logTime) {
+record QueueRecord(RecordView view, long logTime, boolean aborted) {
 
   /** A record is appended less than this long after its log time. */
   static final long LOG_TIME_RESOLUTION_MILLIS = 1000;

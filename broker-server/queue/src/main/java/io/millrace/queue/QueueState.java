@@ -123,6 +123,7 @@ final class QueueState {
       case DUPLICATE -> totals.setDuplicates(totals.getDuplicates() + records);
       case PURGED -> totals.setPurged(totals.getPurged() + records);
       case LOST -> totals.setLost(totals.getLost() + records);
+      case ABORTED -> {}
       default -> throw new IllegalStateException("unknown disposition; upgrade this broker");
     }
   }

@@ -49,7 +49,8 @@ class DeliveryOrderProperties {
       Job job = new Job(this, jobs.size(), priority);
       jobs.add(job);
       var headers = List.of(new Header(QueueHeaders.PRIORITY, priority.getBytes(UTF_8)));
-      engine.index(List.of(new QueueRecord(new RecordView(job.offset, 0, null, null, headers), 0)));
+      engine.index(
+          List.of(new QueueRecord(new RecordView(job.offset, 0, null, null, headers), 0, false)));
       return job;
     }
 

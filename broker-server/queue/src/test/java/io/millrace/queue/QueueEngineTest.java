@@ -442,7 +442,8 @@ class QueueEngineTest {
     log.add(
         new QueueRecord(
             new RecordView(log.size(), 0, key == null ? null : key.getBytes(UTF_8), null, encoded),
-            model.now));
+            model.now,
+            false));
   }
 
   private List<Long> peek(int maxCount) {

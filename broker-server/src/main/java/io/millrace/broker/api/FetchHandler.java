@@ -87,7 +87,8 @@ public record FetchHandler(FetchCoordinator fetches, PartitionLookup partitions)
         maxBytes(request.getMaxBytes()),
         deadlineMillis > 0 ? Math.min(waitMillis, deadlineMillis) : waitMillis,
         window(request.getPrefetchRecords(), request.getInFlightRecords()),
-        window(request.getPrefetchBytes(), request.getInFlightBytes()));
+        window(request.getPrefetchBytes(), request.getInFlightBytes()),
+        false);
   }
 
   private FetchParams.Target toTarget(FetchPartition request, String group) {
@@ -147,12 +148,14 @@ public record FetchHandler(FetchCoordinator fetches, PartitionLookup partitions)
       return result.setError(
           PartitionMessages.notFound(partitions, request.getTopicId(), request.getPartition()));
     }
-    long readableEnd = partition.readableEnd();
+    long stable = partition.lastStableOffset();
+    long readableEnd = Math.min(stable, partition.readableEnd());
     result
+        .addAllAborted(fetched.aborted())
         .setTerm(partition.leaderTerm())
         .setPartitionCount(partition.holds().barriers().newest())
         .setReadableEnd(readableEnd)
-        .setLastStableOffset(readableEnd)
+        .setLastStableOffset(stable)
         .setHighWatermark(partition.highWatermark())
         .setLogStartOffset(partition.logStartOffset());
     if (fetched.failure() == null) {

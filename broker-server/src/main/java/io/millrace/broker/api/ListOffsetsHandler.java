@@ -53,8 +53,8 @@ public record ListOffsetsHandler(PartitionLookup partitions, Executor readers, R
     CompletableFuture<OffsetLookup.Result> lookup =
         switch (query.getKind()) {
           case OFFSET_EARLIEST -> CompletableFuture.completedFuture(partition.offsets().earliest());
-          case OFFSET_LATEST -> partition.offsets().latest();
-          case OFFSET_TIMESTAMP -> partition.offsets().atTimestamp(query.getTimestamp());
+          case OFFSET_LATEST -> partition.offsets().lastStable();
+          case OFFSET_TIMESTAMP -> partition.offsets().atTimestamp(query.getTimestamp(), false);
           case UNRECOGNIZED ->
               throw RequestLimits.malformed("unknown offset kind " + query.getKindValue());
         };

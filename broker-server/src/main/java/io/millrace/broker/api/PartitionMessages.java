@@ -156,6 +156,9 @@ public final class PartitionMessages {
             .setUnchecked(request.getUnchecked())
             .setLeaderEpoch(request.getLeaderEpoch())
             .setFenceEpoch(request.getFenceEpoch());
+    if (request.hasTransaction()) {
+      commit.setTransaction(request.getTransaction());
+    }
     for (OffsetRange range : request.getProcessedList()) {
       commit.addRanges(range.getFirst()).addRanges(range.getEnd());
     }
@@ -194,6 +197,8 @@ public final class PartitionMessages {
   /** Reads a group's progress. {@code retentionMillis} is the topic's, or 0 for unlimited. */
   public static OffsetFetchResult readOffsets(
       Partition partition, String group, long retentionMillis) {
+    // Read this first. If a transaction commits in between, the offset is then the new one.
+    boolean staged = partition.transactions().hasStagedOffsets(group);
     GroupOffsetManager.Progress progress = partition.groups().read(group);
     OffsetFetchResult.Builder result =
         OffsetFetchResult.newBuilder()
@@ -210,7 +215,8 @@ public final class PartitionMessages {
         .setFenceEpoch(offsets.fenceEpoch())
         .setHolder(offsets.holder())
         .setSentEnd(progress.fetchedUpTo())
-        .setHold(partition.holds().describe(group))
+        .setHold(describeHold(partition, group, progress))
+        .setStaged(staged)
         .setLogStartOffset(progress.logStartOffset())
         .setHighWatermark(progress.highWatermark());
     ProcessedOffsets processed = offsets.processed();
@@ -229,6 +235,13 @@ public final class PartitionMessages {
           .setRetentionLeftMillis(progress.retentionLeftMillis(retentionMillis));
     }
     return result.build();
+  }
+
+  private static String describeHold(
+      Partition partition, String group, GroupOffsetManager.Progress progress) {
+    String barrier = partition.holds().describe(group);
+    long position = Math.max(progress.fetchedUpTo(), partition.groups().firstUnprocessed(group));
+    return barrier.isEmpty() ? partition.transactions().describeHold(position) : barrier;
   }
 
   private static List<OffsetRange> ranges(ProcessedOffsets processed) {

@@ -15,6 +15,7 @@ import io.millrace.protocol.message.ProduceResponse;
 import io.millrace.protocol.message.ProduceResult;
 import io.millrace.protocol.message.ResponseContext;
 import io.millrace.protocol.message.RetryInfo;
+import io.millrace.protocol.message.TransactionRef;
 import io.netty.buffer.ByteBuf;
 import io.netty.util.Timer;
 import java.nio.ByteBuffer;
@@ -53,8 +54,10 @@ public record ProduceHandler(
     checkProducerIds(header, payload, request.scope());
     PartitionWrites<ProduceResult> writes =
         new PartitionWrites<>(request.scope().writable(partitions), timer, header.getContext());
+    var transaction = TransactionRef.newBuilder().setId(header.getTransactionalId()).build();
     int position = payload.readerIndex();
     for (ProduceBatch batch : header.getBatchesList()) {
+      AppendOptions options = toOptions(batch, transaction);
       byte[] bytes = new byte[batch.getSize()];
       payload.getBytes(position, bytes);
       position += bytes.length;
@@ -62,7 +65,7 @@ public record ProduceHandler(
           batch.getTopicId(),
           batch.getPartition(),
           (partition, done) ->
-              append(request.connection(), partition, batch, ByteBuffer.wrap(bytes), done),
+              append(request.connection(), partition, batch, ByteBuffer.wrap(bytes), options, done),
           ProduceHandler::error);
     }
     writes.respond(responder, ProduceHandler::toResponse);
@@ -100,6 +103,7 @@ public record ProduceHandler(
       Partition partition,
       ProduceBatch batch,
       ByteBuffer bytes,
+      AppendOptions options,
       Consumer<ProduceResult> done) {
     if (bytes.remaining() >= BatchHeader.SIZE && BatchHeader.crc(bytes, 0) != batch.getCrc()) {
       // The request repeats the CRC to tie each batch to its partition.
@@ -112,7 +116,7 @@ public record ProduceHandler(
         connection,
         partition,
         bytes,
-        toOptions(batch),
+        options,
         result -> done.accept(toResult(partition, result, policyBefore)));
   }
 
@@ -149,7 +153,7 @@ public record ProduceHandler(
     return ProduceResult.newBuilder().setError(error).setBaseOffset(-1).build();
   }
 
-  private static AppendOptions toOptions(ProduceBatch batch) {
+  private static AppendOptions toOptions(ProduceBatch batch, TransactionRef transaction) {
     RetryInfo retry = batch.getRetry();
     return new AppendOptions(
         batch.getExpectedTerm(),
@@ -157,6 +161,7 @@ public record ProduceHandler(
         batch.hasRetry()
             ? new AppendOptions.Retry(retry.getAgeMillis(), retry.getCreatedMillis())
             : null,
-        batch.getPartitionCount());
+        batch.getPartitionCount(),
+        transaction);
   }
 }

@@ -3,6 +3,7 @@ package io.millrace.broker.log;
 import io.millrace.broker.io.FileCache;
 import io.millrace.broker.io.FileRange;
 import java.util.List;
+import java.util.stream.Stream;
 
 /**
  * Consecutive record batches, described as ranges of segment files so that they can be sent with
@@ -39,6 +40,17 @@ public final class FetchSlice {
 
   static FetchSlice empty(long offset) {
     return new FetchSlice(List.of(), List.of(), 0, offset, offset, 0);
+  }
+
+  /** Returns a slice with the batches of this one and a later one. It replaces them both. */
+  public FetchSlice concat(FetchSlice later) {
+    return new FetchSlice(
+        Stream.concat(regions.stream(), later.regions.stream()).toList(),
+        Stream.concat(handles.stream(), later.handles.stream()).toList(),
+        bytes + later.bytes,
+        baseOffset,
+        later.nextOffset,
+        records + later.records);
   }
 
   public List<FileRange> regions() {

@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.cluster.metadata.ReplicaEntry.Role;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.credentials.PeerTls;
@@ -48,7 +49,7 @@ final class NettyConnection implements Connection {
 
   private static final int LAST_RESPONSE_MILLIS = 5_000;
 
-  private static final AtomicLong LAST_ID = new AtomicLong();
+  static final AtomicLong LAST_ID = new AtomicLong();
 
   private final long id = LAST_ID.incrementAndGet();
   private final Channel channel;

@@ -206,6 +206,11 @@ public final class NettyServer implements AutoCloseable {
     return true;
   }
 
+  /** Returns a number that separates the ids of the existing connections from all later ones. */
+  public long lastConnectionId() {
+    return NettyConnection.LAST_ID.get();
+  }
+
   /** Returns the budget that an {@link OrderedProtocol} must charge its decoded requests to. */
   public SharedBudget requestBudget() {
     return shared.admission.requests;

@@ -1,5 +1,6 @@
 package io.millrace.broker.partition;
 
+import io.millrace.protocol.message.TransactionRef;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -9,12 +10,23 @@ import org.jspecify.annotations.Nullable;
  * @param resume true if the producer has no other unresolved batch here and may skip sequences
  * @param retry null unless an earlier attempt may have stored the batch
  * @param partitionCount the count with which the keys were routed, or 0 to ignore barriers
+ * @param transaction the request's transactional id, or an empty one. The batch names the producer.
  */
 public record AppendOptions(
-    long expectedTerm, boolean resume, @Nullable Retry retry, int partitionCount) {
+    long expectedTerm,
+    boolean resume,
+    @Nullable Retry retry,
+    int partitionCount,
+    TransactionRef transaction) {
 
   /** The options of a batch without any condition. */
   public static final AppendOptions NONE = new AppendOptions(0, false, null, 0);
+
+  /** Creates the options of a batch outside a transaction. */
+  public AppendOptions(
+      long expectedTerm, boolean resume, @Nullable Retry retry, int partitionCount) {
+    this(expectedTerm, resume, retry, partitionCount, TransactionRef.getDefaultInstance());
+  }
 
   /**
    * When a retried batch was created. The age is correct even if the producer's clock is wrong. The

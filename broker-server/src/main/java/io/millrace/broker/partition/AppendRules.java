@@ -2,34 +2,46 @@ package io.millrace.broker.partition;
 
 import io.millrace.broker.peer.ClusterClock;
 import io.millrace.broker.state.Barriers;
+import io.millrace.broker.state.BatchId;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchValidator;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.TopicSetting;
 import java.nio.ByteBuffer;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The conditions that a topic puts on new batches: the size and timestamp of a record, the keys
- * that compaction needs, and the partition count while the topic grows. Thread-safe.
+ * that compaction needs, the partition count while the topic grows, and an open transaction.
+ * Thread-safe.
  */
 public final class AppendRules {
 
   private final PartitionId id;
   private final ClusterClock clock;
   private final Supplier<Barriers> barriers;
+  private final PartitionTransactions transactions;
   private final AtomicInteger proposedBarrier = new AtomicInteger();
   private volatile TopicSettings topic;
 
-  AppendRules(PartitionId id, ClusterClock clock, int maxRecordBytes, Supplier<Barriers> barriers) {
+  AppendRules(
+      PartitionId id,
+      ClusterClock clock,
+      int maxRecordBytes,
+      Supplier<Barriers> barriers,
+      PartitionTransactions transactions) {
     this.id = id;
     this.clock = clock;
     this.topic =
         TopicSetting.effective(
             TopicSettings.newBuilder().setMaxRecordBytes(maxRecordBytes).build());
     this.barriers = barriers;
+    this.transactions = transactions;
   }
 
   /** Sets the topic's effective settings. Stored records stay readable, whatever the new limits. */
@@ -52,6 +64,25 @@ public final class AppendRules {
     } catch (InvalidBatchException e) {
       return id.error(e.code(), "%s", e.getMessage());
     }
+  }
+
+  /** Adds the partition to the transaction of a valid transactional batch. */
+  void enlist(ByteBuffer batch, AppendOptions options, Consumer<Status> then) {
+    if (options.transaction().getId().isEmpty()) {
+      String message = "a transactional batch needs a request with a transactional id";
+      then.accept(id.error(ErrorCode.INVALID_TRANSACTION_STATE, message));
+      return;
+    }
+    BatchHeader header = BatchHeader.read(batch, batch.position());
+    var transaction = options.transaction().toBuilder();
+    transaction.setProducerId(header.producerId()).setEpoch(header.producerEpoch());
+    transactions.enlist(transaction.build(), batch.remaining(), then);
+  }
+
+  Status checkTransaction(ByteBuffer batch, @Nullable BatchId batchId) {
+    return batchId == null
+        ? Status.OK
+        : transactions.checkBatch(batchId, BatchHeader.isTransactional(batch, batch.position()));
   }
 
   /**

@@ -30,11 +30,12 @@ final class FetchAttempt {
   private final FetchParams params;
   private final FetchCredit credit;
   private final ReadCheck[] checks;
-  private final @Nullable FetchSlice[] slices;
+  private final @Nullable CommittedRead[] reads;
   private long bytes;
   private boolean ready;
   private boolean failed;
   private boolean limitReached;
+  private boolean skippedAborted;
 
   /** The {@code confirmed} partitions have had their leader confirmed since the fetch arrived. */
   FetchAttempt(FetchCoordinator coordinator, FetchParams params, Set<Partition> confirmed) {
@@ -42,7 +43,7 @@ final class FetchAttempt {
     this.params = params;
     this.credit = new FetchCredit(params);
     this.checks = new ReadCheck[params.targets().size()];
-    this.slices = new FetchSlice[checks.length];
+    this.reads = new CommittedRead[checks.length];
     for (int i = 0; i < checks.length; i++) {
       checks[i] = check(params.targets().get(i), confirmed);
       ready |= checks[i] instanceof ReadCheck.Ready;
@@ -67,7 +68,9 @@ final class FetchAttempt {
         partition.checkRead(
             target.position(), target.lastFetchedTerm(), confirmed.contains(partition));
     if (check instanceof ReadCheck.Ready readable) {
-      long end = partition.holds().fetchLimit(params.group(), readable.endOffset());
+      long stable = params.uncommitted() ? Long.MAX_VALUE : partition.lastStableOffset();
+      long end =
+          partition.holds().fetchLimit(params.group(), Math.min(stable, readable.endOffset()));
       return target.position() < end ? new ReadCheck.Ready(end) : new ReadCheck.Wait();
     }
     return check;
@@ -80,7 +83,7 @@ final class FetchAttempt {
   /** Returns the result, or nothing if the fetch should keep waiting. */
   Optional<FetchedData> read(boolean waitIsOver) {
     readPartitions();
-    boolean enough = bytes > 0 && (bytes >= params.minBytes() || limitReached);
+    boolean enough = skippedAborted || (bytes > 0 && (bytes >= params.minBytes() || limitReached));
     if (!enough && !failed && !waitIsOver) {
       releaseSlices();
       return Optional.empty();
@@ -114,33 +117,58 @@ final class FetchAttempt {
       }
       FetchParams.Target target = params.targets().get(i);
       long allowed = credit.recordsFor(target);
-      FetchSlice slice =
-          allowed > 0 ? slice(i, readable.endOffset(), allowed, maxBytes - bytes) : null;
-      if (slice == null) {
+      CommittedRead read =
+          allowed > 0 ? readCommitted(i, readable.endOffset(), allowed, maxBytes - bytes) : null;
+      if (read == null) {
         continue;
       }
-      if (bytes > 0 && bytes + slice.bytes() > maxBytes) {
+      if (bytes > 0 && bytes + read.bytes() > maxBytes) {
         // Only the first batch of a response may exceed the limit (KIP-74).
-        slice.release();
+        read.release();
         limitReached = true;
         return;
       }
-      long records = Math.min(slice.records(), slice.nextOffset() - target.position());
-      slices[i] = slice;
-      bytes += slice.bytes();
-      limitReached |= slice.nextOffset() < readable.endOffset();
-      credit.consume(records, slice.bytes());
+      reads[i] = read;
+      bytes += read.bytes();
+      limitReached |= read.nextOffset() < readable.endOffset();
+      skippedAborted |= !read.aborted().isEmpty();
+      credit.consume(read.records(target.position()), read.bytes());
     }
   }
 
+  /** Reads one partition. Returns null if that fails or makes no progress. */
+  private @Nullable CommittedRead readCommitted(
+      int index, long end, long maxRecords, long maxBytes) {
+    FetchParams.Target target = params.targets().get(index);
+    Partition partition = readablePartition(target);
+    CommittedRead read =
+        CommittedRead.of(
+            (from, to, records, byteLimit) -> slice(index, from, to, records, byteLimit),
+            params.uncommitted() ? AbortedOffsets.NONE : partition.transactions().aborted(),
+            target.position(),
+            end,
+            maxRecords,
+            Math.min(target.maxBytes(), maxBytes));
+    if (target.position() < partition.logStartOffset()) {
+      // Retention has just passed the position, and has forgotten which records were aborted.
+      checks[index] = partition.checkRead(target.position(), 0, false);
+      failed = true;
+    }
+    if (checks[index] instanceof ReadCheck.Failed || read.nextOffset() == target.position()) {
+      read.release();
+      return null;
+    }
+    return read;
+  }
+
   /** Returns at least one batch of a partition, or null if there is none or reading fails. */
-  private @Nullable FetchSlice slice(int index, long readableEnd, long maxRecords, long maxBytes) {
+  private @Nullable FetchSlice slice(
+      int index, long position, long readableEnd, long maxRecords, long maxBytes) {
     FetchParams.Target target = params.targets().get(index);
     Partition partition = readablePartition(target);
     PartitionLog log = partition.log();
-    long position = target.position();
     long end = position + Math.min(maxRecords, readableEnd - position);
-    int byteLimit = (int) Math.min(target.maxBytes(), maxBytes);
+    int byteLimit = (int) maxBytes;
     try {
       FetchSlice compacted = log.compactedReader().slice(position, maxRecords, byteLimit);
       if (compacted != null) {
@@ -175,23 +203,26 @@ final class FetchAttempt {
       if (checks[i] instanceof ReadCheck.Failed failure) {
         metrics.fetchErrors(failure.error().code()).increment();
         metrics.countIfFenced(failure.error());
-        results.add(new FetchedData.Result(failure, null));
+        results.add(new FetchedData.Result(failure, null, List.of()));
         continue;
       }
-      if (slices[i] != null) {
-        recordSent(target, slices[i]);
+      CommittedRead read = reads[i];
+      if (read == null) {
+        results.add(new FetchedData.Result(null, null, List.of()));
+      } else {
+        recordSent(target, read);
+        results.add(new FetchedData.Result(null, read.slice(), read.aborted()));
       }
-      results.add(new FetchedData.Result(null, slices[i]));
     }
     return results;
   }
 
-  private void recordSent(FetchParams.Target target, FetchSlice slice) {
+  private void recordSent(FetchParams.Target target, CommittedRead read) {
     Partition partition = readablePartition(target);
-    long records = slice.nextOffset() - target.position();
-    coordinator.metrics.topic(partition.id().topicName()).fetched().add(records, slice.bytes());
+    long records = read.records(target.position());
+    coordinator.metrics.topic(partition.id().topicName()).fetched().add(records, read.bytes());
     if (!params.group().isEmpty()) {
-      partition.groups().fetched(params.group(), target.claimEpoch(), slice.nextOffset());
+      partition.groups().fetched(params.group(), target.claimEpoch(), read.nextOffset());
     }
   }
 
@@ -201,6 +232,6 @@ final class FetchAttempt {
   }
 
   private void releaseSlices() {
-    Arrays.stream(slices).filter(Objects::nonNull).forEach(FetchSlice::release);
+    Arrays.stream(reads).filter(Objects::nonNull).forEach(CommittedRead::release);
   }
 }

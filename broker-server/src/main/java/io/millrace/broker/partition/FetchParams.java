@@ -11,6 +11,7 @@ import org.jspecify.annotations.Nullable;
  * @param maxBytes the maximum size of the response; its first batch may exceed this
  * @param records the credit of the whole request, in records
  * @param bytes the credit of the whole request, in bytes
+ * @param uncommitted whether to read the records of open and aborted transactions too
  */
 public record FetchParams(
     List<Target> targets,
@@ -19,7 +20,8 @@ public record FetchParams(
     int maxBytes,
     long maxWaitMillis,
     Window records,
-    Window bytes) {
+    Window bytes,
+    boolean uncommitted) {
 
   /**
    * A flow-control window, as reported by the client.

@@ -2,6 +2,7 @@ package io.millrace.broker.partition;
 
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.log.FetchSlice;
+import io.millrace.protocol.message.OffsetRange;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -18,8 +19,10 @@ public final class FetchedData {
    *
    * @param failure null if the partition is readable
    * @param slice the batches, or null if there are none
+   * @param aborted the records of aborted transactions that were left out
    */
-  public record Result(ReadCheck.@Nullable Failed failure, @Nullable FetchSlice slice) {}
+  public record Result(
+      ReadCheck.@Nullable Failed failure, @Nullable FetchSlice slice, List<OffsetRange> aborted) {}
 
   private final @Nullable PartitionError error;
   private final List<Result> results;

@@ -105,13 +105,22 @@ public final class GroupOffsetManager {
         done);
   }
 
-  /** Commits processed offsets. The commit time is set here. The user pays as for a claim. */
+  /**
+   * Commits processed offsets, or stages them for a transaction. The commit time is set here. The
+   * user pays as for a claim.
+   */
   public void commit(String group, String user, CommitCommand commit, Consumer<GroupReply> done) {
     CommitCommand.Builder stored = commit.toBuilder().setTimeMillis(now());
-    submit(
-        GroupCommand.newBuilder().setGroup(group).setUser(user).setCommit(stored),
-        checkCommit(group, commit),
-        done);
+    var command = GroupCommand.newBuilder().setGroup(group).setUser(user).setCommit(stored);
+    Status valid = partition.checkLeader().andThen(() -> checkCommit(group, commit));
+    if (valid.isOk() && commit.hasTransaction()) {
+      int bytes = commit.getSerializedSize();
+      partition
+          .transactions()
+          .enlist(commit.getTransaction(), bytes, enlisted -> submit(command, enlisted, done));
+    } else {
+      submit(command, valid, done);
+    }
   }
 
   /** Deletes a group's offsets. The fence epoch is kept, to reject claims that arrive late. */
@@ -141,8 +150,9 @@ public final class GroupOffsetManager {
     GroupOffsets current = offsets(command.getGroup()).adoptedBy(command.getUser());
     Quota.Charge reserved = environment.offsetMemory().open(current.owner());
     // Dropping the ranges only causes redelivery. A rewind keeps them, because it replaces ranges
-    // that were already committed.
-    boolean optionalRanges = command.hasCommit() && !command.getCommit().getRewind();
+    // that were already committed. So does a transaction, which promises no redelivery.
+    CommitCommand commit = command.getCommit();
+    boolean optionalRanges = command.hasCommit() && !commit.getRewind() && !commit.hasTransaction();
     if (optionalRanges && current.maxGrowth(command.build()) > reserved.room()) {
       command.getCommitBuilder().clearRanges();
     }
@@ -169,7 +179,9 @@ public final class GroupOffsetManager {
     if (claimEpoch != 0 && commit.getFenceEpoch() != 0) {
       return malformed(group, "a commit has a claim epoch or a fence epoch, not both");
     }
-
+    if (commit.hasTransaction() && commit.getRelease()) {
+      return malformed(group, "a commit in a transaction cannot release the claim");
+    }
     String problem = ProcessedOffsets.validate(commit);
     if (problem != null) {
       return malformed(group, problem);
@@ -235,11 +247,31 @@ public final class GroupOffsetManager {
     return processed == null ? to - from : processed.countUnprocessed(from, to);
   }
 
-  /** Returns the lowest offset in the log that the group has not committed. */
+  /** Returns the lowest offset in the log that the group has yet to process. */
   public long firstUnprocessed(String group) {
     ProcessedOffsets processed = offsets(group).progress(partition.highWatermark());
-    long start = partition.logStartOffset();
-    return processed == null ? start : processed.firstUnprocessed(start);
+    return firstUnprocessed(processed == null ? ProcessedOffsets.upTo(0) : processed);
+  }
+
+  /** Steps over aborted records, because nobody will ever process them. */
+  private long firstUnprocessed(ProcessedOffsets processed) {
+    AbortedOffsets aborted = partition.transactions().aborted();
+    long offset = processed.firstUnprocessed(partition.logStartOffset());
+    while (aborted.contains(offset)) {
+      offset = processed.firstUnprocessed(aborted.skip(offset));
+    }
+    return offset;
+  }
+
+  /** Counts the records in {@code [start, end)} that are neither processed nor aborted. */
+  private long lag(ProcessedOffsets processed, long start, long end) {
+    AbortedOffsets aborted = partition.transactions().aborted();
+    long lag = processed.countUnprocessed(start, end);
+    lag -= aborted.count(Math.max(start, processed.offset()), end);
+    for (int i = 0; i < processed.ranges(); i++) {
+      lag += aborted.count(Math.max(start, processed.first(i)), Math.min(end, processed.end(i)));
+    }
+    return lag;
   }
 
   /**
@@ -252,8 +284,8 @@ public final class GroupOffsetManager {
     ProcessedOffsets processed = offsets.processed();
     long start = partition.logStartOffset();
     long end = partition.highWatermark();
-    long lag = processed == null ? 0 : processed.countUnprocessed(start, end);
-    long age = processed == null || lag == 0 ? 0 : ageMillis(processed.firstUnprocessed(start));
+    long lag = processed == null ? 0 : lag(processed, start, end);
+    long age = processed == null || lag == 0 ? 0 : ageMillis(firstUnprocessed(processed));
     PartitionError error = leading.andThen(partition::checkQuorumContact).errorOrNull();
     return new Progress(error, offsets, start, end, fetchedUpTo(group, offsets), lag, age);
   }
@@ -282,6 +314,11 @@ public final class GroupOffsetManager {
       return -1;
     }
     return position.term == partition.leaderTerm() ? position.offset : -1;
+  }
+
+  /** Stores the offsets of a transaction that has committed. Called on the apply thread. */
+  public void applyStaged(GroupCommand command) {
+    table.applyStaged(command);
   }
 
   /** Called on the apply thread. Returns true if the commands may have ended a claim. */

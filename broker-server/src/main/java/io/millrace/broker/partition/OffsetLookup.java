@@ -41,6 +41,13 @@ public record OffsetLookup(Partition partition) {
         .thenApply(status -> Result.of(status, partition.highWatermark()));
   }
 
+  /** Like {@link #latest}, but returns the last stable offset, where committed readers stop. */
+  public CompletableFuture<Result> lastStable() {
+    return partition
+        .confirmLeader()
+        .thenApply(status -> Result.of(status, partition.lastStableOffset()));
+  }
+
   /** Returns the offset after the last committed record of a term or any earlier one. */
   public CompletableFuture<Result> endOfTerm(long term) {
     PartitionLog log = partition.log();
@@ -52,25 +59,26 @@ public record OffsetLookup(Partition partition) {
   /**
    * Returns the first record with a timestamp at or after the given one, or the latest offset if
    * there is none. Reads files before it returns, so it must not run on an event loop.
+   *
+   * @param uncommitted whether to search beyond the last stable offset
    */
-  public CompletableFuture<Result> atTimestamp(long timestampMillis) {
+  public CompletableFuture<Result> atTimestamp(long timestampMillis, boolean uncommitted) {
     long term = partition.leaderTerm();
     // Records that arrive during the confirmation were not searched, so they must not be skipped.
-    long end = partition.highWatermark();
-    return search(timestampMillis)
+    long end = uncommitted ? partition.highWatermark() : partition.lastStableOffset();
+    return search(timestampMillis, Math.min(end, partition.readableEnd()))
         .map(CompletableFuture::completedFuture)
         .orElseGet(() -> partition.confirmLeader(term).thenApply(status -> Result.of(status, end)));
   }
 
   /** Returns the record or an error, or nothing if all records are older. */
-  private Optional<Result> search(long timestampMillis) {
+  private Optional<Result> search(long timestampMillis, long end) {
     if (partition.checkLeader() instanceof PartitionError error) {
       return Optional.of(Result.of(error, -1));
     }
     long start = partition.logStartOffset();
     try {
-      return Optional.ofNullable(
-              partition.log().offsetForTimestamp(timestampMillis, start, partition.readableEnd()))
+      return Optional.ofNullable(partition.log().offsetForTimestamp(timestampMillis, start, end))
           .map(found -> new Result(Status.OK, found.offset(), found.timestampMillis()));
     } catch (IOException e) {
       Status error = partition.id().error(ErrorCode.STORAGE_ERROR, "cannot search the log: %s", e);

@@ -1,5 +1,7 @@
 package io.millrace.broker.partition;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.millrace.broker.log.FsyncPolicy;
@@ -9,15 +11,21 @@ import io.millrace.broker.partition.growth.BarrierHolds;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.ReplicaStateMachine;
+import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.ControlEntry;
+import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.PartitionState;
 import io.millrace.broker.state.ProducerTable;
+import io.millrace.broker.state.message.GroupCommand;
+import io.millrace.broker.state.message.PartitionImage;
+import io.millrace.broker.state.message.ProducerImage;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import java.nio.ByteBuffer;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -44,7 +52,7 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  *
  * <p>A first reader can skip the parts around that path: {@link #rules}, {@link #holds}, {@link
- * #maintenance} and {@link #offsets}.
+ * #maintenance}, {@link #transactions} and {@link #offsets}.
  *
  * <p>Raft calls the {@link ReplicaStateMachine} methods on its apply thread. All other methods are
  * thread-safe and do not block unless documented. Callbacks run exactly once, on any thread,
@@ -63,6 +71,7 @@ public final class Partition implements ReplicaStateMachine {
   private final BarrierHolds holds;
   private final PartitionMaintenance maintenance;
   private final PartitionExtension extension;
+  private final PartitionTransactions transactions;
   private final Set<FetchWaiter> waiters = ConcurrentHashMap.newKeySet();
   private volatile @Nullable PartitionError stopReason;
 
@@ -92,8 +101,10 @@ public final class Partition implements ReplicaStateMachine {
         new PartitionState<>(
             new ProducerTable<>(environment.producerMemory().open(id.topicName())),
             new ConsumerGroupTable(environment.offsetMemory()));
+    this.transactions = environment.transactions().apply(this);
     this.rules =
-        new AppendRules(id, environment.clock(), settings.maxRecordBytes(), state::barriers);
+        new AppendRules(
+            id, environment.clock(), settings.maxRecordBytes(), state::barriers, transactions);
     this.holds = new BarrierHolds(state::barriers, this::highWatermark, this::wakeFetches);
     this.sequencer =
         new Sequencer(
@@ -131,6 +142,11 @@ public final class Partition implements ReplicaStateMachine {
    */
   public void appendExtensionEntry(MessageLite entry, long term, Consumer<Status> done) {
     sequencer.appendInTerm(ControlBatch.encode(ControlType.QUEUE, entry), term, done);
+  }
+
+  /** Like {@link #appendExtensionEntry}, for {@link PartitionTransactions#apply} in any term. */
+  public void appendTransactionEntry(MessageLite entry, Consumer<Status> done) {
+    sequencer.appendControl(ControlBatch.encode(ControlType.TRANSACTION, entry), done);
   }
 
   /** Sets the size in bytes above which appends are rejected. 0 means unlimited. */
@@ -278,6 +294,10 @@ public final class Partition implements ReplicaStateMachine {
   private void applyRecords(
       long index, long term, ByteBuffer batch, @Nullable ProposalCallback local) {
     long baseOffset = state.append(BatchHeader.recordCount(batch, batch.position()));
+    if (BatchHeader.isTransactional(batch, batch.position())) {
+      BatchId batchId = requireNonNull(BatchId.of(batch, batch.position()));
+      transactions.applyBatch(batchId, baseOffset, state.nextOffset());
+    }
     // Advance the high watermark first, so that a fetch woken by minBytes, or sent after the ack,
     // sees the records.
     highWatermark = state.nextOffset();
@@ -290,16 +310,20 @@ public final class Partition implements ReplicaStateMachine {
       state.advanceLogTime(time.logTimeMillis());
       publishLogTime();
     } else if (entry instanceof ControlEntry.Groups batch) {
-      if (groups.applied(batch.commands(), state.apply(batch.commands()), local)) {
+      var outcomes = batch.commands().stream().map(this::applyGroupCommand).toList();
+      if (groups.applied(batch.commands(), outcomes, local)) {
         // Fail waiting fetches whose claim is now fenced.
         wakeFetches();
       }
     } else if (entry instanceof ControlEntry.Extension opaque) {
       extension.apply(opaque.value());
+    } else if (entry instanceof ControlEntry.Transaction opaque) {
+      transactions.apply(opaque.value());
     } else if (entry instanceof ControlEntry.LogStart moved) {
       state.advanceLogStart(moved.logStartOffset());
       environment.metrics().recordsRemoved.increment(state.logStartOffset() - logStartOffset);
       logStartOffset = state.logStartOffset();
+      transactions.applyLogStart(logStartOffset);
     } else if (entry instanceof ControlEntry.Barrier barrier) {
       state.addBarrier(barrier.partitionCount());
     } else if (entry instanceof ControlEntry.Clean clean) {
@@ -309,6 +333,11 @@ public final class Partition implements ReplicaStateMachine {
       sequencer.expireApplied(expire.idleSinceBeforeMillis());
     }
     sequencer.controlApplied(index, local);
+  }
+
+  private GroupOutcome applyGroupCommand(GroupCommand command) {
+    long stable = Math.min(highWatermark, Math.max(logStartOffset, transactions.firstOpenOffset()));
+    return transactions.applyGroupCommand(command, state.apply(command, stable));
   }
 
   private void publishLogTime() {
@@ -347,9 +376,14 @@ public final class Partition implements ReplicaStateMachine {
   /** Followers can commit records before the leader writes them. Fetches wait for that write. */
   private void logAppended(long baseOffset) {
     if (baseOffset < highWatermark) {
-      extension.recordsArrived();
-      wakeFetches();
+      wakeReaders();
     }
+  }
+
+  /** Tells fetches and queues that records below the high watermark have become readable. */
+  public void wakeReaders() {
+    extension.recordsArrived();
+    wakeFetches();
   }
 
   @Override
@@ -380,7 +414,7 @@ public final class Partition implements ReplicaStateMachine {
 
   @Override
   public ByteString checkpoint() {
-    return state.toImage(extension.checkpoint());
+    return state.toImage(extension.checkpoint(), transactions.checkpoint());
   }
 
   @Override
@@ -388,7 +422,11 @@ public final class Partition implements ReplicaStateMachine {
     if (highWatermark != 0 || state.logTime() != 0) {
       throw new IllegalStateException(id + ": cannot restore after entries were applied");
     }
-    extension.restore(state.restore(image));
+    PartitionImage restored = state.restore(image);
+    extension.restore(restored.getExtension());
+    if (!restored.getTransactions().isEmpty()) {
+      transactions.restore(restored.getTransactions());
+    }
     maintenance.cleanPointApplied(state.cleanPoint(), index, term);
     appliedTerm = term;
     highWatermark = state.nextOffset();
@@ -440,6 +478,7 @@ public final class Partition implements ReplicaStateMachine {
     sequencer.stop(reason);
     groups.stop();
     extension.stop();
+    transactions.stop();
     wakeFetches();
   }
 
@@ -467,6 +506,15 @@ public final class Partition implements ReplicaStateMachine {
 
   public PartitionExtension extension() {
     return extension;
+  }
+
+  public PartitionTransactions transactions() {
+    return transactions;
+  }
+
+  /** Returns a copy of what this replica remembers of each idempotent producer. */
+  public List<ProducerImage> producers() {
+    return sequencer.producers();
   }
 
   public GroupOffsetManager groups() {
@@ -508,6 +556,16 @@ public final class Partition implements ReplicaStateMachine {
   /** Returns the offset after the last committed record that this replica has applied. */
   public long highWatermark() {
     return highWatermark;
+  }
+
+  /**
+   * Returns the last stable offset (KIP-98): the first offset of any open transaction, or else the
+   * high watermark. Every record below it is either committed or aborted for good.
+   */
+  public long lastStableOffset() {
+    // Read in this order, because a batch joins its transaction before the high watermark moves.
+    long end = highWatermark;
+    return Math.min(end, Math.max(logStartOffset(), transactions.firstOpenOffset()));
   }
 
   /** Returns the offset after the last record that is both committed and written locally. */

@@ -30,4 +30,5 @@ public record PartitionEnvironment(
     PartitionMetrics metrics,
     EventLog events,
     FatalErrorHandler fatalErrorHandler,
-    Function<Partition, PartitionExtension> extensions) {}
+    Function<Partition, PartitionExtension> extensions,
+    Function<Partition, PartitionTransactions> transactions) {}

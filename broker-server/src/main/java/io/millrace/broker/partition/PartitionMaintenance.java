@@ -98,7 +98,7 @@ public final class PartitionMaintenance {
     }
     // Read in this order, so that the log time covers every committed record in the segments.
     List<SegmentStats> segments = log.prefix().segments();
-    long end = partition.highWatermark();
+    long end = partition.lastStableOffset();
     long newestTime = partition.logTime();
     long from = partition.logStartOffset();
     long now = environment.clock().millisForAge(policy.millis());

@@ -10,6 +10,7 @@ import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.Decision;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.ProducerTable;
+import io.millrace.broker.state.message.ProducerImage;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import java.nio.ByteBuffer;
@@ -104,10 +105,19 @@ final class Sequencer {
   void append(ByteBuffer batch, AppendOptions options, Consumer<AppendResult> done) {
     // Validation reads the whole batch, so it runs outside the locks and only on the leader.
     Status leading = state == State.TRANSFERRING ? Status.OK : checkState(ANY_TERM);
-    if (leading.andThen(() -> rules.checkRecords(batch)) instanceof PartitionError error) {
-      Callbacks.run(done, rejected(error));
+    Status valid = leading.andThen(() -> rules.checkRecords(batch));
+    Consumer<Status> proceed =
+        status -> {
+          if (status instanceof PartitionError error) {
+            Callbacks.run(done, rejected(error));
+          } else {
+            appendValid(batch, options, done);
+          }
+        };
+    if (valid.isOk() && BatchHeader.isTransactional(batch, batch.position())) {
+      rules.enlist(batch, options, proceed);
     } else {
-      appendValid(batch, options, done);
+      proceed.accept(valid);
     }
   }
 
@@ -231,7 +241,11 @@ final class Sequencer {
         return reject(batchId, id.error(rejection.code(), "%s", rejection.text()));
       }
     }
-    Status fits = rules.checkRouting(options).andThen(() -> inFlight.admit(batch.remaining()));
+    Status fits =
+        rules
+            .checkRouting(options)
+            .andThen(() -> rules.checkTransaction(batch, batchId))
+            .andThen(() -> inFlight.admit(batch.remaining()));
     if (fits instanceof PartitionError error) {
       return reject(batchId, error);
     }
@@ -557,6 +571,12 @@ final class Sequencer {
   void setMaxPartitionBytes(long maxBytes) {
     synchronized (stateLock) {
       inFlight.setMaxPartitionBytes(maxBytes);
+    }
+  }
+
+  List<ProducerImage> producers() {
+    synchronized (stateLock) {
+      return producers.toImage();
     }
   }
 

@@ -34,7 +34,8 @@ import org.jspecify.annotations.Nullable;
  * bert commits 130, epoch 5                5                 130
  * </pre>
  *
- * <p>{@link #apply} and {@link #restore} run on the apply thread. Any thread may read.
+ * <p>{@link #apply}, {@link #applyStaged} and {@link #restore} run on the apply thread. Any thread
+ * may read.
  */
 public final class ConsumerGroupTable {
 
@@ -70,12 +71,13 @@ public final class ConsumerGroupTable {
   }
 
   /** Applies one command, given the partition's offsets at the command's log index. */
-  public GroupOutcome apply(GroupCommand command, long logStartOffset, long nextOffset) {
+  public GroupOutcome apply(
+      GroupCommand command, long logStartOffset, long lastStableOffset, long nextOffset) {
     GroupOffsets current = groups.getOrDefault(command.getGroup(), GroupOffsets.NONE);
     Context context = new Context(command.getGroup(), current, logStartOffset, nextOffset);
     GroupOutcome outcome =
         switch (command.getCommandCase()) {
-          case CLAIM -> claim(context, command.getClaim());
+          case CLAIM -> claim(context, command.getClaim(), lastStableOffset);
           case COMMIT -> commit(context, command.getCommit());
           case ERASE -> erase(context, command.getErase());
           case COMMAND_NOT_SET ->
@@ -111,7 +113,7 @@ public final class ConsumerGroupTable {
     }
   }
 
-  private static GroupOutcome claim(Context context, ClaimCommand claim) {
+  private static GroupOutcome claim(Context context, ClaimCommand claim, long lastStableOffset) {
     GroupOffsets current = context.current;
     boolean retry =
         claim.getEpoch() == current.fenceEpoch() && claim.getMember().equals(current.member());
@@ -125,7 +127,7 @@ public final class ConsumerGroupTable {
     }
     return switch (claim.getStart()) {
       case START_EARLIEST -> context.accepted(claimed.started(context.logStartOffset), true);
-      case START_LATEST -> context.accepted(claimed.started(context.nextOffset), true);
+      case START_LATEST -> context.accepted(claimed.started(lastStableOffset), true);
       case START_OFFSET -> {
         long retained = Math.max(claim.getStartOffset(), context.logStartOffset);
         yield context.accepted(claimed.started(Math.min(retained, context.nextOffset)), true);
@@ -197,11 +199,26 @@ public final class ConsumerGroupTable {
     }
     boolean fences = commit.getClaimEpoch() == 0 && commit.getFenceEpoch() > current.fenceEpoch();
     GroupOffsets fenced = fences ? current.fencedAt(commit.getFenceEpoch()) : current;
+    return context.accepted(commit.hasTransaction() ? fenced : merge(fenced, commit), false);
+  }
+
+  private static GroupOffsets merge(GroupOffsets current, CommitCommand commit) {
+    ProcessedOffsets requested = ProcessedOffsets.of(commit.getOffset(), commit.getRangesList());
     ProcessedOffsets updated =
         commit.getRewind() || current.processed() == null
             ? requested
             : current.processed().union(requested);
-    return context.accepted(fenced.committed(updated, commit), false);
+    return current.committed(updated, commit);
+  }
+
+  /**
+   * Stores the offsets of a transaction that has committed. {@link #apply} has checked the command
+   * without storing it. It is not checked again, because the rest of the transaction has taken
+   * effect, even if the partition has a new owner by now.
+   */
+  public void applyStaged(GroupCommand command) {
+    GroupOffsets current = groups.getOrDefault(command.getGroup(), GroupOffsets.NONE);
+    put(command.getGroup(), merge(current, command.getCommit()).adoptedBy(command.getUser()));
   }
 
   private static GroupOutcome erase(Context context, EraseCommand erase) {

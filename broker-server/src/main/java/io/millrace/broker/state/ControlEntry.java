@@ -40,6 +40,9 @@ public sealed interface ControlEntry {
   /** An entry that the partition passes to its extension. */
   record Extension(ByteString value) implements ControlEntry {}
 
+  /** An entry that the partition passes to the transaction module. */
+  record Transaction(ByteString value) implements ControlEntry {}
+
   /** A Raft entry that does not affect the partition's state. */
   record Neutral(ControlType type) implements ControlEntry {}
 
@@ -64,10 +67,11 @@ public sealed interface ControlEntry {
         case CLAIM, COMMIT, GROUP_DELETE ->
             new Groups(GroupCommandsEntry.parseFrom(record.value()).getCommandsList());
         case QUEUE -> new Extension(record.value());
+        case TRANSACTION -> new Transaction(record.value());
         case CLEAN_POINT -> new Clean(CleanPoint.parseFrom(record.value()));
         case CONF, NO_OP -> new Neutral(record.type());
         // These types belong to segment files, the metadata log or a future version.
-        case SEGMENT_HEADER, SEGMENT_FOOTER, METADATA, TRANSACTION -> throw unknown(record);
+        case SEGMENT_HEADER, SEGMENT_FOOTER, METADATA -> throw unknown(record);
       };
     } catch (InvalidBatchException | InvalidProtocolBufferException e) {
       throw new UnknownControlEntryException("unreadable control entry: " + e.getMessage(), e);

@@ -21,4 +21,9 @@ public record GroupOutcome(
   public boolean accepted() {
     return error == ErrorCode.NONE;
   }
+
+  /** Returns this outcome with an error for the sender. The command's effect stays. */
+  public GroupOutcome withError(ErrorCode code, String reason) {
+    return new GroupOutcome(code, reason, after, started, logStartOffset, highWatermark);
+  }
 }

@@ -5,8 +5,6 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.broker.state.message.PartitionImage;
-import java.util.ArrayList;
-import java.util.List;
 
 /**
  * The replicated state of a partition: offsets, log time, producers and consumer groups. It is
@@ -18,8 +16,8 @@ import java.util.List;
  */
 public final class PartitionState<H> {
 
-  /** Versions 1 and 2 have the same layout, and only lack some fields. */
-  private static final int IMAGE_VERSION = 3;
+  /** Earlier versions have the same layout, and only lack some fields. */
+  private static final int IMAGE_VERSION = 4;
 
   private final ProducerTable<H> producers;
   private final ConsumerGroupTable groups;
@@ -42,11 +40,9 @@ public final class PartitionState<H> {
     return groups;
   }
 
-  /** Applies consumer-group commands in order and returns one outcome for each. */
-  public List<GroupOutcome> apply(List<GroupCommand> commands) {
-    List<GroupOutcome> outcomes = new ArrayList<>(commands.size());
-    commands.forEach(command -> outcomes.add(groups.apply(command, logStartOffset, nextOffset)));
-    return outcomes;
+  /** Applies a consumer-group command. A group that starts at the end starts at the stable one. */
+  public GroupOutcome apply(GroupCommand command, long lastStableOffset) {
+    return groups.apply(command, logStartOffset, lastStableOffset, nextOffset);
   }
 
   /** Assigns offsets to a batch of records and returns the first. */
@@ -108,7 +104,7 @@ public final class PartitionState<H> {
   }
 
   /** Serializes the state for a checkpoint. Equal states produce equal bytes. */
-  public ByteString toImage(ByteString extension) {
+  public ByteString toImage(ByteString extension, ByteString transactions) {
     PartitionImage.Builder image = PartitionImage.newBuilder();
     if (cleanPoint.getEndOffset() > 0) {
       image.setCleanPoint(cleanPoint);
@@ -122,13 +118,14 @@ public final class PartitionState<H> {
         .addAllProducers(producers.toImage())
         .setProducersExpiredBeforeMillis(producers.expiredBefore())
         .setExtension(extension)
+        .setTransactions(transactions)
         .addAllGroups(groups.toImage())
         .build()
         .toByteString();
   }
 
-  /** Restores a checkpoint, and returns the state of the extension that was stored with it. */
-  public ByteString restore(ByteString bytes) {
+  /** Restores a checkpoint, and returns it for the state that modules have stored with it. */
+  public PartitionImage restore(ByteString bytes) {
     PartitionImage image;
     try {
       image = PartitionImage.parseFrom(bytes);
@@ -147,6 +144,6 @@ public final class PartitionState<H> {
     cleanPoint = image.getCleanPoint();
     producers.restore(image.getProducersList(), image.getProducersExpiredBeforeMillis());
     groups.restore(image.getGroupsList());
-    return image.getExtension();
+    return image;
   }
 }

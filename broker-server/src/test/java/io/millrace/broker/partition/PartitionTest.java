@@ -285,7 +285,7 @@ class PartitionTest {
     fixture.store(4);
     fixture.raft.quorumContact = false;
     assertThat(code(fixture.partition.offsets().latest().join())).isEqualTo(ErrorCode.NOT_READY);
-    assertThat(code(fixture.partition.offsets().atTimestamp(Long.MAX_VALUE).join()))
+    assertThat(code(fixture.partition.offsets().atTimestamp(Long.MAX_VALUE, false).join()))
         .isEqualTo(ErrorCode.NOT_READY);
     assertThat(fixture.partition.offsets().earliest().offset()).isZero();
     fixture.raft.quorumContact = true;
@@ -316,7 +316,7 @@ class PartitionTest {
     fixture.raft.lead(1);
     fixture.store(4);
     fixture.raft.round = new CompletableFuture<>();
-    var found = fixture.partition.offsets().atTimestamp(Long.MAX_VALUE);
+    var found = fixture.partition.offsets().atTimestamp(Long.MAX_VALUE, false);
     fixture.store(2);
     fixture.raft.round.complete(1L);
     assertThat(found.join().offset()).isEqualTo(4);
@@ -336,13 +336,26 @@ class PartitionTest {
   void anOffsetIsFoundByTime() {
     fixture.raft.lead(1);
     fixture.store(4);
-    assertThat(fixture.partition.offsets().atTimestamp(Batches.TIMESTAMP).join().offset()).isZero();
-    assertThat(fixture.partition.offsets().atTimestamp(Batches.TIMESTAMP).join().timestampMillis())
+    assertThat(fixture.partition.offsets().atTimestamp(Batches.TIMESTAMP, false).join().offset())
+        .isZero();
+    assertThat(
+            fixture
+                .partition
+                .offsets()
+                .atTimestamp(Batches.TIMESTAMP, false)
+                .join()
+                .timestampMillis())
         .isEqualTo(Batches.TIMESTAMP);
-    assertThat(fixture.partition.offsets().atTimestamp(Batches.TIMESTAMP + 1).join().offset())
+    assertThat(
+            fixture.partition.offsets().atTimestamp(Batches.TIMESTAMP + 1, false).join().offset())
         .isEqualTo(4);
     assertThat(
-            fixture.partition.offsets().atTimestamp(Batches.TIMESTAMP + 1).join().timestampMillis())
+            fixture
+                .partition
+                .offsets()
+                .atTimestamp(Batches.TIMESTAMP + 1, false)
+                .join()
+                .timestampMillis())
         .isEqualTo(-1);
   }
 

@@ -59,7 +59,12 @@ final class SequencerFixture {
             settings,
             TestEnvironments.of(clock.cluster, budget, metrics, faults::add),
             raft,
-            new AppendRules(ID, clock.cluster, settings.maxRecordBytes(), state::barriers),
+            new AppendRules(
+                ID,
+                clock.cluster,
+                settings.maxRecordBytes(),
+                state::barriers,
+                PartitionTransactions.missing(() -> {})),
             state.producers(),
             () -> heldBytes);
     raft.attach(new CountingMachine(state, sequencer));

@@ -120,7 +120,12 @@ class SequencerRaceTest {
               new PartitionMetrics(new SimpleMeterRegistry()),
               faults::add),
           raft,
-          new AppendRules(SequencerFixture.ID, new TestClock().cluster, 1 << 20, state::barriers),
+          new AppendRules(
+              SequencerFixture.ID,
+              new TestClock().cluster,
+              1 << 20,
+              state::barriers,
+              PartitionTransactions.missing(() -> {})),
           state.producers(),
           () -> 0);
 

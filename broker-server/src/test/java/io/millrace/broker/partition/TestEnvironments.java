@@ -60,6 +60,7 @@ public final class TestEnvironments {
         metrics,
         new EventLog(),
         new FatalErrorHandler(onFatal),
-        partition -> new NoExtension(() -> {}));
+        partition -> new NoExtension(() -> {}),
+        partition -> PartitionTransactions.missing(() -> {}));
   }
 }

@@ -84,7 +84,7 @@ class ConsumerGroupTableProperties {
     ConsumerGroupTable table = new ConsumerGroupTable(new Quota(Limit.OFFSET_MEMORY, 1 << 30));
     for (GroupCommand command : history) {
       GroupOffsets before = table.get("g");
-      GroupOutcome outcome = table.apply(command, 0, END);
+      GroupOutcome outcome = table.apply(command, 0, END, END);
       GroupOffsets after = table.get("g");
       if (!outcome.accepted()) {
         assertThat(after).isEqualTo(before);
@@ -128,9 +128,9 @@ class ConsumerGroupTableProperties {
       if (i == half) {
         restored.restore(whole.toImage());
       }
-      outcomes.add(whole.apply(history.get(i), 0, END));
+      outcomes.add(whole.apply(history.get(i), 0, END, END));
       if (i >= half) {
-        assertThat(restored.apply(history.get(i), 0, END)).isEqualTo(outcomes.get(i));
+        assertThat(restored.apply(history.get(i), 0, END, END)).isEqualTo(outcomes.get(i));
       }
     }
     if (!history.isEmpty()) {

@@ -23,7 +23,7 @@ class ConsumerGroupTableTest {
   private final ConsumerGroupTable table = new ConsumerGroupTable(memory);
 
   private GroupOutcome apply(GroupCommand.Builder command) {
-    return table.apply(command.setGroup("billing").build(), LOG_START, END);
+    return table.apply(command.setGroup("billing").build(), LOG_START, END, END);
   }
 
   private GroupOutcome claim(long epoch, String member, StartPolicy start) {
@@ -66,7 +66,7 @@ class ConsumerGroupTableTest {
     assertThat(claim(5, "a", StartPolicy.START_LATEST).started()).isTrue();
     assertThat(now().processed()).isEqualTo(ProcessedOffsets.upTo(END));
     // The start must be stored, or the next claim would resolve it again.
-    GroupOutcome next = table.apply(claimOf(6, "b"), LOG_START, END + 50);
+    GroupOutcome next = table.apply(claimOf(6, "b"), LOG_START, END + 50, END + 50);
     assertThat(next.started()).isFalse();
     assertThat(next.after().processed().offset()).isEqualTo(END);
   }
@@ -96,6 +96,7 @@ class ConsumerGroupTableTest {
                     .setStartOffset(3))
             .build(),
         LOG_START,
+        END,
         END);
     assertThat(table.get("low").processed().offset()).isEqualTo(LOG_START);
   }
@@ -217,6 +218,7 @@ class ConsumerGroupTableTest {
               .setErase(EraseCommand.newBuilder().setFenceEpoch(i))
               .build(),
           0,
+          0,
           0);
     }
     assertThat(table.toImage().size()).isEqualTo(1000);
@@ -236,7 +238,7 @@ class ConsumerGroupTableTest {
             .setGroup("new")
             .setClaim(ClaimCommand.newBuilder().setEpoch(9).setMember("m").setStartValue(77))
             .build();
-    assertThatThrownBy(() -> table.apply(newer, LOG_START, END))
+    assertThatThrownBy(() -> table.apply(newer, LOG_START, END, END))
         .isInstanceOf(UnknownControlEntryException.class);
     assertThat(table.get("new")).isNull();
   }
@@ -251,6 +253,7 @@ class ConsumerGroupTableTest {
             .setErase(EraseCommand.newBuilder().setFenceEpoch(9))
             .build(),
         0,
+        END,
         END);
     Quota copied = new Quota(Limit.OFFSET_MEMORY, 1); // State above the limit still opens.
     ConsumerGroupTable copy = new ConsumerGroupTable(copied);

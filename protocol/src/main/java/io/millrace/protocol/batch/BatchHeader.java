@@ -149,6 +149,10 @@ public record BatchHeader(
     return (attributes(buf, pos) & CONTROL_BIT) != 0;
   }
 
+  public static boolean isTransactional(ByteBuffer buf, int pos) {
+    return (attributes(buf, pos) & TRANSACTIONAL_BIT) != 0;
+  }
+
   /** Returns the offset after the last record. */
   public static long nextOffset(ByteBuffer buf, int pos) {
     return baseOffset(buf, pos) + lastOffsetDelta(buf, pos) + 1;

@@ -39,7 +39,12 @@ class LimitsReferenceTest {
   private static List<Limit> limits() throws ReflectiveOperationException {
     List<Limit> limits = new ArrayList<>();
     for (String owner :
-        List.of("broker.limit.Limit", "queue.Queues", "auth.Users", "kafka.DynamicConfigs")) {
+        List.of(
+            "broker.limit.Limit",
+            "queue.Queues",
+            "transaction.TransactionExtension",
+            "auth.Users",
+            "kafka.DynamicConfigs")) {
       for (Field field : Class.forName("io.millrace." + owner).getDeclaredFields()) {
         if (field.getType() == Limit.class) {
           field.setAccessible(true);

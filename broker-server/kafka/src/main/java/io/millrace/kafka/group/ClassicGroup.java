@@ -363,6 +363,16 @@ final class ClassicGroup {
     }
   }
 
+  /**
+   * Throws unless the sender may commit offsets in a transaction. Producers from before KIP-447
+   * name no member, and rely on their transactional ids for fencing.
+   */
+  void checkTransactionalCommit(String id, String instance, int memberGeneration) {
+    if (memberGeneration >= 0 || (state != EMPTY && (!id.isEmpty() || instance != null))) {
+      touch(id, instance, memberGeneration);
+    }
+  }
+
   /** Removes members and returns a result for each. Tools name a static member by instance only. */
   CompletableFuture<List<MemberResponse>> leave(List<MemberIdentity> leaving) {
     int before = members.size();

@@ -19,6 +19,7 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
+import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.CommitRequest;
 import io.millrace.protocol.message.CommitResponse;
 import io.millrace.protocol.message.ErrorInfo;
@@ -126,8 +127,11 @@ record ClusterGroupStorage(
         CommitRequest.newBuilder().setContext(CONTEXT).setGroup(group).setUser(owner.get());
     for (GroupPartition partition : batch) {
       CommittedOffset offset = offsets.get(partition).orElseThrow();
-      request
-          .addPartitionsBuilder()
+      CommitPartition.Builder commit = request.addPartitionsBuilder();
+      if (offset.transaction() != null) {
+        commit.setTransaction(offset.transaction());
+      }
+      commit
           .setTopicId(Uuids.toBytes(partition.topicId()))
           .setPartition(partition.partition())
           .setOffset(offset.offset())

@@ -7,6 +7,7 @@ import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataPart;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.ByteBudget;
@@ -214,6 +215,26 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
         .thenCompose(Function.identity());
   }
 
+  /** Fails unless a majority confirms that this broker is still the coordinator. */
+  CompletableFuture<Void> confirm() {
+    return metadata
+        .confirmLeader(term)
+        .thenAccept(
+            leading -> {
+              if (!leading) {
+                throw Errors.COORDINATOR_NOT_AVAILABLE.exception();
+              }
+            });
+  }
+
+  /** Returns the partition, or null if it does not exist. Thread-safe. */
+  GroupPartition resolve(String name, int index) {
+    TopicEntry topic = state().topic(name);
+    return topic == null || topic.partition(index) == null
+        ? null
+        : new GroupPartition(topic.id(), index);
+  }
+
   MetadataState state() {
     return metadata.state();
   }
@@ -365,7 +386,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
         .thenCompose(
             offsets -> {
               boolean untouched = load(group.name) == group && group.expiryMillis == NEVER;
-              return untouched && offsets.all().isEmpty()
+              return untouched && offsets.all().isEmpty() && offsets.staged().isEmpty()
                   ? delete(group.name, COORDINATOR)
                   : CompletableFuture.completedFuture(null);
             })

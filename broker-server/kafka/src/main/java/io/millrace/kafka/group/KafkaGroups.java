@@ -13,6 +13,7 @@ import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
 import io.millrace.broker.config.HostPort;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.KafkaRequest;
+import io.millrace.kafka.protocol.TransactionCalls;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
@@ -53,7 +54,11 @@ public final class KafkaGroups implements AutoCloseable {
    *
    * @param initialDelayMillis how long an empty group waits for further members
    */
-  public KafkaGroups(BrokerServices services, ApiTable apis, int initialDelayMillis) {
+  public KafkaGroups(
+      BrokerServices services,
+      ApiTable apis,
+      TransactionCalls transactions,
+      int initialDelayMillis) {
     coordinator = new KafkaCoordinator(services, initialDelayMillis);
     var offsets = new OffsetApis(coordinator);
     var admin = new GroupAdminApis(coordinator, services.identity().id());
@@ -89,6 +94,8 @@ public final class KafkaGroups implements AutoCloseable {
         0,
         0,
         coordinated(GROUP_DELETE, OffsetDeleteRequestData::groupId, offsets::delete));
+    apis.add(
+        ApiKeys.TXN_OFFSET_COMMIT, 0, 5, new TxnOffsetCommitApi(coordinator, transactions)::commit);
     apis.add(ApiKeys.LIST_GROUPS, 0, 5, admin::list);
     apis.add(ApiKeys.DESCRIBE_GROUPS, 0, 6, admin::describe);
     apis.add(ApiKeys.DELETE_GROUPS, 0, 2, admin::delete);
@@ -123,9 +130,7 @@ public final class KafkaGroups implements AutoCloseable {
   private Coordinator locate(KafkaRequest<FindCoordinatorRequestData> request, String key) {
     Coordinator result = new Coordinator().setKey(key).setErrorMessage(null);
     try {
-      requireGroupKey(request.data().keyType());
-      request.caller().require(GROUP_DESCRIBE, key);
-      coordinator.checkName(key);
+      checkKey(request, key);
       BrokerEntry broker = coordinator.state().broker(coordinator.brokerId());
       if (broker == null) {
         throw Errors.COORDINATOR_NOT_AVAILABLE.exception("The metadata leader is unknown");
@@ -142,11 +147,16 @@ public final class KafkaGroups implements AutoCloseable {
     }
   }
 
-  private static void requireGroupKey(byte keyType) {
-    if (keyType != FindCoordinatorRequest.CoordinatorType.GROUP.id()) {
-      // librdkafka retries every other error until its timeout.
-      throw Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED.exception(
-          "Millrace does not support transactions. Remove the setting transactional.id");
+  /** The metadata leader coordinates both groups and transactions. */
+  private void checkKey(KafkaRequest<FindCoordinatorRequestData> request, String key) {
+    byte type = request.data().keyType();
+    if (type == FindCoordinatorRequest.CoordinatorType.GROUP.id()) {
+      request.caller().require(GROUP_DESCRIBE, key);
+      coordinator.checkName(key);
+    } else if (type == FindCoordinatorRequest.CoordinatorType.TRANSACTION.id()) {
+      request.caller().require(Permission.TRANSACTION_DESCRIBE, key);
+    } else {
+      throw Errors.INVALID_REQUEST.exception("There is no coordinator for keys of type " + type);
     }
   }
 

@@ -120,15 +120,12 @@ record OffsetApis(KafkaCoordinator coordinator) {
   private OffsetCommitResponsePartition commit(
       Caller caller, String topic, OffsetCommitRequestPartition item, Writes writes) {
     var result = new OffsetCommitResponsePartition().setPartitionIndex(item.partitionIndex());
-    GroupPartition partition = resolve(topic, item.partitionIndex());
+    GroupPartition partition = coordinator.resolve(topic, item.partitionIndex());
     String metadata = Objects.requireNonNullElse(item.committedMetadata(), "");
     long offset = item.committedOffset();
-    if (!caller.authorize(Permission.TOPIC_READ, topic)) {
-      result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code());
-    } else if (partition == null) {
-      result.setErrorCode(Errors.UNKNOWN_TOPIC_OR_PARTITION.code());
-    } else if (metadata.length() > Limit.COMMIT_METADATA_CHARS.max()) {
-      result.setErrorCode(Errors.OFFSET_METADATA_TOO_LARGE.code());
+    Errors problem = checkCommit(caller, topic, partition, metadata);
+    if (problem != Errors.NONE) {
+      result.setErrorCode(problem.code());
     } else if (offset == NO_OFFSET) {
       // Some clients commit this to reset a group.
       writes.add(partition, Optional.empty(), result::setErrorCode);
@@ -145,6 +142,20 @@ record OffsetApis(KafkaCoordinator coordinator) {
     return result;
   }
 
+  /** Checks one entry of a commit. The partition is null if it does not exist. */
+  static Errors checkCommit(
+      Caller caller, String topic, GroupPartition partition, String metadata) {
+    if (!caller.authorize(Permission.TOPIC_READ, topic)) {
+      return Errors.TOPIC_AUTHORIZATION_FAILED;
+    }
+    if (partition == null) {
+      return Errors.UNKNOWN_TOPIC_OR_PARTITION;
+    }
+    return metadata.length() > Limit.COMMIT_METADATA_CHARS.max()
+        ? Errors.OFFSET_METADATA_TOO_LARGE
+        : Errors.NONE;
+  }
+
   CompletableFuture<OffsetFetchResponseData> fetch(KafkaRequest<OffsetFetchRequestData> request) {
     Caller caller = request.caller();
     Account reader = request.connection().account();
@@ -156,7 +167,9 @@ record OffsetApis(KafkaCoordinator coordinator) {
           .thenApply(
               read ->
                   fetchResponse(
-                      caller, visibleByTopic(caller, listed(name, read, request.version())), read));
+                      request,
+                      visibleByTopic(caller, listed(name, read, request.version())),
+                      read));
     }
     Map<String, Set<Integer>> requested = new LinkedHashMap<>();
     Set<GroupPartition> partitions = new HashSet<>();
@@ -164,7 +177,9 @@ record OffsetApis(KafkaCoordinator coordinator) {
       requested
           .computeIfAbsent(topic.name(), absent -> new LinkedHashSet<>())
           .addAll(topic.partitionIndexes());
-      topic.partitionIndexes().forEach(index -> partitions.add(resolve(topic.name(), index)));
+      topic
+          .partitionIndexes()
+          .forEach(index -> partitions.add(coordinator.resolve(topic.name(), index)));
     }
     partitions.remove(null);
     return coordinator
@@ -174,7 +189,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
               if (request.version() < FIRST_VERSION_WITH_UNSTABLE && !read.unknown().isEmpty()) {
                 throw Errors.COORDINATOR_LOAD_IN_PROGRESS.exception();
               }
-              return fetchResponse(caller, requested, read);
+              return fetchResponse(request, requested, read);
             });
   }
 
@@ -207,7 +222,10 @@ record OffsetApis(KafkaCoordinator coordinator) {
   }
 
   private OffsetFetchResponseData fetchResponse(
-      Caller caller, Map<String, Set<Integer>> partitions, ReplicatedGroup.Offsets read) {
+      KafkaRequest<OffsetFetchRequestData> request,
+      Map<String, Set<Integer>> partitions,
+      ReplicatedGroup.Offsets read) {
+    Caller caller = request.caller();
     var response = new OffsetFetchResponseData();
     for (var topic : partitions.entrySet()) {
       var results = new OffsetFetchResponseTopic().setName(topic.getKey());
@@ -219,11 +237,12 @@ record OffsetApis(KafkaCoordinator coordinator) {
                 .setPartitionIndex(index)
                 .setCommittedOffset(NO_OFFSET);
         results.partitions().add(result);
-        GroupPartition partition = resolve(topic.getKey(), index);
+        GroupPartition partition = coordinator.resolve(topic.getKey(), index);
         CommittedOffset offset = read.offsets().get(partition);
         if (!allowed) {
           result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code());
-        } else if (read.unknown().contains(partition)) {
+        } else if (read.unknown().contains(partition)
+            || (request.data().requireStable() && read.staged().contains(partition))) {
           result.setErrorCode(Errors.UNSTABLE_OFFSET_COMMIT.code());
         } else if (offset != null) {
           result
@@ -262,7 +281,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
       for (var item : topic.partitions()) {
         var result = new OffsetDeleteResponsePartition().setPartitionIndex(item.partitionIndex());
         results.partitions().add(result);
-        GroupPartition partition = resolve(topic.name(), item.partitionIndex());
+        GroupPartition partition = coordinator.resolve(topic.name(), item.partitionIndex());
         if (!request.caller().authorize(Permission.TOPIC_READ, topic.name())) {
           result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code());
         } else if (partition == null) {
@@ -275,13 +294,5 @@ record OffsetApis(KafkaCoordinator coordinator) {
       }
     }
     return writes.applyTo(group.replicated).thenApply(done -> response);
-  }
-
-  /** Returns the partition, or null if it does not exist. */
-  private GroupPartition resolve(String name, int index) {
-    TopicEntry topic = coordinator.state().topic(name);
-    return topic == null || topic.partition(index) == null
-        ? null
-        : new GroupPartition(topic.id(), index);
   }
 }

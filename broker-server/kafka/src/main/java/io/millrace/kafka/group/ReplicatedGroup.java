@@ -11,7 +11,9 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.message.OffsetFetchResult;
+import java.util.ArrayDeque;
 import java.util.Collection;
+import java.util.Deque;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -33,7 +35,7 @@ import org.apache.kafka.common.protocol.Errors;
  *
  * <ul>
  *   <li>At most one write per partition is in flight. The writes that wait for it collapse into the
- *       last one.
+ *       last one, unless they belong to a transaction, which may yet abort.
  *   <li>A new epoch starts before the first write of this object, and after a write with an unknown
  *       outcome.
  * </ul>
@@ -43,7 +45,12 @@ import org.apache.kafka.common.protocol.Errors;
  */
 final class ReplicatedGroup {
 
-  private record Write(Optional<CommittedOffset> offset, CompletableFuture<Errors> result) {}
+  private record Write(Optional<CommittedOffset> offset, CompletableFuture<Errors> result) {
+
+    boolean isStaged() {
+      return offset.isPresent() && offset.get().transaction() != null;
+    }
+  }
 
   /**
    * The result of a read.
@@ -51,8 +58,12 @@ final class ReplicatedGroup {
    * @param offsets omits the partitions that have no offset
    * @param unknown the partitions whose leaders did not respond. Reporting "no offset" for them
    *     would make a consumer reset its position.
+   * @param staged the partitions whose offset an open transaction may still change
    */
-  record Offsets(Map<GroupPartition, CommittedOffset> offsets, Set<GroupPartition> unknown) {
+  record Offsets(
+      Map<GroupPartition, CommittedOffset> offsets,
+      Set<GroupPartition> unknown,
+      Set<GroupPartition> staged) {
 
     /** Returns the offsets, or throws a retriable error if some are unknown. */
     Map<GroupPartition, CommittedOffset> all() {
@@ -70,7 +81,7 @@ final class ReplicatedGroup {
   /** The next metadata entry. Its expected epoch is the current group epoch. */
   private final UpdateGroup.Builder update;
 
-  private final Map<GroupPartition, Write> waiting = new HashMap<>();
+  private final Map<GroupPartition, Deque<Write>> waiting = new HashMap<>();
   private final Map<GroupPartition, Write> inFlight = new HashMap<>();
 
   /** Completes when the next entry is applied. Null if the membership has not changed. */
@@ -126,11 +137,12 @@ final class ReplicatedGroup {
       if (entry.getValue().isPresent() && known.use(entry.getKey())) {
         unlisted.add(entry.getKey());
       }
-      Write superseded = waiting.get(entry.getKey());
-      var write =
-          new Write(
-              entry.getValue(), superseded == null ? new CompletableFuture<>() : superseded.result);
-      waiting.put(entry.getKey(), write);
+      Deque<Write> queue = waiting.computeIfAbsent(entry.getKey(), key -> new ArrayDeque<>(1));
+      var write = new Write(entry.getValue(), new CompletableFuture<>());
+      if (!queue.isEmpty() && !queue.getLast().isStaged() && !write.isStaged()) {
+        write = new Write(entry.getValue(), queue.removeLast().result);
+      }
+      queue.add(write);
       results.put(entry.getKey(), write.result);
     }
     flush();
@@ -144,7 +156,11 @@ final class ReplicatedGroup {
   CompletableFuture<Offsets> read(Collection<GroupPartition> partitions) {
     var earlier =
         partitions.stream()
-            .map(partition -> waiting.getOrDefault(partition, inFlight.get(partition)))
+            .map(
+                partition ->
+                    waiting.containsKey(partition)
+                        ? waiting.get(partition).getLast()
+                        : inFlight.get(partition))
             .filter(Objects::nonNull)
             .map(Write::result)
             .toList();
@@ -152,7 +168,7 @@ final class ReplicatedGroup {
   }
 
   private CompletableFuture<Offsets> readNow(Collection<GroupPartition> partitions) {
-    var result = new Offsets(new HashMap<>(), new HashSet<>());
+    var result = new Offsets(new HashMap<>(), new HashSet<>(), new HashSet<>());
     Set<GroupPartition> answered = answerable(partitions);
     answered.forEach(
         partition ->
@@ -191,6 +207,9 @@ final class ReplicatedGroup {
   }
 
   private static void add(Offsets result, GroupPartition partition, OffsetFetchResult response) {
+    if (response.getStaged()) {
+      result.staged().add(partition);
+    }
     if (response.hasError()) {
       result.unknown().add(partition);
     } else if (response.getCommitted()) {
@@ -275,13 +294,14 @@ final class ReplicatedGroup {
   private void sendWrites() {
     Map<GroupPartition, Optional<CommittedOffset>> batch = new HashMap<>();
     waiting.forEach(
-        (partition, write) -> {
-          if (!unlisted.contains(partition) && inFlight.putIfAbsent(partition, write) == null) {
-            batch.put(partition, write.offset);
+        (partition, queue) -> {
+          if (!unlisted.contains(partition)
+              && inFlight.putIfAbsent(partition, queue.getFirst()) == null) {
+            batch.put(partition, queue.removeFirst().offset);
           }
         });
     if (!batch.isEmpty()) {
-      waiting.keySet().removeAll(batch.keySet());
+      waiting.values().removeIf(Deque::isEmpty);
       for (var sent : storage.write(batch, epoch()).entrySet()) {
         FatalErrorHandler.watch(
             sent.getValue().thenAccept(result -> written(sent.getKey(), result)));
@@ -295,7 +315,9 @@ final class ReplicatedGroup {
       needsNewEpoch = true;
     }
     Write write = inFlight.remove(partition);
-    if (result.code() == ErrorCode.NONE && !closed) {
+    if (write.isStaged()) {
+      known.forget(partition); // Only the partition learns whether the offset takes effect.
+    } else if (result.code() == ErrorCode.NONE && !closed) {
       known.remember(partition, write.offset);
     } else if (result.code() == ErrorCode.CLAIM_FENCED
         || (result.code().outcome() == Outcome.UNKNOWN
@@ -310,6 +332,8 @@ final class ReplicatedGroup {
     return switch (code) {
       case NONE -> Errors.NONE;
       case LIMIT_EXCEEDED -> Errors.POLICY_VIOLATION;
+      case PRODUCER_FENCED, TRANSACTION_ABORTED -> Errors.INVALID_PRODUCER_EPOCH;
+      case INVALID_TRANSACTION_STATE -> Errors.INVALID_TXN_STATE;
       default -> Errors.COORDINATOR_LOAD_IN_PROGRESS; // Retriable.
     };
   }
@@ -339,7 +363,7 @@ final class ReplicatedGroup {
     if (nextStore != null) {
       nextStore.completeExceptionally(Errors.NOT_COORDINATOR.exception());
     }
-    List<Write> unsent = List.copyOf(waiting.values());
+    List<Write> unsent = waiting.values().stream().flatMap(Deque::stream).toList();
     waiting.clear();
     unsent.forEach(write -> write.result.complete(Errors.NOT_COORDINATOR));
   }

@@ -47,6 +47,7 @@ final class BoundedReader extends ByteBufferAccessor {
             DESCRIBE_CONFIGS,
             DESCRIBE_GROUPS,
             OFFSET_COMMIT,
+            TXN_OFFSET_COMMIT,
             OFFSET_FETCH ->
             new ArrayLimits(10_000, 10_000, false);
         case FIND_COORDINATOR, SYNC_GROUP, LEAVE_GROUP, CREATE_ACLS ->
@@ -56,6 +57,8 @@ final class BoundedReader extends ByteBufferAccessor {
             OFFSET_FOR_LEADER_EPOCH,
             DELETE_RECORDS,
             OFFSET_DELETE,
+            ADD_PARTITIONS_TO_TXN,
+            DESCRIBE_PRODUCERS,
             DESCRIBE_LOG_DIRS,
             ELECT_LEADERS,
             ALTER_PARTITION_REASSIGNMENTS,

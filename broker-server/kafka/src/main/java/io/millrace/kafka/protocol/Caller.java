@@ -77,6 +77,7 @@ public record Caller(Authorizer authorizer, Principal principal, ApiKeys api) {
           switch (permission.resource()) {
             case RESOURCE_TOPIC -> Errors.TOPIC_AUTHORIZATION_FAILED;
             case RESOURCE_GROUP -> Errors.GROUP_AUTHORIZATION_FAILED;
+            case RESOURCE_TRANSACTION -> Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
             default -> Errors.CLUSTER_AUTHORIZATION_FAILED;
           };
       throw error.exception(Authorizer.explain(principal, permission, name));

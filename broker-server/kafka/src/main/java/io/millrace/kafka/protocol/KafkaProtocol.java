@@ -11,6 +11,7 @@ import io.millrace.broker.common.Meters;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.net.OrderedProtocol;
 import io.millrace.broker.net.OrderedProtocol.Exchange;
+import io.millrace.http.server.Response;
 import io.millrace.kafka.protocol.BoundedReader.ArrayLimits;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -165,12 +166,16 @@ public final class KafkaProtocol implements OrderedProtocol {
   }
 
   /**
-   * User interfaces take the broker's version from this feature (KIP-584), and choose their
-   * requests by it.
+   * Clients choose their requests by these features (KIP-584). User interfaces take the broker's
+   * version from the first.
    */
   private static ApiVersionsResponseData withFeatures(ApiVersionsResponseData response) {
-    String name = "metadata.version";
-    short level = KAFKA_3_9_METADATA_VERSION;
+    addFeature(response, "metadata.version", KAFKA_3_9_METADATA_VERSION);
+    addFeature(response, "transaction.version", (short) 2);
+    return response.setFinalizedFeaturesEpoch(0);
+  }
+
+  private static void addFeature(ApiVersionsResponseData response, String name, short level) {
     response
         .supportedFeatures()
         .add(new SupportedFeatureKey().setName(name).setMinVersion(level).setMaxVersion(level));
@@ -181,7 +186,6 @@ public final class KafkaProtocol implements OrderedProtocol {
                 .setName(name)
                 .setMinVersionLevel(level)
                 .setMaxVersionLevel(level));
-    return response.setFinalizedFeaturesEpoch(0);
   }
 
   /** A newer client expects this error in version 0, and then retries (KIP-511). */

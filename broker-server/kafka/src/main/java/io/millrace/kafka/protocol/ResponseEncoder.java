@@ -34,7 +34,8 @@ final class ResponseEncoder extends ByteBufferAccessor {
     try {
       header.addSize(size, cache, headerVersion);
       body.addSize(size, cache, version);
-      var out = new ResponseEncoder(Integer.BYTES + size.sizeExcludingZeroCopy());
+      int sliceBytes = body instanceof ZeroCopyFetchResponse fetch ? fetch.sliceBytes() : 0;
+      var out = new ResponseEncoder(Integer.BYTES + size.totalSize() - sliceBytes);
       out.writeInt(size.totalSize());
       header.write(out, cache, headerVersion);
       body.write(out, cache, version);
@@ -48,9 +49,11 @@ final class ResponseEncoder extends ByteBufferAccessor {
 
   @Override
   public void writeRecords(BaseRecords records) {
-    if (records.sizeInBytes() > 0) {
+    if (records instanceof ZeroCopyFetchResponse.Batches batches) {
       split();
-      slices.add(((ZeroCopyFetchResponse.Batches) records).slice());
+      slices.add(batches.slice());
+    } else {
+      super.writeRecords(records);
     }
   }
 

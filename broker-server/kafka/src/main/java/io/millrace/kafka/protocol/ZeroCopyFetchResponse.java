@@ -30,6 +30,11 @@ public final class ZeroCopyFetchResponse extends FetchResponseData {
     this.fetched = fetched;
   }
 
+  /** Returns the size of the batches that are sent from files. */
+  int sliceBytes() {
+    return fetched.slices().stream().mapToInt(FetchSlice::bytes).sum();
+  }
+
   void release() {
     fetched.release();
   }

@@ -2,6 +2,7 @@ package io.millrace.broker.cluster.metadata;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
+import com.google.protobuf.MessageLite;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.limit.Limit;
@@ -10,6 +11,7 @@ import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.raft.ReplicaStateMachine;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlRecord;
 import io.millrace.protocol.batch.ControlType;
@@ -37,6 +39,9 @@ public final class MetadataGroup implements ReplicaStateMachine {
   /** Name of the Raft group. */
   public static final String NAME = "meta";
 
+  /** Stands for the sidecar's state where a module is identified by its field numbers. */
+  public static final int SIDECAR_FIELD = 60;
+
   private static final Logger LOG = LoggerFactory.getLogger(MetadataGroup.class);
 
   /** Receives changes. Must not block or throw. */
@@ -52,6 +57,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
   private final Object proposeLock = new Object();
   private volatile @Nullable RaftGroup raft;
   private volatile MetadataState initial = MetadataState.EMPTY;
+  private volatile @Nullable MetadataSidecar sidecar;
   private volatile IntConsumer onUnknownField = field -> {};
   // Written by the apply thread, and reset when the replica restarts.
   private volatile MetadataState applied = MetadataState.EMPTY;
@@ -81,6 +87,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
     leader = 0;
     failure = null;
     applied = initial;
+    restoreSidecar(0, ByteString.EMPTY);
     notifyListeners();
   }
 
@@ -94,6 +101,27 @@ public final class MetadataGroup implements ReplicaStateMachine {
     initial = initial.with(part);
     applied = initial;
     state = initial;
+  }
+
+  /** Sets the sidecar. Call this before the replica starts. */
+  public void setSidecar(MetadataSidecar sidecar) {
+    this.sidecar = sidecar;
+  }
+
+  /** Stops the replica if the log has state for a sidecar, but its module is missing. */
+  private MetadataSidecar requireSidecar() {
+    MetadataSidecar installed = sidecar;
+    if (installed == null) {
+      onUnknownField.accept(SIDECAR_FIELD);
+      throw new MetadataParts.UnknownFieldException(SIDECAR_FIELD);
+    }
+    return installed;
+  }
+
+  private void restoreSidecar(long index, ByteString image) {
+    if (sidecar != null || !image.isEmpty()) {
+      requireSidecar().restore(index, image);
+    }
   }
 
   /**
@@ -186,13 +214,25 @@ public final class MetadataGroup implements ReplicaStateMachine {
       return CompletableFuture.completedFuture(
           new ProposalOutcome.Decided(MetadataResults.error(e.code(), e.text())));
     }
+    return propose(MetadataCommands.toBatch(command), term);
+  }
+
+  /**
+   * Proposes an entry for the {@link MetadataSidecar}, if this broker leads in the given term. The
+   * result has an index only if the sidecar has accepted it.
+   */
+  public CompletableFuture<ProposalOutcome> proposeToSidecar(MessageLite entry, long term) {
+    return propose(ControlBatch.encode(ControlType.TRANSACTION, entry), term);
+  }
+
+  private CompletableFuture<ProposalOutcome> propose(ByteBuffer batch, long term) {
     Pending pending = new Pending();
     synchronized (proposeLock) {
       RaftGroup group = raft;
       if (term == 0 || term != startedTerm || group == null) {
         pending.failed(new ProposalFailure(true, "this broker is not the metadata leader"));
       } else {
-        group.propose(MetadataCommands.toBatch(command), term, pending);
+        group.propose(batch, term, pending);
       }
     }
     return pending.outcome;
@@ -200,10 +240,37 @@ public final class MetadataGroup implements ReplicaStateMachine {
 
   @Override
   public void apply(long index, long term, ByteBuffer batch, @Nullable ProposalCallback local) {
-    MetadataCommand command = commandOf(index, batch);
-    if (command == null) {
-      return;
+    MetadataResult result = applyEntry(index, batch);
+    if (local instanceof Pending pending) {
+      pending.outcome.complete(new ProposalOutcome.Decided(result));
     }
+  }
+
+  private MetadataResult applyEntry(long index, ByteBuffer batch) {
+    try {
+      ControlRecord record = ControlBatch.decode(batch);
+      ControlType type = record.version() == ControlBatch.KEY_VERSION ? record.type() : null;
+      if (type == ControlType.METADATA) {
+        return applyCommand(index, MetadataCommand.parseFrom(record.value()));
+      }
+      if (type == ControlType.TRANSACTION) {
+        long metadataIndex = index + applied.skipped();
+        return requireSidecar().apply(metadataIndex, record.value())
+            ? MetadataResult.newBuilder().setIndex(metadataIndex).build()
+            : MetadataResults.error(ErrorCode.REJECTED, "the entry is out of date");
+      }
+      if (type == ControlType.NO_OP) {
+        return MetadataResult.getDefaultInstance();
+      }
+      throw new IllegalStateException(
+          "metadata entry %s has unknown type %s, version %s; upgrade this broker"
+              .formatted(index, record.code(), record.version()));
+    } catch (InvalidBatchException | InvalidProtocolBufferException e) {
+      throw new IllegalStateException("metadata entry " + index + " is unreadable", e);
+    }
+  }
+
+  private MetadataResult applyCommand(long index, MetadataCommand command) {
     MetadataState before = state;
     MetadataState.Step step = reportingUnknownField(() -> applied.apply(index, command));
     applied = step.state();
@@ -215,9 +282,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
     } else if (applied.index() > before.index()) {
       listeners.forEach(listener -> listener.applied(command, before, step.state()));
     }
-    if (local instanceof Pending pending) {
-      pending.outcome.complete(new ProposalOutcome.Decided(result));
-    }
+    return result;
   }
 
   private void publish() {
@@ -226,26 +291,11 @@ public final class MetadataGroup implements ReplicaStateMachine {
     }
   }
 
-  /** Decodes an entry, or returns null for a no-op. */
-  private static @Nullable MetadataCommand commandOf(long index, ByteBuffer batch) {
-    try {
-      ControlRecord record = ControlBatch.decode(batch);
-      if (record.version() == ControlBatch.KEY_VERSION && record.type() == ControlType.NO_OP) {
-        return null;
-      }
-      if (record.version() == ControlBatch.KEY_VERSION && record.type() == ControlType.METADATA) {
-        return MetadataCommand.parseFrom(record.value());
-      }
-      throw new IllegalStateException(
-          "metadata entry %s has unknown type %s, version %s; upgrade this broker"
-              .formatted(index, record.code(), record.version()));
-    } catch (InvalidBatchException | InvalidProtocolBufferException e) {
-      throw new IllegalStateException("metadata entry " + index + " is unreadable", e);
-    }
-  }
-
   @Override
   public void applyBatchEnd(long lastIndex) {
+    if (sidecar != null) {
+      sidecar.advance(lastIndex + applied.skipped());
+    }
     if (changed) {
       changed = false;
       notifyListeners();
@@ -282,7 +332,11 @@ public final class MetadataGroup implements ReplicaStateMachine {
 
   @Override
   public ByteString checkpoint() {
-    return applied.image();
+    ByteString sidecarImage = sidecar == null ? ByteString.EMPTY : sidecar.checkpoint();
+    return MetadataImages.toImage(applied).toBuilder()
+        .setSidecar(sidecarImage)
+        .build()
+        .toByteString();
   }
 
   @Override
@@ -293,6 +347,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
       throw new IllegalStateException(
           "checkpoint at index " + index + " contains metadata of later index " + last);
     }
+    restoreSidecar(index + restored.skipped(), MetadataImages.parse(image).getSidecar());
     applied = restored;
     publish();
     notifyListeners();

@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.metadata;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.cluster.message.BrokerImage;
 import io.millrace.broker.cluster.message.DeletedTopicImage;
@@ -39,6 +40,14 @@ final class MetadataImages {
       image.addLossesBuilder().setIndex(loss.index()).setGroup(loss.group()).setText(loss.text());
     }
     return image.build();
+  }
+
+  static MetadataImage parse(ByteString image) {
+    try {
+      return MetadataImage.parseFrom(image);
+    } catch (InvalidProtocolBufferException e) {
+      throw new IllegalArgumentException("the metadata image is not readable", e);
+    }
   }
 
   static MetadataState toState(MetadataImage image, MetadataParts parts)

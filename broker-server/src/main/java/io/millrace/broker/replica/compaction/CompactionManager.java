@@ -151,7 +151,9 @@ public final class CompactionManager implements AutoCloseable {
             || (maxBytes > 0 && log.prefix().recordBytes() > maxBytes - maxBytes / 4);
     CompactedInfo file = log.compacted().info();
     CompactionPolicy policy = new CompactionPolicy(settings, clock::millisForAge);
-    long endOffset = policy.endOffset(file, log.segments(), partition.highWatermark(), lowOnSpace);
+    long cleanable =
+        policy.endOffset(file, log.segments(), partition.lastStableOffset(), lowOnSpace);
+    long endOffset = partition.transactions().aborted().trim(cleanable);
     CleanPoint next =
         policy.advanceHorizon(point, file, clock.millis()).toBuilder()
             .setEndOffset(endOffset)
@@ -197,7 +199,14 @@ public final class CompactionManager implements AutoCloseable {
             diskSpace.limits().reserveBytes() / 2,
             SegmentDefaults.millisFor(settings.getRetentionMillis()));
     long startNanos = System.nanoTime();
-    new Compactor(replica.log(), point, logStartOffset, partition.logTime(), limits).run();
+    new Compactor(
+            replica.log(),
+            partition.transactions().aborted(),
+            point,
+            logStartOffset,
+            partition.logTime(),
+            limits)
+        .run();
     CompactedInfo file = replica.log().compacted().info();
     writtenBytes.increment((double) file.getBytes());
     LOG.info(

@@ -28,13 +28,16 @@ record CompactionPolicy(TopicSettings settings, LongUnaryOperator nowForAge) {
    * @param lowOnSpace whether waiting for more records could block the partition
    */
   long endOffset(
-      CompactedInfo file, List<SegmentSummary> segments, long highWatermark, boolean lowOnSpace) {
+      CompactedInfo file,
+      List<SegmentSummary> segments,
+      long lastStableOffset,
+      boolean lowOnSpace) {
     long maxLag = settings.getMaxCompactionLagMillis();
     long end = file.getEndOffset();
     long dirtyBytes = 0;
     boolean due = lowOnSpace;
     for (SegmentSummary segment : segments) {
-      if (segment.nextOffset() > file.getEndOffset() && isCleanable(segment, highWatermark)) {
+      if (segment.nextOffset() > file.getEndOffset() && isCleanable(segment, lastStableOffset)) {
         end = segment.nextOffset();
         dirtyBytes += segment.bytes();
         due |= maxLag > 0 && hasAge(segment.firstLogTime(), maxLag);
@@ -44,12 +47,12 @@ record CompactionPolicy(TopicSettings settings, LongUnaryOperator nowForAge) {
     return due ? end : file.getEndOffset();
   }
 
-  private boolean isCleanable(SegmentSummary segment, long highWatermark) {
+  private boolean isCleanable(SegmentSummary segment, long lastStableOffset) {
     long minLag = settings.getMinCompactionLagMillis();
     long logTime = segment.lastLogTime();
     boolean oldEnough =
         minLag == 0 || (logTime >= 0 && hasAge(logTime + LOG_TIME_RESOLUTION_MILLIS, minLag));
-    return segment.closed() && segment.nextOffset() <= highWatermark && oldEnough;
+    return segment.closed() && segment.nextOffset() <= lastStableOffset && oldEnough;
   }
 
   /**

@@ -6,6 +6,7 @@ import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.log.compacted.CompactedFileWriter;
 import io.millrace.broker.log.compacted.CompactedPrefix;
 import io.millrace.broker.log.compacted.message.Chunk;
+import io.millrace.broker.partition.AbortedOffsets;
 import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.InvalidBatchException;
@@ -19,7 +20,8 @@ import java.util.BitSet;
 /**
  * One pass of compaction, following Kafka's {@code LogCleaner}. It maps each key of the
  * <em>dirty</em> (not yet compacted) records to its latest offset. It then copies the old file and
- * the dirty records to a new file, omitting the records that the map supersedes.
+ * the dirty records to a new file, omitting the records that the map supersedes. The records of
+ * aborted transactions are invisible to it: they neither supersede nor survive.
  *
  * <p>If the map fills up, the new file ends there and a later pass continues. The final records do
  * not depend on the number of passes. A failed pass changes nothing. Not thread-safe.
@@ -49,6 +51,7 @@ final class Compactor {
   }
 
   private final PartitionLog log;
+  private final AbortedOffsets aborted;
   private final Limits limits;
   private final long currentLogTime;
   private final long startOffset;
@@ -69,8 +72,14 @@ final class Compactor {
    * clean point.
    */
   Compactor(
-      PartitionLog log, CleanPoint point, long logStartOffset, long currentLogTime, Limits limits) {
+      PartitionLog log,
+      AbortedOffsets aborted,
+      CleanPoint point,
+      long logStartOffset,
+      long currentLogTime,
+      Limits limits) {
     this.log = log;
+    this.aborted = aborted;
     this.limits = limits;
     this.currentLogTime = currentLogTime;
     // The file can be ahead of the state machine while that replays the log.
@@ -82,7 +91,8 @@ final class Compactor {
     // A backlog takes several passes, so that space is freed early and a restart repeats little.
     long maxRecords = Math.max(limits.maxKeys(), 2 * old.getRecords());
     maxRecords = Math.min(maxRecords, MAX_RECORDS_PER_KEY * limits.maxKeys());
-    endOffset = Math.min(endOffset, dirtyOffset + maxRecords);
+    // Like the clean point, a pass must end with a record that it can keep; see isRetained.
+    endOffset = Math.min(endOffset, aborted.skip(dirtyOffset + maxRecords - 1) + 1);
     latest = new OffsetMap((int) Math.min(limits.maxKeys(), endOffset - dirtyOffset));
   }
 
@@ -127,7 +137,7 @@ final class Compactor {
     ByteBuffer key = record.key();
     long previous = key == null ? -1 : latest.put(key, record.offset());
     if (previous == OffsetMap.FULL) {
-      endOffset = record.offset();
+      endOffset = aborted.trim(record.offset());
     } else if (previous >= 0) {
       superseded.set((int) (previous - dirtyOffset));
     }
@@ -183,7 +193,9 @@ final class Compactor {
           throw new IOException("offset " + next + " was deleted during the compaction");
         }
         if (BatchHeader.nextOffset(batch, 0) > next) {
-          scanBatch(batch, next, logTime, visitor);
+          if (!aborted.contains(next)) {
+            scanBatch(batch, next, logTime, visitor);
+          }
           next = BatchHeader.nextOffset(batch, 0);
         }
       }

@@ -15,6 +15,7 @@ import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.partition.AbortedOffsets;
 import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.common.Compression;
 import io.millrace.common.Header;
@@ -131,7 +132,12 @@ final class CompactedLogModel implements KillPoints.Scenario {
     point = CleanPoint.newBuilder().setEndOffset(endOffset).setTombstoneHorizon(horizon).build();
     while (Compactor.isNeeded(log.compacted(), point, logStartOffset)) {
       new Compactor(
-              log, point, logStartOffset, logTime, new Compactor.Limits(maxKeys, 0, CHUNK_MILLIS))
+              log,
+              AbortedOffsets.NONE,
+              point,
+              logStartOffset,
+              logTime,
+              new Compactor.Limits(maxKeys, 0, CHUNK_MILLIS))
           .run();
       long covered = Math.max(logStartOffset, log.compacted().info().getEndOffset());
       log.prefix().drop(log.prefix().firstIndexAbove(covered, log.lastIndex()));

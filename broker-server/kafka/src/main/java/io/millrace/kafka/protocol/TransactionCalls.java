@@ -1,0 +1,71 @@
+package io.millrace.kafka.protocol;
+
+import io.millrace.auth.Permission;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.TransactionRef;
+import io.millrace.transaction.ConnectionOrder;
+import io.millrace.transaction.TransactionCoordinator;
+import io.millrace.transaction.TransactionService;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import org.apache.kafka.common.errors.ApiException;
+import org.apache.kafka.common.protocol.Errors;
+
+/** Calls the transaction coordinator for Kafka requests, and translates its errors. Thread-safe. */
+public record TransactionCalls(TransactionService service) {
+
+  /** Authorizes a producer's request, and returns the name of its transaction. */
+  public static TransactionRef sender(
+      KafkaRequest<?> request, String id, long producerId, short epoch) {
+    request.caller().require(Permission.TRANSACTION_WRITE, id);
+    return TransactionRef.newBuilder().setId(id).setProducerId(producerId).setEpoch(epoch).build();
+  }
+
+  /** Closes the connection if a request of protocol version 1 may be late. */
+  public static void requireInOrder(
+      TransactionCoordinator coordinator,
+      KafkaRequest<?> request,
+      TransactionRef sender,
+      ConnectionOrder.Lane lane) {
+    if (!coordinator.isInOrder(sender, lane, request.connection().id())) {
+      throw new CloseConnectionException(
+          "its request may belong to an earlier transaction of " + sender.getId());
+    }
+  }
+
+  /**
+   * Runs an action on the coordinator's thread. The future fails with an {@link ApiException}.
+   *
+   * @param knowsFenced whether the request's version has the error PRODUCER_FENCED (KIP-588)
+   */
+  public <T> CompletableFuture<T> submit(
+      boolean knowsFenced, Function<TransactionCoordinator, CompletableFuture<T>> action) {
+    return service
+        .submit(action)
+        .exceptionally(
+            failure -> {
+              if (failure.getCause() instanceof CloseConnectionException close) {
+                throw close;
+              }
+              ErrorInfo cause = TransactionService.toError(failure);
+              Errors error = toKafka(ErrorCode.of(cause.getCode()));
+              boolean tooNew = error == Errors.PRODUCER_FENCED && !knowsFenced;
+              throw (tooNew ? Errors.INVALID_PRODUCER_EPOCH : error).exception(cause.getText());
+            });
+  }
+
+  private static Errors toKafka(ErrorCode code) {
+    return switch (code) {
+      case NOT_LEADER -> Errors.NOT_COORDINATOR;
+      case CONCURRENT_TRANSACTION, THROTTLED -> Errors.CONCURRENT_TRANSACTIONS;
+      case PRODUCER_FENCED, TRANSACTION_ABORTED -> Errors.PRODUCER_FENCED;
+      case UNKNOWN_TRANSACTIONAL_ID -> Errors.INVALID_PRODUCER_ID_MAPPING;
+      case INVALID_TRANSACTION_STATE -> Errors.INVALID_TXN_STATE;
+      case INVALID_SETTING -> Errors.INVALID_TRANSACTION_TIMEOUT;
+      case MALFORMED_REQUEST -> Errors.INVALID_REQUEST;
+      case LIMIT_EXCEEDED -> Errors.POLICY_VIOLATION;
+      default -> code.retriable() ? Errors.COORDINATOR_NOT_AVAILABLE : Errors.UNKNOWN_SERVER_ERROR;
+    };
+  }
+}

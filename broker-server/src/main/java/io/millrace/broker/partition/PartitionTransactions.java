@@ -1,0 +1,107 @@
+package io.millrace.broker.partition;
+
+import com.google.protobuf.ByteString;
+import io.millrace.broker.state.BatchId;
+import io.millrace.broker.state.GroupOutcome;
+import io.millrace.broker.state.message.GroupCommand;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.TransactionRef;
+import java.util.function.Consumer;
+
+/**
+ * The hook through which the transaction module takes part in a partition. The core knows only its
+ * effect on readers: they stop at the first record of an open transaction, and skip the records of
+ * aborted ones. See {@code docs/inside/transactions.md}.
+ *
+ * <p>The default methods describe a partition without transactions. Implementations are thread-safe
+ * and do not block.
+ */
+public interface PartitionTransactions {
+
+  // On the leader
+
+  /**
+   * Adds this partition to a transaction, if it is not part of it yet.
+   *
+   * @param bytes the size of the write that waits for it
+   * @param then runs once, in the order of the producer's calls, and not on the apply thread
+   */
+  default void enlist(TransactionRef transaction, int bytes, Consumer<Status> then) {
+    String message = "this broker does not have the module millrace-transaction";
+    then.accept(new PartitionError(ErrorCode.UNKNOWN_API, message));
+  }
+
+  /** Checks a batch just before it is proposed. No other entry is proposed in between. */
+  default Status checkBatch(BatchId batch, boolean transactional) {
+    return Status.OK;
+  }
+
+  // On the apply thread
+
+  /** Applies an entry from {@link Partition#appendTransactionEntry}. */
+  void apply(ByteString entry);
+
+  /** Applies a transactional batch, before the high watermark passes it. */
+  default void applyBatch(BatchId batch, long baseOffset, long nextOffset) {}
+
+  /** Sees every consumer-group command after the group table, and returns its final outcome. */
+  default GroupOutcome applyGroupCommand(GroupCommand command, GroupOutcome outcome) {
+    return outcome;
+  }
+
+  /** Forgets the aborted records below a new log start offset. */
+  default void applyLogStart(long offset) {}
+
+  /** Serializes the state. The result is empty if transactions were never used. */
+  default ByteString checkpoint() {
+    return ByteString.EMPTY;
+  }
+
+  /** Restores a checkpoint that is not empty. */
+  void restore(ByteString image);
+
+  /** Called at least once when the replica stops, on any thread. */
+  default void stop() {}
+
+  // For readers
+
+  /** Returns the first offset of any open transaction, or {@code Long.MAX_VALUE}. */
+  default long firstOpenOffset() {
+    return Long.MAX_VALUE;
+  }
+
+  default AbortedOffsets aborted() {
+    return AbortedOffsets.NONE;
+  }
+
+  /** Returns whether an open transaction may still change the group's committed offset. */
+  default boolean hasStagedOffsets(String group) {
+    return false;
+  }
+
+  /** Explains which transaction keeps readers at this offset, or returns an empty string. */
+  default String describeHold(long offset) {
+    return "";
+  }
+
+  /**
+   * Returns the hook of a broker without the module. It must not ignore the module's state, because
+   * it would then deliver aborted records.
+   *
+   * @param onState stops the broker
+   */
+  static PartitionTransactions missing(Runnable onState) {
+    return new PartitionTransactions() {
+      @Override
+      public void apply(ByteString entry) {
+        restore(entry);
+      }
+
+      @Override
+      public void restore(ByteString image) {
+        onState.run();
+        throw new IllegalStateException("the partition has state of a module that is missing");
+      }
+    };
+  }
+}

@@ -1,0 +1,407 @@
+package io.millrace.transaction;
+
+import com.google.protobuf.Parser;
+import io.millrace.broker.BrokerServices;
+import io.millrace.broker.api.PartitionMessages;
+import io.millrace.broker.api.PartitionWrites;
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.ProposalOutcome;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Meters;
+import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.common.Uuids;
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.limit.Quota;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionError;
+import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.peer.PeerClient;
+import io.millrace.broker.peer.PeerRequestException;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.broker.partition.Status;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.OffsetFetchPartition;
+import io.millrace.protocol.message.PeerChannel;
+import io.millrace.protocol.message.RequestContext;
+import io.millrace.protocol.message.TransactionEnlistRequest;
+import io.millrace.protocol.message.TransactionEnlistResponse;
+import io.millrace.protocol.message.TransactionInfo;
+import io.millrace.protocol.message.TransactionMarker;
+import io.millrace.protocol.message.TransactionMarkerRequest;
+import io.millrace.protocol.message.TransactionMarkerResponse;
+import io.millrace.protocol.message.TransactionRef;
+import io.millrace.transaction.TransactionCoordinator.AddMode;
+import io.millrace.transaction.message.TopicPartitions;
+import io.millrace.transaction.message.TransactionState;
+import java.util.Collection;
+import java.util.List;
+import java.util.OptionalLong;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BiConsumer;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import com.google.protobuf.Message;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The transactions of one broker. It runs a {@link TransactionCoordinator} while the broker is the
+ * metadata leader, and carries the messages between the coordinator and the partitions.
+ *
+ * <p>The coordinator shares the group coordinator's thread. Thread-safe and non-blocking.
+ */
+public final class TransactionService {
+
+  private static final Logger LOG = LoggerFactory.getLogger(TransactionService.class);
+
+  private static final long TICK_MILLIS = 1000;
+  private static final int REQUEST_TIMEOUT_MILLIS = 2500;
+  private static final int PARTITIONS_PER_REQUEST = 500;
+
+  final TransactionRegistry registry;
+  final Quota partitionMemory;
+  final ByteBudget heldBytes;
+  final Scheduler scheduler;
+
+  private final BrokerServices broker;
+  private final MetadataGroup metadata;
+  private final Quota idMemory;
+  private final Scheduler thread;
+  private final TransactionMetrics metrics;
+  private final AtomicBoolean tickScheduled = new AtomicBoolean();
+  private volatile boolean closed;
+
+  /** The term of the coordinator, or 0 if there is none. Written on the coordinator's thread. */
+  private volatile long term;
+
+  private TransactionCoordinator coordinator;
+
+  TransactionService(BrokerServices broker) {
+    this.broker = broker;
+    metadata = broker.metadataGroup();
+    scheduler = broker.scheduler();
+    thread = broker.groups().coordinator().thread();
+    idMemory = new Quota(TransactionExtension.ID_MEMORY, broker.config());
+    partitionMemory = new Quota(TransactionExtension.PARTITION_MEMORY, broker.config());
+    heldBytes = new ByteBudget(broker.config().get(BrokerConfig.APPEND_INFLIGHT_BYTES) / 2);
+    registry = new TransactionRegistry(idMemory);
+    metrics = new TransactionMetrics(broker, registry);
+    idMemory.total().register(broker.meters(), "transactional_ids");
+    partitionMemory.total().register(broker.meters(), "transactions");
+    Meters.budget(broker.meters(), "transaction_writes", heldBytes);
+  }
+
+  /**
+   * Runs an action on the coordinator's thread. It fails with {@code NOT_LEADER} on another broker,
+   * and with {@code NOT_READY} while a majority appears to be down.
+   */
+  public <T> CompletableFuture<T> submit(
+      Function<TransactionCoordinator, CompletableFuture<T>> action) {
+    return CompletableFuture.supplyAsync(() -> action.apply(coordinator()), this::execute)
+        .thenCompose(Function.identity());
+  }
+
+  private TransactionCoordinator coordinator() {
+    checkTerm();
+    if (term == 0) {
+      throw new MillraceException(
+          ErrorCode.NOT_LEADER, "this broker is not the transaction coordinator");
+    }
+    if (!metadata.isFresh()) {
+      throw new MillraceException(
+          ErrorCode.NOT_READY, "the transaction coordinator cannot reach a majority");
+    }
+    return coordinator;
+  }
+
+  /**
+   * Returns the first offset of a producer's open transaction in a local partition, if it has one.
+   */
+  public OptionalLong firstOffset(Partition partition, long producerId) {
+    long offset = ((Participant) partition.transactions()).firstOffset(producerId);
+    return offset == Long.MAX_VALUE ? OptionalLong.empty() : OptionalLong.of(offset);
+  }
+
+  /** Returns an id's state for a client, with the names of the topics that the client may see. */
+  public TransactionInfo describe(TransactionState state, Predicate<String> visibleTopics) {
+    var info =
+        TransactionInfo.newBuilder()
+            .setId(state.getId())
+            .setOwner(state.getOwner())
+            .setProducerId(state.getProducer().getId())
+            .setEpoch(state.getProducer().getEpoch())
+            .setPhase(state.getPhase())
+            .setTimeoutMillis(state.getTimeoutMillis())
+            .setStartedMillis(state.getStartedMillis());
+    if (TransactionRegistry.isUnfinished(state)) {
+      info.setAgeMillis(Math.max(1, nowMillis() - state.getStartedMillis()));
+    }
+    for (TopicPartitions each : state.getTopicsList()) {
+      TopicEntry topic = metadata.state().topic(Uuids.of(each.getTopicId()));
+      if (topic != null && visibleTopics.test(topic.name())) {
+        info.addTopicsBuilder().setTopic(topic.name()).addAllPartitions(each.getPartitionsList());
+      }
+    }
+    return info.build();
+  }
+
+  private long nowMillis() {
+    return broker.network().clock().millis();
+  }
+
+  // The coordinator's term
+
+  void metadataChanged() {
+    if (term != metadata.readyTerm()) {
+      execute(this::checkTerm);
+    }
+  }
+
+  private void checkTerm() {
+    long current = closed ? 0 : metadata.readyTerm();
+    if (current == term) {
+      return;
+    }
+    if (term != 0) {
+      coordinator.close();
+    }
+    term = current;
+    if (term != 0) {
+      long lastConnection = broker.server().lastConnectionId();
+      coordinator = new TransactionCoordinator(registry, idMemory, new Term(term), lastConnection);
+      tick(); // Sends the markers that the previous coordinator may have missed.
+    }
+  }
+
+  private void tick() {
+    if (term != 0 && !registry.isEmpty()) {
+      scheduleTick();
+      coordinator.tick();
+    }
+  }
+
+  private void scheduleTick() {
+    if (tickScheduled.compareAndSet(false, true)) {
+      thread.schedule(
+          TICK_MILLIS,
+          () -> {
+            tickScheduled.set(false);
+            tick();
+          });
+    }
+  }
+
+  void close() {
+    closed = true;
+    execute(this::checkTerm);
+  }
+
+  private void execute(Runnable task) {
+    thread.schedule(0, task);
+  }
+
+  /** The cluster as the coordinator of one term sees it. */
+  private final class Term implements TransactionCoordinator.Environment {
+    private final long number;
+
+    Term(long number) {
+      this.number = number;
+    }
+
+    @Override
+    public long nowMillis() {
+      return TransactionService.this.nowMillis();
+    }
+
+    @Override
+    public CompletableFuture<Void> delay(long millis) {
+      CompletableFuture<Void> elapsed = new CompletableFuture<>();
+      thread.schedule(millis, () -> elapsed.complete(null));
+      return elapsed;
+    }
+
+    @Override
+    public CompletableFuture<Long> append(TransactionState state) {
+      scheduleTick();
+      return onThread(metadata.proposeToSidecar(state, number))
+          .thenApply(
+              outcome ->
+                  outcome instanceof ProposalOutcome.Decided decided
+                      ? decided.result().getIndex()
+                      : 0L);
+    }
+
+    @Override
+    public CompletableFuture<Boolean> confirmLeader() {
+      return onThread(metadata.confirmLeader(number));
+    }
+
+    @Override
+    public CompletableFuture<Long> allocateProducerId() {
+      return onThread(broker.metadataApis().producerIds().next());
+    }
+
+    @Override
+    public void send(
+        TransactionMarker marker,
+        Collection<GroupPartition> partitions,
+        BiConsumer<GroupPartition, Boolean> done) {
+      partitions.stream()
+          .collect(Collectors.groupingBy(TransactionService.this::leaderOf))
+          .forEach(
+              (leader, all) -> {
+                for (int from = 0; from < all.size(); from += PARTITIONS_PER_REQUEST) {
+                  var some = all.subList(from, Math.min(from + PARTITIONS_PER_REQUEST, all.size()));
+                  sendMarkers(leader, marker, some, done);
+                }
+              });
+    }
+
+    @Override
+    public void decided(TransactionState state) {
+      metrics.decided(state);
+      if (state.getForced()) {
+        LOG.info(
+            "Aborting the transaction of {} without its producer, after {} ms",
+            state.getId(),
+            nowMillis() - state.getStartedMillis());
+      }
+    }
+  }
+
+  private <T> CompletableFuture<T> onThread(CompletableFuture<T> future) {
+    return future.whenCompleteAsync((result, failure) -> {}, this::execute);
+  }
+
+  // Markers
+
+  /** Without a known leader, the request goes to this broker, where it fails and is retried. */
+  private int leaderOf(GroupPartition partition) {
+    int leader = broker.leaders().leader(partition.topicId(), partition.partition()).broker();
+    return leader == 0 ? broker.identity().id() : leader;
+  }
+
+  private void sendMarkers(
+      int leader,
+      TransactionMarker marker,
+      List<GroupPartition> partitions,
+      BiConsumer<GroupPartition, Boolean> done) {
+    var request = TransactionMarkerRequest.newBuilder().setMarker(marker);
+    for (GroupPartition each : partitions) {
+      request
+          .addPartitionsBuilder()
+          .setTopicId(Uuids.toBytes(each.topicId()))
+          .setPartition(each.partition());
+    }
+    var response =
+        leader == broker.identity().id()
+            ? writeMarkers(request.build())
+            : call(
+                leader,
+                ApiKind.TRANSACTION_MARKER,
+                request.build(),
+                TransactionMarkerResponse.parser());
+    FatalErrorHandler.watch(
+        onThread(response.exceptionally(lost -> TransactionMarkerResponse.getDefaultInstance()))
+            .thenAccept(
+                results -> {
+                  for (int i = 0; i < partitions.size(); i++) {
+                    GroupPartition partition = partitions.get(i);
+                    boolean applied =
+                        i < results.getResultsCount() && results.getResults(i).getCode() == 0;
+                    done.accept(
+                        partition, applied || metadata.state().topic(partition.topicId()) == null);
+                  }
+                }));
+  }
+
+  /** Logs a marker in partitions that this broker leads. */
+  CompletableFuture<TransactionMarkerResponse> writeMarkers(TransactionMarkerRequest request) {
+    var context = RequestContext.newBuilder().setDeadlineMillis(REQUEST_TIMEOUT_MILLIS / 2).build();
+    var writes = new PartitionWrites<ErrorInfo>(broker.partitions(), broker.timer(), context);
+    for (OffsetFetchPartition item : request.getPartitionsList()) {
+      writes.start(
+          item.getTopicId(),
+          item.getPartition(),
+          (partition, done) ->
+              ((Participant) partition.transactions())
+                  .end(request.getMarker())
+                  .thenAccept(status -> done.accept(toInfo(status))),
+          Function.identity());
+    }
+    return writes
+        .results()
+        .thenApply(
+            results -> TransactionMarkerResponse.newBuilder().addAllResults(results).build());
+  }
+
+  private static ErrorInfo toInfo(Status status) {
+    return status instanceof PartitionError error
+        ? PartitionMessages.toInfo(error)
+        : ErrorInfo.getDefaultInstance();
+  }
+
+  // Enlisting
+
+  /** Asks the coordinator to include a local partition, and returns the transaction's number. */
+  CompletableFuture<Long> enlistAtCoordinator(TransactionRef transaction, PartitionId partition) {
+    var request =
+        TransactionEnlistRequest.newBuilder()
+            .setTransaction(transaction)
+            .setTopicId(Uuids.toBytes(partition.topicId()))
+            .setPartition(partition.partition())
+            .build();
+    int leader = metadata.leader();
+    var response =
+        leader == 0 || leader == broker.identity().id()
+            ? enlist(request)
+            : call(leader, ApiKind.TRANSACTION_ENLIST, request, TransactionEnlistResponse.parser());
+    return response.thenApply(
+        enlisted -> {
+          if (enlisted.getContext().hasError()) {
+            throw Errors.exception(enlisted.getContext().getError());
+          }
+          return enlisted.getNumber();
+        });
+  }
+
+  CompletableFuture<TransactionEnlistResponse> enlist(TransactionEnlistRequest request) {
+    TransactionRef sender = request.getTransaction();
+    var partition = new GroupPartition(Uuids.of(request.getTopicId()), request.getPartition());
+    var mode = sender.getVerifyOnly() ? AddMode.VERIFY : AddMode.OPEN_OR_EXTEND;
+    return submit(current -> current.add(sender, List.of(partition), mode))
+        .thenApply(
+            state -> TransactionEnlistResponse.newBuilder().setNumber(state.getNumber()).build());
+  }
+
+  private <R extends Message> CompletableFuture<R> call(
+      int peer, ApiKind kind, Message request, Parser<R> parser) {
+    return broker
+        .peerClient()
+        .call(peer, PeerChannel.PEER_CONTROL, kind, request, null, parser, REQUEST_TIMEOUT_MILLIS)
+        .thenApply(PeerClient.Response::header);
+  }
+
+  /** Describes the failure of a dependent future. An unexpected exception is logged. */
+  public static ErrorInfo toError(Throwable failure) {
+    Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
+    if (cause instanceof MillraceException e) {
+      return Errors.info(e.code(), e.getMessage().substring((e.code() + ": ").length()));
+    }
+    if (cause instanceof PeerRequestException) {
+      return Errors.info(
+          ErrorCode.NOT_READY, "cannot reach the transaction coordinator: " + cause.getMessage());
+    }
+    FatalErrorHandler.watch(CompletableFuture.failedFuture(cause));
+    return Errors.info(ErrorCode.SERVER_ERROR, cause.toString());
+  }
+}
