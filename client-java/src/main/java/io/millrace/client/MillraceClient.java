@@ -20,11 +20,13 @@ import io.millrace.client.internal.produce.ProducerImpl;
 import io.millrace.client.internal.queue.PollingQueueConsumer;
 import io.millrace.client.internal.queue.QueueWorkers;
 import io.millrace.client.internal.queue.RunningJobs;
+import io.millrace.client.internal.transaction.TransactionalProducerImpl;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.TransactionalProducer;
 import io.millrace.client.queue.QueueConsumer;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueHandler;
@@ -73,6 +75,8 @@ public final class MillraceClient implements AutoCloseable {
   private final RunningJobs queueJobs = new RunningJobs();
   private final Admin admin;
   private final Set<Producer<?, ?>> producers = ConcurrentHashMap.newKeySet();
+  private final Set<TransactionalProducerImpl<?, ?>> transactionalProducers =
+      ConcurrentHashMap.newKeySet();
   private final Set<Reader<?, ?>> readers = ConcurrentHashMap.newKeySet();
   private final Set<GroupMember> consumers = ConcurrentHashMap.newKeySet();
   private final Set<QueueMember> queueMembers = ConcurrentHashMap.newKeySet();
@@ -163,16 +167,47 @@ public final class MillraceClient implements AutoCloseable {
   public <K, V> Producer<K, V> producer(
       ProducerConfig config, Serde<K> keySerde, Serde<V> valueSerde) {
     checkOpen();
-    String name =
-        "millrace-producer-" + context.config().clientId() + "-" + producerNumber.incrementAndGet();
     Producer<K, V> producer =
-        new ProducerImpl<>(context, config, keySerde, valueSerde, name, producers::remove);
+        new ProducerImpl<>(context, config, keySerde, valueSerde, senderName(), producers::remove);
     producers.add(producer);
     if (closeBegun.get()) {
       producer.close(Duration.ZERO);
       checkOpen();
     }
     return producer;
+  }
+
+  /** Creates a transactional producer with default settings. */
+  public <K, V> TransactionalProducer<K, V> transactionalProducer(
+      String transactionalId, Serde<K> keySerde, Serde<V> valueSerde) {
+    return transactionalProducer(
+        transactionalId, ProducerConfig.builder().build(), keySerde, valueSerde);
+  }
+
+  /**
+   * Creates a transactional producer. It takes over the id only with its first transaction.
+   *
+   * @throws MillraceException if the library of the configured codec is not available
+   */
+  public <K, V> TransactionalProducer<K, V> transactionalProducer(
+      String transactionalId, ProducerConfig config, Serde<K> keySerde, Serde<V> valueSerde) {
+    checkOpen();
+    Checks.transactionalId(transactionalId);
+    var sends = new ProducerImpl<>(context, config, keySerde, valueSerde, senderName(), p -> {});
+    var producer =
+        new TransactionalProducerImpl<>(
+            context, transactionalId, config, sends, transactionalProducers::remove);
+    transactionalProducers.add(producer);
+    if (closeBegun.get()) {
+      producer.close(Duration.ZERO);
+      checkOpen();
+    }
+    return producer;
+  }
+
+  private String senderName() {
+    int number = producerNumber.incrementAndGet();
+    return "millrace-producer-" + context.config().clientId() + "-" + number;
   }
 
   /** Creates a reader of byte arrays with default settings. */
@@ -299,8 +334,8 @@ public final class MillraceClient implements AutoCloseable {
   }
 
   /**
-   * Closes all consumers, producers, readers and connections. May be called from a callback, and
-   * more than once.
+   * Closes all consumers, producers, readers and connections, and aborts open transactions. May be
+   * called from a callback, and more than once.
    *
    * @param timeout the total time to wait for running handlers and unacknowledged records
    */
@@ -315,6 +350,7 @@ public final class MillraceClient implements AutoCloseable {
       consumers.forEach(member -> member.close(Duration.ofMillis(deadline.remainingMillis())));
       queueMembers.forEach(member -> member.close(Duration.ofMillis(deadline.remainingMillis())));
       producers.forEach(producer -> producer.close(Duration.ofMillis(deadline.remainingMillis())));
+      transactionalProducers.forEach(p -> p.close(Duration.ofMillis(deadline.remainingMillis())));
       readers.forEach(Reader::close);
     } finally {
       context.close();

@@ -5,7 +5,8 @@ import io.millrace.client.internal.util.Checks;
 /**
  * Allows a user one operation on a resource. Anything that no ACL allows is denied.
  *
- * @param name a topic or group name, or a prefix followed by {@code *}; empty for the cluster
+ * @param name a topic name, group name or transactional id, or a prefix followed by {@code *};
+ *     empty for the cluster
  */
 public record Acl(String user, Operation operation, Resource resource, String name) {
 
@@ -13,7 +14,7 @@ public record Acl(String user, Operation operation, Resource resource, String na
   public enum Operation {
     /** Fetches from a topic, consumes in a group, or monitors the cluster. */
     READ,
-    /** Produces to a topic. */
+    /** Produces to a topic, or uses a transactional id. */
     WRITE,
     /** Also creates, changes and deletes the resource. On the cluster, it allows everything. */
     ADMIN,
@@ -38,7 +39,9 @@ public record Acl(String user, Operation operation, Resource resource, String na
     TOPIC,
     /** A consumer group or a queue. */
     GROUP,
-    CLUSTER
+    CLUSTER,
+    /** A transactional id. ADMIN also allows aborting its transaction. */
+    TRANSACTION
   }
 
   public Acl {
@@ -54,6 +57,10 @@ public record Acl(String user, Operation operation, Resource resource, String na
 
   public static Acl group(String user, Operation operation, String name) {
     return new Acl(user, operation, Resource.GROUP, name);
+  }
+
+  public static Acl transaction(String user, Operation operation, String transactionalId) {
+    return new Acl(user, operation, Resource.TRANSACTION, transactionalId);
   }
 
   public static Acl cluster(String user, Operation operation) {

@@ -82,6 +82,9 @@ public interface Admin {
   /** Returns the operations on queues. */
   QueueAdmin queues();
 
+  /** Returns the operations on transactions. */
+  TransactionAdmin transactions();
+
   /** Returns the operations on users and ACLs. */
   SecurityAdmin security();
 

@@ -9,10 +9,13 @@ public sealed interface OffsetSpec {
   /** The log start offset, which is the oldest retained record. */
   record Earliest() implements OffsetSpec {}
 
-  /** The high watermark, which is the offset after the last committed record. */
+  /**
+   * The last stable offset, at which readers stop. It is the first offset of any open transaction,
+   * or else the high watermark, which is the offset after the last committed record.
+   */
   record Latest() implements OffsetSpec {}
 
-  /** The first record at or after a timestamp, or the high watermark if there is none. */
+  /** The first record at or after a timestamp, or the latest offset if there is none. */
   record AtTime(long timestampMillis) implements OffsetSpec {}
 
   static OffsetSpec earliest() {

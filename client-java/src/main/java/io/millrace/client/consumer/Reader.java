@@ -100,7 +100,11 @@ public interface Reader<K, V> extends AutoCloseable {
   /** Returns the next offset to read. Waits up to the request timeout for a pending lookup. */
   long position(TopicPartition partition);
 
-  /** Requests the current high watermarks of the assigned partitions and waits for them. */
+  /**
+   * Requests the {@linkplain OffsetSpec.Latest latest offsets} of the assigned partitions and waits
+   * for them. Aborted records have offsets too, so compare these with {@link #position} rather than
+   * with the offset of the last record.
+   */
   Map<TopicPartition, Long> endOffsets();
 
   /** Returns how many deleted records were skipped under {@link DataLossPolicy#SKIP}. */

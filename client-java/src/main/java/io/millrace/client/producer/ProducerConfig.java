@@ -21,6 +21,7 @@ public final class ProducerConfig {
   /** The longest delivery timeout. Brokers must remember a producer for longer than it retries. */
   public static final Duration MAX_DELIVERY_TIMEOUT = Duration.ofHours(12);
 
+  private static final Duration MAX_TRANSACTION_TIMEOUT = Duration.ofHours(1);
   private static final int MIN_BATCH_BYTES = 256;
   private static final int MAX_BATCH_BYTES = 16 << 20;
 
@@ -33,6 +34,7 @@ public final class ProducerConfig {
   private final int maxInFlightPerPartition;
   private final Duration retryBackoff;
   private final Duration retryBackoffMax;
+  private final Duration transactionTimeout;
 
   private ProducerConfig(Builder builder) {
     linger = builder.linger;
@@ -44,6 +46,7 @@ public final class ProducerConfig {
     maxInFlightPerPartition = builder.maxInFlightPerPartition;
     retryBackoff = builder.retryBackoff;
     retryBackoffMax = builder.retryBackoffMax;
+    transactionTimeout = builder.transactionTimeout;
     Checks.millis("linger", linger, 0, 60_000);
     Checks.between("batchBytes", batchBytes, MIN_BATCH_BYTES, MAX_BATCH_BYTES);
     Checks.notNull("compression", compression);
@@ -53,6 +56,7 @@ public final class ProducerConfig {
     Checks.between("maxInFlightPerPartition", maxInFlightPerPartition, 1, 5);
     long backoff = Checks.millis("retryBackoff", retryBackoff, 1);
     Checks.millis("retryBackoffMax", retryBackoffMax, backoff, Integer.MAX_VALUE);
+    Checks.millis("transactionTimeout", transactionTimeout, 1, MAX_TRANSACTION_TIMEOUT.toMillis());
   }
 
   public static Builder builder() {
@@ -72,11 +76,12 @@ public final class ProducerConfig {
         .integer("max.in.flight.requests.per.connection", builder::maxInFlightPerPartition)
         .millis("retry.backoff.ms", builder::retryBackoff)
         .millis("retry.backoff.max.ms", builder::retryBackoffMax)
+        .millis("transaction.timeout.ms", builder::transactionTimeout)
         .allow("acks", List.of("all", "-1", "1", "0"), "a majority acknowledges in any case")
         .allow("enable.idempotence", List.of("true", "false"), "it is a flag")
         .allow("partitioner.ignore.keys", List.of("false"), "records are partitioned by key")
         .reject("partitioner.class", "give each record its partition instead")
-        .reject("transactional.id", "this client has no transactions")
+        .reject("transactional.id", "for transactions, pass the id to transactionalProducer")
         .rejectInterceptors();
     return builder.build();
   }
@@ -117,6 +122,10 @@ public final class ProducerConfig {
     return retryBackoffMax;
   }
 
+  public Duration transactionTimeout() {
+    return transactionTimeout;
+  }
+
   /** Builds a {@link ProducerConfig}. Not thread-safe. */
   public static final class Builder {
     private Duration linger = Duration.ofMillis(5);
@@ -128,6 +137,7 @@ public final class ProducerConfig {
     private int maxInFlightPerPartition = 5;
     private Duration retryBackoff = Duration.ofMillis(20);
     private Duration retryBackoffMax = Duration.ofSeconds(1);
+    private Duration transactionTimeout = Duration.ofMinutes(1);
 
     private Builder() {}
 
@@ -171,8 +181,8 @@ public final class ProducerConfig {
     }
 
     /**
-     * Sets the time limit of a send, retries included; at most 12 hours. Default: 2 min. Property:
-     * {@code delivery.timeout.ms}.
+     * Sets the time limit of a send, and of each step of a transaction's commit, retries included;
+     * at most 12 hours. Default: 2 min. Property: {@code delivery.timeout.ms}.
      */
     public Builder deliveryTimeout(Duration deliveryTimeout) {
       this.deliveryTimeout = deliveryTimeout;
@@ -210,6 +220,17 @@ public final class ProducerConfig {
     /** Sets the longest retry delay. Default: 1 s. Property: {@code retry.backoff.max.ms}. */
     public Builder retryBackoffMax(Duration retryBackoffMax) {
       this.retryBackoffMax = retryBackoffMax;
+      return this;
+    }
+
+    /**
+     * Sets how long a transaction of a {@link TransactionalProducer} may stay open after its first
+     * write before the coordinator aborts it; at most 1 hour. If the producer crashes, the readers
+     * of its partitions can wait for this long. Default: 1 min. Property: {@code
+     * transaction.timeout.ms}.
+     */
+    public Builder transactionTimeout(Duration transactionTimeout) {
+      this.transactionTimeout = transactionTimeout;
       return this;
     }
 

@@ -33,6 +33,7 @@ public final class BatchWriter {
   private int lastOffsetDelta;
   private long baseTimestamp = BatchHeader.NO_TIMESTAMP;
   private long maxTimestamp = BatchHeader.NO_TIMESTAMP;
+  private int attributes;
   private boolean built;
 
   /**
@@ -193,6 +194,12 @@ public final class BatchWriter {
     return finish(buf, end, Compression.NONE, producerId, producerEpoch, baseSequence);
   }
 
+  /** Like {@link #build}, for a batch that belongs to the producer's open transaction. */
+  public ByteBuffer buildTransactional(long producerId, short producerEpoch, int baseSequence) {
+    attributes = BatchHeader.TRANSACTIONAL_BIT;
+    return build(producerId, producerEpoch, baseSequence);
+  }
+
   /**
    * Rewrites the producer fields and checksum of a built batch in place. The batch must not be in
    * flight.
@@ -216,7 +223,7 @@ public final class BatchWriter {
     batch.putInt(BatchHeader.BATCH_LENGTH_OFFSET, size - BatchHeader.LOG_OVERHEAD);
     batch.putInt(BatchHeader.PARTITION_LEADER_EPOCH_OFFSET, -1);
     batch.put(BatchHeader.MAGIC_OFFSET, BatchHeader.MAGIC);
-    batch.putShort(BatchHeader.ATTRIBUTES_OFFSET, (short) codec.id());
+    batch.putShort(BatchHeader.ATTRIBUTES_OFFSET, (short) (attributes | codec.id()));
     batch.putInt(BatchHeader.LAST_OFFSET_DELTA_OFFSET, lastOffsetDelta);
     batch.putLong(BatchHeader.BASE_TIMESTAMP_OFFSET, baseTimestamp);
     batch.putLong(BatchHeader.MAX_TIMESTAMP_OFFSET, maxTimestamp);

@@ -11,6 +11,7 @@ import io.millrace.client.admin.SecurityAdmin;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.admin.TransactionAdmin;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.PartitionCall;
@@ -217,6 +218,11 @@ public final class AdminImpl implements Admin {
   @Override
   public QueueAdmin queues() {
     return new QueueAdminImpl(this);
+  }
+
+  @Override
+  public TransactionAdmin transactions() {
+    return new TransactionAdminImpl(this);
   }
 
   @Override

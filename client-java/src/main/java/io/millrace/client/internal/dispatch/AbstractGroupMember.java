@@ -12,6 +12,7 @@ import io.millrace.client.internal.group.GroupSession;
 import io.millrace.client.internal.group.MemberNotes;
 import io.millrace.client.internal.group.PendingRecord;
 import io.millrace.client.internal.group.SessionLock;
+import io.millrace.client.internal.group.TransactionAcks;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.serialization.Serde;
 import io.millrace.common.ErrorCode;
@@ -74,9 +75,7 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
   @Override
   public final boolean ack(ConsumerRecord<?, ?> record) {
     Checks.notNull("record", record);
-    if (config.ackMode() != AckMode.MANUAL) {
-      throw new IllegalStateException("ack requires AckMode.MANUAL, not " + config.ackMode());
-    }
+    requireManualAcks();
     return lock.get(
         () -> {
           PendingRecord pending = session.findPending(record);
@@ -85,6 +84,18 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
           }
           return pending != null;
         });
+  }
+
+  /** Starts collecting the records that one transaction acknowledges. */
+  public final TransactionAcks newTransactionAcks() {
+    requireManualAcks();
+    return new TransactionAcks(session);
+  }
+
+  private void requireManualAcks() {
+    if (config.ackMode() != AckMode.MANUAL) {
+      throw new IllegalStateException("ack requires AckMode.MANUAL, not " + config.ackMode());
+    }
   }
 
   /** Called under the lock. */

@@ -32,7 +32,9 @@ final class Cursor {
   static final class Batch {
     final ByteBuffer bytes;
     final long baseOffset;
-    final long nextOffset;
+
+    /** The offset after this batch and any aborted records that follow it. */
+    long nextOffset;
 
     /** The undelivered records, or null before decoding. Used only by the collecting thread. */
     ArrayDeque<RecordView> records;
@@ -168,6 +170,23 @@ final class Cursor {
     fetchOffset = batch.nextOffset;
     // Compacted batches have no term.
     lastFetchedTerm = Math.max(0, BatchHeader.partitionLeaderEpoch(batch.bytes, 0));
+  }
+
+  /**
+   * Steps over aborted records. The position passes them together with the preceding batch, or at
+   * once if none is buffered.
+   *
+   * @param leaderTerm an upper bound of the records' terms. They may be newer than the last batch,
+   *     whose term would then make the leader report that the log was truncated.
+   */
+  void skipAborted(long endOffset, long leaderTerm) {
+    if (batches.isEmpty()) {
+      position = endOffset;
+    } else {
+      batches.getLast().nextOffset = endOffset;
+    }
+    fetchOffset = endOffset;
+    lastFetchedTerm = Math.max(0, leaderTerm);
   }
 
   /** Updates the number of undelivered records in a buffered batch. */

@@ -16,8 +16,11 @@ import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.FetchResponse;
 import io.millrace.protocol.message.FetchResult;
+import io.millrace.protocol.message.OffsetRange;
 import io.netty.buffer.ByteBuf;
 import java.nio.ByteBuffer;
+import java.util.ArrayDeque;
+import java.util.Deque;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
@@ -128,7 +131,8 @@ final class FetchResponseHandler {
   }
 
   private void onRecords(int broker, Cursor cursor, FetchResult result, ByteBuf batches) {
-    if (!batches.isReadable() || buffer(cursor, batches)) {
+    boolean empty = !batches.isReadable() && result.getAbortedCount() == 0;
+    if (empty || buffer(cursor, result, batches)) {
       cursor.clearErrors();
     } else {
       String error = "broker " + broker + " sent a corrupt batch at offset " + cursor.fetchOffset;
@@ -141,15 +145,18 @@ final class FetchResponseHandler {
 
   /**
    * Copies the batches out of the network buffer. The CRC covers neither the length nor the base
-   * offset of a batch, so both are checked here.
+   * offset of a batch, so both are checked here. Offsets may be missing only where the result lists
+   * aborted records.
    *
    * @return false if a batch is malformed; the batches before it are kept
    */
-  private boolean buffer(Cursor cursor, ByteBuf batches) {
+  private boolean buffer(Cursor cursor, FetchResult result, ByteBuf batches) {
     int remaining = batches.readableBytes();
     ByteBuffer copy = ByteBuffer.allocate(remaining);
     batches.readBytes(copy);
     cursor.lastFetchTurn = state.nextTurn();
+    Deque<OffsetRange> aborted = new ArrayDeque<>(result.getAbortedList());
+    skipAborted(cursor, aborted, result.getTerm());
     for (ByteBuffer bytes : BatchReader.split(copy.flip())) {
       Cursor.Batch batch = new Cursor.Batch(bytes);
       if (batch.baseOffset > cursor.fetchOffset || batch.nextOffset <= cursor.fetchOffset) {
@@ -157,8 +164,21 @@ final class FetchResponseHandler {
       }
       cursor.add(batch);
       remaining -= bytes.remaining();
+      skipAborted(cursor, aborted, result.getTerm());
     }
-    return remaining == 0;
+    return remaining == 0 && aborted.isEmpty();
+  }
+
+  /** Removes the ranges that the fetch offset has reached, and steps over them. */
+  private void skipAborted(Cursor cursor, Deque<OffsetRange> aborted, long leaderTerm) {
+    while (!aborted.isEmpty() && aborted.getFirst().getFirst() <= cursor.fetchOffset) {
+      long end = aborted.removeFirst().getEnd();
+      if (end > cursor.fetchOffset) {
+        cursor.skipAborted(end, leaderTerm);
+        // A consumer must commit the new position, although no record will wake it.
+        state.woken |= cursor.batches.isEmpty();
+      }
+    }
   }
 
   /** Returns true if the error suggests that the leader has changed. */

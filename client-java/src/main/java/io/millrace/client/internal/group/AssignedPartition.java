@@ -1,6 +1,7 @@
 package io.millrace.client.internal.group;
 
 import com.google.protobuf.ByteString;
+import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailureHeaders;
@@ -11,6 +12,8 @@ import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.RecordView;
+import io.millrace.protocol.message.CommitPartition;
+import io.millrace.protocol.message.OffsetRange;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -97,6 +100,9 @@ public final class AssignedPartition {
   /** Whether commits are suspended after a rejection. */
   boolean commitBackoff;
 
+  /** The fetcher's position at the last check. It passes aborted records without a delivery. */
+  long fetchPosition;
+
   long reportedRecordsLost;
   boolean paused;
 
@@ -140,6 +146,20 @@ public final class AssignedPartition {
 
   boolean hasUncommittedAcks() {
     return committedVersion < acknowledgedVersion;
+  }
+
+  /** Builds a commit of the given progress under this claim. */
+  CommitPartition.Builder commitOf(ProcessedOffsets offsets) {
+    CommitPartition.Builder commit =
+        CommitPartition.newBuilder()
+            .setTopicId(topicId())
+            .setPartition(name.partition())
+            .setClaimEpoch(assignment.claimEpoch())
+            .setOffset(offsets.committed());
+    for (ProcessedRange range : offsets.above()) {
+      commit.addProcessed(OffsetRange.newBuilder().setFirst(range.first()).setEnd(range.end()));
+    }
+    return commit;
   }
 
   void releaseCredit(int records) {

@@ -1,7 +1,6 @@
 package io.millrace.client.internal.group;
 
 import com.google.protobuf.ByteString;
-import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.GroupMember;
 import io.millrace.client.errors.CommitFailedException;
 import io.millrace.client.errors.RequestFailedException;
@@ -17,7 +16,6 @@ import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.CommitRequest;
 import io.millrace.protocol.message.CommitResponse;
 import io.millrace.protocol.message.CommitResult;
-import io.millrace.protocol.message.OffsetRange;
 import io.millrace.protocol.message.RequestContext;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -46,9 +44,13 @@ final class Commits {
 
   Commits(GroupSession session) {
     this.session = session;
-    this.format =
-        new PartitionCall.Format<>(
-            Api.COMMIT, this::request, CommitResponse::getResultsList, CommitResult::getError);
+    this.format = newFormat();
+  }
+
+  /** Returns a format whose calls share no request with those of other formats. */
+  PartitionCall.Format<CommitPartition, CommitResponse, CommitResult> newFormat() {
+    return new PartitionCall.Format<>(
+        Api.COMMIT, this::request, CommitResponse::getResultsList, CommitResult::getError);
   }
 
   private CommitRequest request(RequestContext context, List<CommitPartition> entries) {
@@ -159,19 +161,12 @@ final class Commits {
 
     CommitCall(AssignedPartition partition, boolean release) {
       super(format, session, partition);
-      ProcessedOffsets offsets = partition.progress.current();
-      CommitPartition.Builder commit =
-          CommitPartition.newBuilder()
-              .setTopicId(partition.topicId())
-              .setPartition(partition.name.partition())
-              .setClaimEpoch(partition.assignment.claimEpoch())
-              .setOffset(offsets.committed())
+      this.entry =
+          partition
+              .commitOf(partition.progress.current())
               .setRewind(partition.rewind || (release && partition.rewindOnRelease))
-              .setRelease(release);
-      for (ProcessedRange range : offsets.above()) {
-        commit.addProcessed(OffsetRange.newBuilder().setFirst(range.first()).setEnd(range.end()));
-      }
-      this.entry = commit.build();
+              .setRelease(release)
+              .build();
       this.version = partition.progress.version();
     }
 

@@ -438,8 +438,10 @@ public final class GroupSession {
     if (status.paused() && !partition.gapLimitReached && !partition.paused) {
       partition.fetch.resume();
     }
-    partition.progress.skipTo(status.position());
-    if (partition.skippedRecords) {
+    partition.fetchPosition = status.position();
+    long version = partition.progress.version();
+    partition.progress.skipTo(partition.fetchPosition);
+    if (partition.skippedRecords || partition.progress.version() != version) {
       partition.skippedRecords = false;
       commits.onProgress(partition);
     }
@@ -532,6 +534,7 @@ public final class GroupSession {
       }
     } else if (!partition.atMostOnce) {
       partition.progress.done(record.record().offset());
+      partition.progress.skipTo(partition.fetchPosition);
       partition.acknowledgedVersion = partition.progress.version();
       if (partition.gapLimitReached && partition.progress.mayTake()) {
         fetcher.wakeup();

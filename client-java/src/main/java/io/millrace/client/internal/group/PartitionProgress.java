@@ -151,6 +151,18 @@ final class PartitionProgress {
     return new ProcessedOffsets(committed(), above);
   }
 
+  /** Returns what {@link #current} would be if these open offsets were done. Changes nothing. */
+  ProcessedOffsets currentWith(Collection<Long> done) {
+    PartitionProgress copy =
+        new PartitionProgress(new ProcessedOffsets(position, List.of()), maxRanges);
+    copy.inherited.putAll(inherited);
+    for (int i = 0; i < open.size(); i++) {
+      copy.open.add(open.get(i));
+    }
+    done.forEach(copy::done);
+    return copy.current();
+  }
+
   @Override
   public String toString() {
     return open.size() + " open, committed " + committed() + ", position " + position;

@@ -14,6 +14,9 @@ public final class PendingRecord {
   private volatile ConsumerRecord<?, ?> deserialized;
   private boolean settled;
 
+  /** The acks of the unfinished transaction that includes this record, or null. */
+  TransactionAcks transaction;
+
   PendingRecord(AssignedPartition partition, ConsumerRecord<byte[], byte[]> record) {
     this.partition = partition;
     this.record = record;

@@ -5,6 +5,7 @@ import com.google.protobuf.Parser;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.AlterTopicResponse;
 import io.millrace.protocol.message.AuthenticateResponse;
+import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.ClaimResponse;
 import io.millrace.protocol.message.CommitResponse;
@@ -41,6 +42,8 @@ import io.millrace.protocol.message.ReassignResponse;
 import io.millrace.protocol.message.RebuildReplicaResponse;
 import io.millrace.protocol.message.RecoverGroupResponse;
 import io.millrace.protocol.message.ResponseContext;
+import io.millrace.protocol.message.TransactionEpochResponse;
+import io.millrace.protocol.message.TransactionListResponse;
 import io.millrace.protocol.message.UserAlterResponse;
 import io.millrace.protocol.message.UserListResponse;
 
@@ -94,6 +97,14 @@ public record Api<R extends Message>(ApiKind kind, Effect effect) {
   public static final Api<QueueWhereResponse> QUEUE_WHERE = readOnly(ApiKind.QUEUE_WHERE);
   public static final Api<QueuePurgeResponse> QUEUE_PURGE = once(ApiKind.QUEUE_PURGE);
   public static final Api<QueueResolveResponse> QUEUE_RESOLVE = once(ApiKind.QUEUE_RESOLVE);
+
+  public static final Api<TransactionEpochResponse> TRANSACTION_INIT =
+      idempotent(ApiKind.TRANSACTION_INIT);
+  public static final Api<TransactionEpochResponse> TRANSACTION_END =
+      idempotent(ApiKind.TRANSACTION_END);
+  public static final Api<TransactionListResponse> TRANSACTION_LIST =
+      readOnly(ApiKind.TRANSACTION_LIST);
+  public static final Api<BareResponse> TRANSACTION_ABORT = once(ApiKind.TRANSACTION_ABORT);
 
   public static final Api<AuthenticateResponse> AUTHENTICATE = idempotent(ApiKind.AUTHENTICATE);
   public static final Api<UserAlterResponse> USER_ALTER = once(ApiKind.USER_ALTER);

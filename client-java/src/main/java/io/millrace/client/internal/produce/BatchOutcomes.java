@@ -209,6 +209,7 @@ final class BatchOutcomes {
   /** Only a leader returns these errors, so a metadata refresh would not help. */
   private static boolean isBackpressure(ErrorCode code) {
     return code == ErrorCode.THROTTLED
+        || code == ErrorCode.CONCURRENT_TRANSACTION
         || code == ErrorCode.DISK_FULL
         || code == ErrorCode.PARTITION_FULL;
   }

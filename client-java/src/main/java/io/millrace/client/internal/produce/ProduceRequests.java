@@ -104,6 +104,9 @@ final class ProduceRequests {
               .setSize(batch.bytes())
               .setCrc(BatchHeader.crc(batch.built, 0))
               .setResume(state.resumes(batch)));
+      if (state.transaction() != null) {
+        request.setTransactionalId(state.transaction().getId());
+      }
       if (batch.maybeStored) {
         // Lets the broker detect a retry that is too old to deduplicate.
         request

@@ -9,6 +9,7 @@ import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.BatchWriter;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordView;
+import io.millrace.protocol.message.TransactionRef;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.BitSet;
@@ -132,6 +133,12 @@ final class ProducerBatch {
   void build(long producerId, short epoch, int sequence) {
     this.sequence = sequence;
     built = writer.build(producerId, epoch, sequence);
+  }
+
+  void build(TransactionRef transaction, int sequence) {
+    this.sequence = sequence;
+    short epoch = (short) transaction.getEpoch();
+    built = writer.buildTransactional(transaction.getProducerId(), epoch, sequence);
   }
 
   /** Turns a batch that is not stored back into records, which take over its reserved memory. */

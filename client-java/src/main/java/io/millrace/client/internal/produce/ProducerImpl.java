@@ -8,8 +8,10 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.client.serialization.Serde;
+import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.batch.Codecs;
+import io.millrace.protocol.message.TransactionRef;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -115,6 +117,22 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
+  }
+
+  /** Sends the buffered records without lingering, and does not wait for them. */
+  public void startFlush() {
+    sender.flush();
+  }
+
+  /** Makes later records part of a transaction. The caller must not send outside of one. */
+  public void beginTransaction(TransactionRef transaction) {
+    sender.beginTransaction(transaction);
+  }
+
+  /** Fails the records that are still unacknowledged. No send may run concurrently. */
+  public void endTransaction() {
+    sender.endTransaction(
+        new MillraceException(ErrorCode.TRANSACTION_ABORTED, "the record's transaction aborted"));
   }
 
   /** Returns false on timeout. */

@@ -129,7 +129,8 @@ final class RecordAppender {
         routes.computeIfAbsent(
             topic,
             name -> {
-              TopicRoute fresh = new TopicRoute(name, sender::isFinished, sender::register);
+              TopicRoute fresh =
+                  new TopicRoute(name, sender.transaction(), sender::isFinished, sender::register);
               // Register before other threads can use the route, so that their flush finds it.
               sender.register(fresh);
               return fresh;

@@ -76,6 +76,7 @@ final class RouteResolver {
   }
 
   void resolve(long now) {
+    unresolved.removeIf(TopicRoute::isRetired);
     for (Iterator<TopicRoute> i = unresolved.iterator(); i.hasNext(); ) {
       TopicRoute route = i.next();
       if (route.queues().length > 0) {

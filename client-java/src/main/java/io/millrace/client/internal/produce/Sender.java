@@ -7,6 +7,8 @@ import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.common.MillraceException;
+import io.millrace.protocol.message.TransactionRef;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -51,6 +53,9 @@ final class Sender implements Runnable {
 
   /** Set before {@link #finish} fails the remaining records, so that no new record slips in. */
   private volatile boolean finished;
+
+  /** The current or latest transaction. Null unless the producer is transactional. */
+  private volatile TransactionRef transaction;
 
   // Sender thread only.
   private final List<FlushTicket> flushes = new ArrayList<>();
@@ -165,6 +170,23 @@ final class Sender implements Runnable {
     return completed;
   }
 
+  TransactionRef transaction() {
+    return transaction;
+  }
+
+  void beginTransaction(TransactionRef next) {
+    transaction = next;
+  }
+
+  /** Retires all routes and fails their records, so that the next transaction gets new ones. */
+  void endTransaction(MillraceException reason) {
+    List<TopicRoute> ended = List.copyOf(routes.values());
+    post(() -> ended.forEach(route -> outcomes.failAll(route, budget, outcome -> reason)));
+    if (!finished) { // An exiting sender may miss the event, and then needs to find the routes.
+      routes.clear();
+    }
+  }
+
   /** Asks the thread to fail the remaining records and exit. */
   void stop() {
     post(() -> stop = true);
@@ -225,7 +247,8 @@ final class Sender implements Runnable {
       topics.checkAgain();
     }
     topics.checkTopics(scheduler.active());
-    long next = scheduler.active().isEmpty() ? Ticks.NEVER : producerId.requestIfMissing(now);
+    boolean needsId = transaction == null && !scheduler.active().isEmpty();
+    long next = needsId ? producerId.requestIfMissing(now) : Ticks.NEVER;
     next = Math.min(next, scheduler.runOnce(now, flushNanos));
     scheduler.removeIdle();
     completeFlushes();

@@ -1,6 +1,7 @@
 package io.millrace.client.internal.produce;
 
 import io.millrace.client.internal.util.Ticks;
+import io.millrace.protocol.message.TransactionRef;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
@@ -35,6 +36,10 @@ import java.util.List;
  *
  * <p><b>Fencing.</b> If the broker fences the producer id, batches already sent under it fail. The
  * others continue under a new id from sequence 0.
+ *
+ * <p><b>Transactions.</b> Each transaction has its own epoch (KIP-890) and its own instances of
+ * this class, which start at sequence 0. A batch therefore cannot be built with the epoch of a
+ * later transaction, however long it has waited.
  */
 final class SequenceState {
 
@@ -53,6 +58,10 @@ final class SequenceState {
   private final ArrayDeque<ProducerBatch> unresolved = new ArrayDeque<>();
 
   private long producerId = NO_PRODUCER_ID;
+
+  /** The transaction of all batches, which replaces {@link #producerId}, or null. */
+  private TransactionRef transaction;
+
   private int nextSequence;
   private int inFlight;
   private boolean draining;
@@ -75,6 +84,22 @@ final class SequenceState {
 
   SequenceState(PartitionQueue queue) {
     this.queue = queue;
+  }
+
+  /** Makes all batches part of a transaction. Called before the first one is added. */
+  void join(TransactionRef joined, int firstSequence) {
+    transaction = joined;
+    nextSequence = firstSequence;
+  }
+
+  /** Returns the transaction of all batches, or null. */
+  TransactionRef transaction() {
+    return transaction;
+  }
+
+  /** Returns the sequence that the leader expects next. Requires {@link #canReroute}. */
+  int firstUnstoredSequence() {
+    return unresolved.isEmpty() ? nextSequence : unresolved.getFirst().sequence;
   }
 
   /** Returns false during a backoff, and while attempts are draining after a failure. */
@@ -113,7 +138,7 @@ final class SequenceState {
       }
       producerId = NO_PRODUCER_ID;
     }
-    if (producerId == NO_PRODUCER_ID) {
+    if (producerId == NO_PRODUCER_ID && transaction == null) {
       if (currentProducerId == NO_PRODUCER_ID) {
         return null;
       }
@@ -128,7 +153,11 @@ final class SequenceState {
     }
     // Added first, so that the sender finds and fails the batch if building it throws.
     unresolved.addLast(batch);
-    batch.build(producerId, EPOCH, nextSequence);
+    if (transaction == null) {
+      batch.build(producerId, EPOCH, nextSequence);
+    } else {
+      batch.build(transaction, nextSequence);
+    }
     batch.index = nextIndex++;
     nextSequence = nextSequence + batch.recordCount() & SEQUENCE_MASK;
 

@@ -6,8 +6,10 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.protocol.batch.BatchValidator;
+import io.millrace.protocol.message.TransactionRef;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -36,6 +38,7 @@ final class TopicRoute {
       long sinceNanos) {}
 
   private final String topic;
+  private final TransactionRef transaction;
   private final BooleanSupplier finished;
   private final Consumer<PartitionQueue> onActive;
   private final ArrayDeque<Waiting> waiting = new ArrayDeque<>();
@@ -50,11 +53,17 @@ final class TopicRoute {
   private volatile int sticky = -1;
 
   /**
+   * @param transaction the transaction of all records, or null
    * @param finished true once the sender has started to exit
    * @param onActive called when an idle partition queue receives a batch
    */
-  TopicRoute(String topic, BooleanSupplier finished, Consumer<PartitionQueue> onActive) {
+  TopicRoute(
+      String topic,
+      TransactionRef transaction,
+      BooleanSupplier finished,
+      Consumer<PartitionQueue> onActive) {
     this.topic = topic;
+    this.transaction = transaction;
     this.finished = finished;
     this.onActive = onActive;
   }
@@ -63,7 +72,7 @@ final class TopicRoute {
     return topic;
   }
 
-  /** Returns true after the topic was deleted or the producer closed. */
+  /** Returns true after the topic was deleted, the transaction ended or the producer closed. */
   boolean isRetired() {
     return retired;
   }
@@ -123,8 +132,13 @@ final class TopicRoute {
       MemoryBudget budget,
       BiConsumer<Resolved, Waiting> append) {
     if (isOutdatedBy(view)) {
+      int[] sequences =
+          Arrays.stream(queues).mapToInt(q -> q.state.firstUnstoredSequence()).toArray();
       unpackQueues();
       createQueues(view, config, budget);
+      if (transaction != null) {
+        joinTransaction(sequences);
+      }
     }
     Resolved resolving = new Resolved(view, queues);
     while (!waiting.isEmpty()) {
@@ -132,6 +146,17 @@ final class TopicRoute {
       waiting.removeFirst();
     }
     resolved = resolving;
+  }
+
+  /**
+   * A plain producer starts new queues at sequence 0 with a new producer id. A transaction cannot
+   * change its id, so its queues continue the sequences of those that they replace. Otherwise the
+   * leader could take a new batch for a duplicate of a stored one, and drop it.
+   */
+  private void joinTransaction(int[] sequences) {
+    for (int p = 0; p < queues.length; p++) {
+      queues[p].state.join(transaction, p < sequences.length ? sequences[p] : 0);
+    }
   }
 
   /** Moves all batched records back to the front of the waiting ones, oldest first. */

@@ -105,6 +105,14 @@ public final class Checks {
     return name;
   }
 
+  /** A transactional id is free-form, as in Kafka. The broker checks its limits. */
+  public static String transactionalId(String id) {
+    if (id == null || id.isEmpty()) {
+      throw new IllegalArgumentException("the transactional id is empty");
+    }
+    return id;
+  }
+
   public static String topicName(String name) {
     return name("topic name", name);
   }

@@ -1,9 +1,12 @@
 package io.millrace.client.internal.util;
 
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
 
 /** Helpers for {@link CompletableFuture}. */
 public final class Futures {
@@ -15,6 +18,21 @@ public final class Futures {
     return failure instanceof CompletionException && failure.getCause() != null
         ? failure.getCause()
         : failure;
+  }
+
+  /**
+   * Blocks until the future completes, and throws its exception unwrapped. An interrupt leaves the
+   * interrupt flag set, and throws with the code INTERRUPTED.
+   */
+  public static <T> T await(CompletableFuture<T> future) {
+    try {
+      return future.get();
+    } catch (ExecutionException e) {
+      throw e.getCause() instanceof RuntimeException cause ? cause : new IllegalStateException(e);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new MillraceException(ErrorCode.INTERRUPTED, "interrupted while waiting for a broker");
+    }
   }
 
   /** Waits for all futures. Fails if any of them fails. */

@@ -1,0 +1,166 @@
+package io.millrace.client.internal.group;
+
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.Deadline;
+import io.millrace.client.internal.util.Futures;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
+import io.millrace.protocol.message.CommitPartition;
+import io.millrace.protocol.message.TransactionRef;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+
+/**
+ * The records of one consumer that one transaction acknowledges. They stay pending in the session
+ * until the transaction has committed, so that no ordinary commit includes them before that.
+ *
+ * <p>Just before the transaction commits, {@link #stage} sends each partition's leader the progress
+ * that the partition will have with these records. The leader checks the claim at once, and applies
+ * the progress only if the transaction commits. Until then, it answers no claim. Whoever consumes
+ * the partition next therefore starts from the outcome, even if the producer never learns it.
+ *
+ * <p>Used by the thread that runs the transaction, without the session lock.
+ */
+public final class TransactionAcks {
+
+  private final GroupSession session;
+  private final Map<AssignedPartition, List<PendingRecord>> records = new LinkedHashMap<>();
+
+  /** A record that was not pending when it was added, or null. */
+  private ConsumerRecord<?, ?> notPending;
+
+  public TransactionAcks(GroupSession session) {
+    this.session = session;
+  }
+
+  /** Adds records. One that is not pending makes {@link #stage} fail. */
+  public void add(Collection<? extends ConsumerRecord<?, ?>> added) {
+    List<ConsumerRecord<?, ?>> copy = new ArrayList<>(added);
+    session.lock.run(() -> copy.forEach(this::addOne));
+  }
+
+  private void addOne(ConsumerRecord<?, ?> record) {
+    if (!session.config.topics().contains(Checks.notNull("record", record).topic())) {
+      throw new IllegalArgumentException(
+          "the record is from topic '%s', but the consumer subscribes to %s"
+              .formatted(record.topic(), session.config.topics()));
+    }
+    PendingRecord pending = session.findPending(record);
+    if (pending == null) {
+      notPending = record;
+    } else if (pending.transaction == null) {
+      pending.transaction = this;
+      records.computeIfAbsent(pending.partition(), p -> new ArrayList<>()).add(pending);
+    } else if (pending.transaction != this) {
+      throw new IllegalStateException(pending + " is already part of another transaction");
+    }
+  }
+
+  /**
+   * Stages the progress of all partitions, and waits for their leaders.
+   *
+   * @throws MillraceException with the code CLAIM_FENCED if a record is no longer pending
+   */
+  public void stage(TransactionRef transaction, Deadline deadline) {
+    Map<TopicPartition, CommitPartition> entries =
+        session.lock.get(() -> entries(transaction, deadline));
+    var results =
+        session
+            .context
+            .requests()
+            .toLeaders(
+                session.commits.newFormat(), entries.keySet(), deadline, (p, id) -> entries.get(p));
+    try {
+      results.values().forEach(Futures::await);
+    } catch (MillraceException e) {
+      throw GroupErrors.requiresNewClaim(e)
+          ? new MillraceException(ErrorCode.CLAIM_FENCED, "the consumer has lost a partition", e)
+          : e;
+    } finally {
+      // A seek or a repeated claim may have overtaken the requests. The consumer would then deliver
+      // the records again, although the transaction acknowledges them.
+      session.lock.run(this::checkPending);
+    }
+  }
+
+  private Map<TopicPartition, CommitPartition> entries(
+      TransactionRef transaction, Deadline deadline) {
+    // The commit of a seek replaces all progress, so it must not arrive after the staged one.
+    if (!session.await(
+        () -> records.keySet().stream().noneMatch(p -> p.rewind && p.isClaimed()),
+        deadline.remainingMillis())) {
+      boolean interrupted = Thread.currentThread().isInterrupted();
+      throw new MillraceException(
+          interrupted ? ErrorCode.INTERRUPTED : ErrorCode.REQUEST_TIMEOUT,
+          "the consumer's last seek is not committed yet");
+    }
+    checkPending();
+    Map<TopicPartition, CommitPartition> entries = new HashMap<>();
+    records.forEach(
+        (partition, pending) -> {
+          // The records' own ranges would not do. The gaps between them may exceed the range limit.
+          List<Long> offsets = pending.stream().map(each -> each.record().offset()).toList();
+          var commit = partition.commitOf(partition.progress.currentWith(offsets));
+          entries.put(partition.name, commit.setTransaction(transaction).build());
+        });
+    return entries;
+  }
+
+  private void checkPending() {
+    ConsumerRecord<?, ?> stale =
+        all().stream()
+            .filter(PendingRecord::isSettled)
+            .<ConsumerRecord<?, ?>>map(PendingRecord::record)
+            .findFirst()
+            .orElse(notPending);
+    if (stale != null) {
+      throw new MillraceException(
+          ErrorCode.CLAIM_FENCED,
+          ("offset %s of %s is not pending in this consumer: it has lost the partition or sought in"
+                  + " it, has acknowledged the record, or never delivered it")
+              .formatted(stale.offset(), stale.topicPartition()));
+    }
+  }
+
+  /** Acknowledges the records in the session, after the transaction has committed. */
+  public void committed() {
+    session.lock.run(() -> records.forEach(this::acknowledge));
+  }
+
+  private void acknowledge(AssignedPartition partition, List<PendingRecord> committed) {
+    session.counters().handled += committed.size();
+    if (partition.isClaimed()) {
+      // These acks are stored already, so losing the partition must not report them as lost.
+      long acknowledgedVersion = partition.acknowledgedVersion;
+      session.acknowledge(committed);
+      partition.acknowledgedVersion = acknowledgedVersion;
+    }
+  }
+
+  /** Leaves the records pending, so that another transaction can acknowledge them. */
+  public void aborted() {
+    session.lock.run(() -> all().forEach(record -> record.transaction = null));
+  }
+
+  /** Drops the partitions and claims them again, so that their leaders decide what is processed. */
+  public void reclaim(MillraceException reason) {
+    session.lock.run(
+        () -> {
+          for (AssignedPartition partition : records.keySet()) {
+            if (partition.isClaimed()) {
+              session.reclaim(partition, reason);
+            }
+          }
+        });
+  }
+
+  private List<PendingRecord> all() {
+    return records.values().stream().flatMap(List::stream).toList();
+  }
+}
