@@ -32,6 +32,7 @@ public final class DeadLetterTopics {
     return mark == null ? logStartOffset : Math.max(logStartOffset, mark.offset());
   }
 
+  /** Counts offsets, so aborted records count as open until a redrive or purge passes them. */
   public static long countOpen(long logStartOffset, long highWatermark, CommittedOffset mark) {
     long from = firstOpen(logStartOffset, mark);
     long open = Math.max(0, highWatermark - from);

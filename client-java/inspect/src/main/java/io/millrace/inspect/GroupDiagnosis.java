@@ -62,13 +62,12 @@ final class GroupDiagnosis {
     }
     if (each.getCommitted() && each.getLagRecords() == 0) {
       reasons.add("up to date");
+      addHolds(each, reasons);
       return reasons;
     }
     List<GroupMemberInfo> members = members();
     addOwner(each, members, reasons);
-    if (!each.getHold().isEmpty()) {
-      reasons.add(each.getHold());
-    }
+    addHolds(each, reasons);
     addNotes(each, members, reasons);
     if (each.getProcessedCount() > 0) {
       long above = each.getProcessedList().stream().mapToLong(r -> r.getEnd() - r.getFirst()).sum();
@@ -83,6 +82,17 @@ final class GroupDiagnosis {
               + " later records are processed");
     }
     return reasons;
+  }
+
+  private static void addHolds(OffsetFetchResult each, List<String> reasons) {
+    if (!each.getHold().isEmpty()) {
+      reasons.add(each.getHold());
+    }
+    if (each.getStaged()) {
+      reasons.add(
+          "an open transaction has acknowledged records, and no member can claim the partition"
+              + " until it ends (see `transaction list`)");
+    }
   }
 
   private static void addOwner(

@@ -21,7 +21,10 @@ public final class RecordScanner implements AutoCloseable {
 
   private static final int MAX_PREFETCH = 10_000;
 
-  /** Skipping deleted records can end a range without ending a poll, so polls are kept short. */
+  /**
+   * Skipping deleted or aborted records can end a range without ending a poll, so polls are kept
+   * short.
+   */
   private static final Duration POLL_TIMEOUT = Duration.ofMillis(200);
 
   private final Reader<byte[], byte[]> reader;
@@ -61,7 +64,7 @@ public final class RecordScanner implements AutoCloseable {
     return ReaderConfig.builder().prefetch(prefetch).dataLossPolicy(onDataLoss).build();
   }
 
-  /** Scans a single offset. The scan is empty if retention has deleted the record. */
+  /** Scans a single offset. The scan is empty if the record is deleted or aborted. */
   public static RecordScanner at(MillraceClient client, TopicPartition tp, long offset) {
     return new RecordScanner(
         client, Map.of(tp, offset), Map.of(tp, offset + 1), DataLossPolicy.SKIP);

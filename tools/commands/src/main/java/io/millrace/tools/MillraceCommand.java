@@ -22,6 +22,7 @@ import io.millrace.tools.queue.QueueCommand;
 import io.millrace.tools.records.ConsumeCommand;
 import io.millrace.tools.records.ProduceCommand;
 import io.millrace.tools.topic.TopicCommand;
+import io.millrace.tools.transaction.TransactionCommand;
 import io.millrace.tools.user.AclCommand;
 import io.millrace.tools.user.UserCommand;
 import io.millrace.tools.where.WhereCommand;
@@ -57,6 +58,7 @@ public final class MillraceCommand {
           TopicCommand.class,
           GroupCommand.class,
           QueueCommand.class,
+          TransactionCommand.class,
           UserCommand.class,
           AclCommand.class,
           PartitionCommand.class,

@@ -81,22 +81,40 @@ final class RecordApi {
   Page page(TopicPartition partition, long offset) throws InterruptedException {
     long start = lookUp(List.of(partition), OffsetSpec.earliest()).get(partition).offset();
     long end = lookUp(List.of(partition), OffsetSpec.latest()).get(partition).offset();
-    long from = offset < end ? Math.max(start, offset) : pageBefore(partition, start, end);
+    long from = Math.max(start, offset < end ? offset : end - PAGE_RECORDS);
     List<Row> rows = read(partition, from, end);
+    boolean gaps = hasGaps(rows, from, end) || isCompacted(partition);
+    if (gaps && offset >= end) {
+      from = pageBefore(partition, start, end, true);
+      rows = read(partition, from, end);
+    }
     long next = rows.size() < PAGE_RECORDS ? end : rows.get(rows.size() - 1).offset() + 1;
-    Long older = from > start ? pageBefore(partition, start, from) : null;
+    Long older = from > start ? pageBefore(partition, start, from, gaps) : null;
     return new Page(rows, start, end, older, next < end ? next : null);
   }
 
-  /** Returns the offset of the last full page before {@code end}, or else {@code start}. */
-  private long pageBefore(TopicPartition partition, long start, long end)
+  private static boolean hasGaps(List<Row> page, long from, long end) {
+    long offsets = Math.min(PAGE_RECORDS, end - from);
+    return page.stream().filter(row -> row.offset() < from + offsets).count() < offsets;
+  }
+
+  private boolean isCompacted(TopicPartition partition) throws InterruptedException {
+    return Calls.await(admin.describeTopic(partition.topic())).cleanupPolicy()
+        != CleanupPolicy.DELETE;
+  }
+
+  /**
+   * Returns the offset of the last full page before {@code end}, or else {@code start}.
+   *
+   * @param gaps whether to expect offsets without a record, after compaction or an abort
+   */
+  private long pageBefore(TopicPartition partition, long start, long end, boolean gaps)
       throws InterruptedException {
     long high = Math.max(start, end - PAGE_RECORDS);
-    CleanupPolicy policy = Calls.await(admin.describeTopic(partition.topic())).cleanupPolicy();
-    if (policy == CleanupPolicy.DELETE) {
+    if (!gaps) {
       return high;
     }
-    // Compaction leaves gaps and a log cannot be read backwards, so this is a binary search.
+    // A log cannot be read backwards, so this is a binary search.
     long low = start;
     while (low < high) {
       long middle = (low + high + 1) / 2;

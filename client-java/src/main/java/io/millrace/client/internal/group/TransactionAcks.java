@@ -46,10 +46,11 @@ public final class TransactionAcks {
   }
 
   private void addOne(ConsumerRecord<?, ?> record) {
-    if (!session.config.topics().contains(Checks.notNull("record", record).topic())) {
+    String topic = Checks.notNull("record", record).topic();
+    if (session.config.patterns().isEmpty() && !session.config.topics().contains(topic)) {
       throw new IllegalArgumentException(
           "the record is from topic '%s', but the consumer subscribes to %s"
-              .formatted(record.topic(), session.config.topics()));
+              .formatted(topic, session.config.topics()));
     }
     PendingRecord pending = session.findPending(record);
     if (pending == null) {

@@ -44,6 +44,7 @@ public final class DeadLetters {
   private final Map<TopicPartition, Long> starts = new LinkedHashMap<>();
   private final Map<TopicPartition, Long> ends = new LinkedHashMap<>();
   private final Map<TopicPartition, CommittedOffset> marks = new LinkedHashMap<>();
+  private final Marker marker = new Marker();
 
   public DeadLetters(MillraceClient client, String topic, Duration timeout)
       throws InterruptedException {
@@ -104,7 +105,10 @@ public final class DeadLetters {
     boolean visit(ConsumerRecord<byte[], byte[]> letter) throws InterruptedException;
   }
 
-  /** Visits the selected open records of this snapshot, in offset order in each partition. */
+  /**
+   * Visits the selected open records of this snapshot, in offset order in each partition. Tells the
+   * {@link #marker} about the offsets between them that hold no record.
+   */
   void forEachOpen(DeadLetterOptions.Selection selection, Visitor visitor)
       throws InterruptedException {
     long left = selection.maxRecords();
@@ -112,8 +116,11 @@ public final class DeadLetters {
     for (TopicPartition tp : partitions) {
       from.put(tp, DeadLetterTopics.firstOpen(starts.get(tp), marks.get(tp)));
     }
+    Map<TopicPartition, Long> next = new LinkedHashMap<>(from);
     try (RecordScanner scanner = new RecordScanner(client, from, ends, DataLossPolicy.FAIL)) {
       for (var letter = scanner.next(timeout); letter != null; letter = scanner.next(timeout)) {
+        TopicPartition tp = letter.topicPartition();
+        marker.addGap(tp, next.put(tp, letter.offset() + 1), letter.offset());
         if (isOpen(letter)
             && selection.matches(letter)
             && (!visitor.visit(letter) || --left == 0)) {
@@ -121,6 +128,7 @@ public final class DeadLetters {
         }
       }
     }
+    next.forEach((tp, first) -> marker.addGap(tp, first, ends.get(tp)));
   }
 
   public boolean isOpen(ConsumerRecord<byte[], byte[]> letter) {
@@ -137,7 +145,7 @@ public final class DeadLetters {
     void checkCanMark(ConsumerRecord<byte[], byte[]> letter) {
       TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
       List<ProcessedRange> ranges = new ArrayList<>(pending.getOrDefault(tp, List.of()));
-      append(ranges, letter.offset());
+      append(ranges, letter.offset(), letter.offset() + 1);
       CommittedOffset mark = marks.get(tp);
       dropBelow(tp, ranges);
       if (ranges.size() + (mark == null ? 0 : mark.processedAbove().size()) > MAX_RANGES) {
@@ -152,15 +160,35 @@ public final class DeadLetters {
 
     void add(ConsumerRecord<byte[], byte[]> letter) {
       TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
-      append(pending.computeIfAbsent(tp, p -> new ArrayList<>()), letter.offset());
+      append(
+          pending.computeIfAbsent(tp, p -> new ArrayList<>()),
+          letter.offset(),
+          letter.offset() + 1);
     }
 
-    private void append(List<ProcessedRange> ranges, long offset) {
+    /**
+     * Marks aborted offsets, which would otherwise count as open forever. They wait for the letter
+     * before them to be marked, so that they use up no range.
+     */
+    private void addGap(TopicPartition tp, long first, long end) {
+      if (first >= end) {
+        return;
+      }
+      List<ProcessedRange> ranges = pending.getOrDefault(tp, List.of());
+      CommittedOffset mark = marks.get(tp);
+      if (first == starts.get(tp)
+          || (mark != null && mark.isProcessed(first - 1))
+          || (!ranges.isEmpty() && ranges.get(ranges.size() - 1).end() == first)) {
+        append(pending.computeIfAbsent(tp, p -> new ArrayList<>()), first, end);
+      }
+    }
+
+    private void append(List<ProcessedRange> ranges, long first, long end) {
       ProcessedRange last = ranges.isEmpty() ? null : ranges.get(ranges.size() - 1);
-      if (last != null && last.end() == offset) {
-        ranges.set(ranges.size() - 1, new ProcessedRange(last.first(), offset + 1));
+      if (last != null && last.end() == first) {
+        ranges.set(ranges.size() - 1, new ProcessedRange(last.first(), end));
       } else {
-        ranges.add(new ProcessedRange(offset, offset + 1));
+        ranges.add(new ProcessedRange(first, end));
       }
     }
 
@@ -205,6 +233,6 @@ public final class DeadLetters {
   }
 
   Marker marker() {
-    return new Marker();
+    return marker;
   }
 }

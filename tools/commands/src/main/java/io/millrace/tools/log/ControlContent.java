@@ -53,6 +53,7 @@ record ControlContent(String type, Map<String, Object> fields) {
           case METADATA -> metadataFields(value);
           case CLAIM, COMMIT, GROUP_DELETE -> fields(GroupCommandsEntry.parseFrom(value));
           case CLEAN_POINT -> fields(CleanPoint.parseFrom(value));
+          case TRANSACTION -> Map.of("value", plain(value));
           case NO_OP -> Map.of();
         });
   }

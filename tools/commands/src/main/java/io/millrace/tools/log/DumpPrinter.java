@@ -148,7 +148,9 @@ final class DumpPrinter {
         header.hasProducerId() ? producer(header) : "-",
         Objects.toString(header.compression(), "?"),
         "ok",
-        details.problem != null ? details.problem : Objects.toString(details.control, ""));
+        details.problem != null
+            ? details.problem
+            : Objects.toString(details.control, isTransactional(header) ? "transactional" : ""));
     for (RecordView record : details.records) {
       out.printf(
           RECORD,
@@ -174,6 +176,10 @@ final class DumpPrinter {
 
   private static String instant(long millis) {
     return millis < 0 ? "-" : Instant.ofEpochMilli(millis).toString();
+  }
+
+  private static boolean isTransactional(BatchHeader header) {
+    return (header.attributes() & BatchHeader.TRANSACTIONAL_BIT) != 0;
   }
 
   private static String producer(BatchHeader header) {
@@ -216,6 +222,7 @@ final class DumpPrinter {
     object.put("producerId", orNull(header.producerId()));
     object.put("producerEpoch", orNull(header.producerEpoch()));
     object.put("baseSequence", orNull(header.baseSequence()));
+    object.put("transactional", isTransactional(header));
     object.put("compression", Objects.toString(header.compression(), null));
     object.put("control", details.control == null ? null : details.control.type());
     object.put("content", details.control == null ? null : details.control.fields());

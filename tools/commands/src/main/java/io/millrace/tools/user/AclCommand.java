@@ -34,7 +34,7 @@ public final class AclCommand extends BaseCommand {
         split = ",",
         paramLabel = "OPERATION",
         description =
-            "read, write (topics only) or admin, which includes both. For Kafka clients, also describe, create, delete, alter and alter_configs.")
+            "read, write (topics and transactional ids) or admin, which includes both. For Kafka clients, also describe, create, delete, alter and alter_configs.")
     private List<Acl.Operation> operations;
 
     @Option(
@@ -50,6 +50,12 @@ public final class AclCommand extends BaseCommand {
     private List<String> groups = new ArrayList<>();
 
     @Option(
+        names = "--transaction",
+        paramLabel = "ID",
+        description = "Transactional id, or a prefix followed by * (repeatable).")
+    private List<String> transactionalIds = new ArrayList<>();
+
+    @Option(
         names = "--cluster",
         description = "The cluster: read allows monitoring, and admin allows everything.")
     private boolean cluster;
@@ -59,12 +65,13 @@ public final class AclCommand extends BaseCommand {
       for (Acl.Operation operation : operations) {
         topics.forEach(topic -> acls.add(Acl.topic(user, operation, topic)));
         groups.forEach(group -> acls.add(Acl.group(user, operation, group)));
+        transactionalIds.forEach(id -> acls.add(Acl.transaction(user, operation, id)));
         if (cluster) {
           acls.add(Acl.cluster(user, operation));
         }
       }
       if (acls.isEmpty()) {
-        throw new UsageException("specify --topic, --group or --cluster");
+        throw new UsageException("specify --topic, --group, --transaction or --cluster");
       }
       return acls.toArray(Acl[]::new);
     }

@@ -35,7 +35,9 @@ record DeliveryStatus(
     /** The record has failed and is still in its queue. */
     DEAD,
     DEAD_LETTER,
-    REMOVED;
+    REMOVED,
+    /** The record's transaction has aborted. */
+    ABORTED;
 
     @Override
     public String toString() {
@@ -138,6 +140,17 @@ record DeliveryStatus(
     String reason = Objects.toString(copy.headers().reason(), "").lines().findFirst().orElse("");
     return new DeliveryStatus(
         group, State.DEAD_LETTER, null, copy.headers().attempts(), null, reason);
+  }
+
+  /** Replaces the state of an aborted record, which offsets show as waiting or processed. */
+  DeliveryStatus aborted() {
+    return new DeliveryStatus(
+        group,
+        State.ABORTED,
+        null,
+        null,
+        null,
+        "its transaction aborted, so it is never delivered");
   }
 
   private DeliveryStatus withDetail(String more) {

@@ -3,6 +3,7 @@ package io.millrace.tools.where;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueSpec;
@@ -38,7 +39,7 @@ import picocli.CommandLine.Parameters;
     description = {
       "Show a record's delivery state in each consumer group and queue.",
       "The states are waiting, delayed, blocked, in flight, committed, finished, dead,"
-          + " dead letter and removed."
+          + " dead letter, removed and aborted."
     })
 public final class WhereCommand extends ClientCommand {
 
@@ -92,20 +93,31 @@ public final class WhereCommand extends ClientCommand {
     long end = Offsets.list(client, List.of(tp), OffsetSpec.latest()).get(tp);
     if (location.offset() >= end) {
       throw new CommandException(
-          location + " is not written yet: the high watermark of " + tp + " is " + end);
+          "%s is not written yet, or an open transaction holds it back: readers of %s stop at %s",
+          location, tp, end);
     }
     // Read the record first, so that the group offsets are at least as recent.
     ConsumerRecord<byte[], byte[]> read = location.offset() < start ? null : read(client, location);
     List<DeliveryStatus> statuses = inConsumerGroups(location, read == null ? null : read.key());
     statuses.addAll(inQueues(admin().queues(), location));
+    // Retention may have passed the record since the first lookup.
+    boolean aborted =
+        read == null
+            && topic.cleanupPolicy() == CleanupPolicy.DELETE
+            && location.offset()
+                >= Offsets.list(client, List.of(tp), OffsetSpec.earliest()).get(tp);
+    if (aborted) {
+      statuses.replaceAll(DeliveryStatus::aborted);
+    }
     var search = new DeadLetterSearch(client, requestTimeout(), searchRecords, searchTime);
     Rows rows = rows(statuses, search, location, read == null ? -1 : read.timestampMillis());
     FailureHeaders failure = read == null ? null : FailureHeaders.of(read);
     Map<String, Object> fields = new LinkedHashMap<>();
     fields.put("record", location.toString());
     fields.put("inLog", read != null);
+    fields.put("aborted", aborted);
     fields.put("logStartOffset", start);
-    fields.put("highWatermark", end);
+    fields.put("lastStableOffset", end);
     fields.put("key", read == null ? null : text(read.key()));
     fields.put("timestamp", read == null ? null : time(read.timestampMillis()));
     fields.put("origin", failure == null ? null : RecordLocation.originOf(failure).toString());
@@ -118,7 +130,7 @@ public final class WhereCommand extends ClientCommand {
     }
   }
 
-  /** Reads the record, or returns null if compaction or retention has removed it. */
+  /** Reads the record, or returns null if it is aborted, compacted or deleted. */
   private static ConsumerRecord<byte[], byte[]> read(
       MillraceClient client, RecordLocation location) {
     try (var scanner = RecordScanner.at(client, location.topicPartition(), location.offset())) {

@@ -1,0 +1,62 @@
+package io.millrace.tools.transaction;
+
+import io.millrace.client.admin.TransactionAdmin;
+import io.millrace.inspect.Formats;
+import io.millrace.tools.cli.BaseCommand;
+import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.Output.Rows;
+import java.util.Map;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code millrace transaction}. Each annotated method is a subcommand. */
+@Command(name = "transaction", description = "List and abort transactions.")
+public final class TransactionCommand extends BaseCommand {
+
+  @Command(
+      name = "list",
+      description = "List unfinished transactions. They hold back the readers of their partitions.")
+  void list(
+      @Option(names = "--all", description = "Also list idle transactional ids.") boolean all,
+      @Mixin ConnectOptions connect)
+      throws InterruptedException {
+    var found =
+        connect.call(
+            context, admin -> all ? admin.transactions().listAll() : admin.transactions().list());
+    var rows =
+        Rows.of(
+            "id",
+            "state",
+            "owner",
+            "producerId",
+            "epoch",
+            "ageMillis",
+            "timeoutMillis",
+            "partitions");
+    for (TransactionAdmin.Description each : found) {
+      rows.add(
+          each.id(),
+          Formats.of(each.state()),
+          each.owner().isEmpty() ? null : each.owner(),
+          each.producerId(),
+          each.epoch(),
+          each.age().toMillis(),
+          each.timeout().toMillis(),
+          each.partitions().stream().map(p -> p.topic() + "/" + p.partition()).toList());
+    }
+    output().rows(rows);
+  }
+
+  @Command(
+      name = "abort",
+      description = "Abort an open transaction, as its timeout would. Its producer's commit fails.")
+  void abort(
+      @Parameters(paramLabel = "ID", description = "Transactional id.") String id,
+      @Mixin ConnectOptions connect)
+      throws InterruptedException {
+    connect.call(context, admin -> admin.transactions().abort(id));
+    output().fields(Map.of("aborted", id));
+  }
+}
