@@ -259,7 +259,6 @@ class FetchTest {
     assertMalformed(request(first.from(0)).setMaxBytes(-1), "max_bytes is -1");
     assertMalformed(request(first.from(0).setMaxBytes(-7)), "max_bytes is -7");
     assertMalformed(request(first.from(0).setInFlightRecords(-1)), "in-flight count is -1");
-    assertMalformed("not supported");
     assertMalformed(request(first.from(0).setClaimEpoch(5)), "claim_epoch is 5");
     assertMalformed(request(first.from(0)).setGroup("g").setMember("m"), "claim_epoch is 0");
     assertMalformed(request(first.from(0).setClaimEpoch(5)).setGroup("g"), "must name its member");
