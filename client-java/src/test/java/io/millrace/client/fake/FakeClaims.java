@@ -67,6 +67,8 @@ final class FakeClaims {
         result
             .setError(Errors.info(ErrorCode.CLAIM_FENCED, "claimed with " + of.fence))
             .setFenceEpoch(of.fence);
+      } else if (cluster.transactions.isStaged(of)) {
+        result.setError(Errors.info(ErrorCode.NOT_READY, "offsets are staged"));
       } else {
         of.fence = requested.getEpoch();
         of.holder = request.getMember();
@@ -145,6 +147,8 @@ final class FakeClaims {
         result.setError(Errors.info(ErrorCode.NOT_CLAIMED, "not claimed"));
       } else if (requested.getOffset() > p.end) {
         result.setError(Errors.info(ErrorCode.OFFSET_OUT_OF_RANGE, "beyond the end"));
+      } else if (requested.hasTransaction()) {
+        cluster.transactions.stage(of, () -> store(of, requested));
       } else {
         store(of, requested);
         result.setOffset(of.offset).setFenceEpoch(of.fence).setHolder(of.holder);

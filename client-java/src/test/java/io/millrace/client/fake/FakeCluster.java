@@ -53,6 +53,7 @@ public final class FakeCluster implements AutoCloseable {
   final FakeFetches fetches = new FakeFetches(this);
   final FakeGroups groups = new FakeGroups(this);
   final FakeClaims claims = new FakeClaims(this);
+  final FakeTransactions transactions = new FakeTransactions();
   private final FakeRequests requests = new FakeRequests(this);
   final List<Integer> sequences = new ArrayList<>();
   private long metadataIndex = 1;
@@ -195,6 +196,16 @@ public final class FakeCluster implements AutoCloseable {
 
   public synchronized List<String> values(String topic, int partition) {
     return records(topic, partition).stream().map(r -> new String(r.value())).toList();
+  }
+
+  public synchronized List<BatchHeader> headers(String topic, int partition) {
+    return partition(topic, partition).batches.stream().map(b -> BatchHeader.read(b, 0)).toList();
+  }
+
+  /** Makes fetches leave out the batch that holds this offset, as if it had been aborted. */
+  public synchronized void abortBatch(String topic, int partition, long offset) {
+    FakePartition p = partition(topic, partition);
+    p.abortedBatches.add(p.indexOf(offset));
   }
 
   public synchronized void forgetProducers(String topic, int partition) {

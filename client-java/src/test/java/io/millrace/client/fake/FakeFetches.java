@@ -66,6 +66,7 @@ final class FakeFetches {
         request.getPrefetchBytes() == 0 || request.getPrefetchBytes() > request.getInFlightBytes();
     boolean hadCredit = credit > 0 && byteCredit;
     boolean error = false;
+    boolean skipped = false;
     int bytes = 0;
     List<ByteBuffer> payload = new ArrayList<>();
     FetchResponse.Builder response = FetchResponse.newBuilder().setContext(cluster.context());
@@ -93,6 +94,12 @@ final class FakeFetches {
             i++) {
           ByteBuffer batch = p.batches.get(i);
           long next = FakePartition.nextOffset(batch);
+          if (p.abortedBatches.contains(i) && next <= p.visibleEnd()) {
+            result.addAborted(OffsetRange.newBuilder().setFirst(at).setEnd(next));
+            at = next;
+            skipped = true;
+            continue;
+          }
           boolean tooMuch = bytes > 0 && bytes + batch.remaining() > request.getMaxBytes();
           long fresh = next - at;
           // A batch larger than the credit is sent alone.
@@ -111,7 +118,7 @@ final class FakeFetches {
       }
       response.addResults(result);
     }
-    boolean enough = bytes > 0 && bytes >= request.getMinBytes();
+    boolean enough = skipped || (bytes > 0 && bytes >= request.getMinBytes());
     boolean held = holdLongPolls && request.getMaxWaitMillis() > 0;
     if (!enough && !error && (held || System.nanoTime() - deadline < 0)) {
       cluster.later(RECHECK_MILLIS, () -> check(broker, channel, correlation, request, deadline));

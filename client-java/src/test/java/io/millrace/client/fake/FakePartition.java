@@ -13,7 +13,9 @@ import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.protocol.message.ProduceResult;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 
 /** One partition's log and producer rules. Guarded by the cluster's lock. */
 public final class FakePartition {
@@ -24,6 +26,10 @@ public final class FakePartition {
   final int maxRecordBytes;
   final FakeProducers producers = new FakeProducers();
   final List<ByteBuffer> batches = new ArrayList<>();
+
+  /** Indexes into {@link #batches}. */
+  final Set<Integer> abortedBatches = new HashSet<>();
+
   int barrier;
   int leader;
   long term = 1;

@@ -48,7 +48,7 @@ final class FakeProducers {
     if (!resume && closed != null && first > closed) {
       return Decision.reject(ErrorCode.OUT_OF_ORDER_SEQUENCE);
     }
-    if (producer == null || producer.window.isEmpty()) {
+    if (producer == null || producer.window.isEmpty() || producer.epoch != batch.producerEpoch()) {
       return first == 0 || resume ? Decision.ACCEPT : Decision.reject(ErrorCode.UNKNOWN_PRODUCER);
     }
     int expected = producer.window.peekLast().lastSequence() + 1;
@@ -73,6 +73,9 @@ final class FakeProducers {
   void applied(BatchHeader batch, long baseOffset) {
     closedAt.remove(batch.producerId());
     Producer producer = producers.computeIfAbsent(batch.producerId(), id -> new Producer());
+    if (producer.epoch != batch.producerEpoch()) {
+      producer.window.clear();
+    }
     producer.epoch = batch.producerEpoch();
     producer.window.addLast(new Stored(batch.baseSequence(), batch.lastSequence(), baseOffset));
     if (producer.window.size() > WINDOW) {

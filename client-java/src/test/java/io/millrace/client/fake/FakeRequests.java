@@ -33,6 +33,7 @@ import io.millrace.protocol.message.ProduceResponse;
 import io.millrace.protocol.message.ProduceResult;
 import io.millrace.protocol.message.TopicInfo;
 import io.millrace.protocol.message.TopicSettings;
+import io.millrace.protocol.message.TransactionEndRequest;
 import io.netty.channel.Channel;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -159,6 +160,12 @@ final class FakeRequests {
                   .setProducerId(cluster.nextProducerId++)
                   .build(),
               null);
+      case TRANSACTION_INIT ->
+          cluster.send(channel, kind, correlation, cluster.transactions.init(), null);
+      case TRANSACTION_END -> {
+        var response = cluster.transactions.end((TransactionEndRequest) request);
+        cluster.send(channel, kind, correlation, response, null);
+      }
       case CREATE_TOPIC -> create(channel, correlation, (CreateTopicRequest) request);
       case DELETE_TOPIC -> {
         cluster.deleteTopic(((DeleteTopicRequest) request).getName());

@@ -20,6 +20,19 @@ class PartitionProgressTest {
   }
 
   @Test
+  void previewsTheProgressOfATransactionWithoutChangingIt() {
+    PartitionProgress progress = from(10, new ProcessedRange(40, 50));
+    take(progress, 10, 20, 21, 30);
+    ProcessedOffsets before = progress.current();
+
+    assertThat(progress.currentWith(List.of(10L, 20L, 30L)))
+        .isEqualTo(
+            new ProcessedOffsets(
+                21, List.of(new ProcessedRange(22, 31), new ProcessedRange(40, 50))));
+    assertThat(progress.current()).isEqualTo(before);
+  }
+
+  @Test
   void commitsTheOldestOpenOffsetAndRangesAboveIt() {
     PartitionProgress progress = from(10);
     take(progress, 10, 11, 12, 13, 14);
