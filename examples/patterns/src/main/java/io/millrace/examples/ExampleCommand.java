@@ -8,6 +8,7 @@ import io.millrace.examples.harness.Example;
 import io.millrace.examples.harness.Sandbox;
 import io.millrace.examples.lessons.BackPressure;
 import io.millrace.examples.lessons.EventTime;
+import io.millrace.examples.lessons.ExactlyOnce;
 import io.millrace.examples.lessons.FanOut;
 import io.millrace.examples.lessons.LoadLevelling;
 import io.millrace.examples.lessons.PoisonMessage;
@@ -49,6 +50,7 @@ import picocli.CommandLine.UnmatchedArgumentException;
       BackPressure.class,
       SplitBrain.class,
       PowerLoss.class,
+      ExactlyOnce.class,
       RequestReply.class,
       EventTime.class,
 

@@ -41,6 +41,13 @@ class LessonsIT {
   }
 
   @Test
+  void crashesDoubleCountOnlyWithoutATransaction() throws Exception {
+    assertThat(new ExactlyOnce().run(SHARED))
+        .extracting("expectedRevenue", "revenue")
+        .containsExactly(tuple(2000, 2200), tuple(2000, 2000));
+  }
+
+  @Test
   void fastWorkerGetsJobsAtAnyPrefetch() throws Exception {
     var rows = new PrefetchSize().run(SHARED);
 
