@@ -57,7 +57,10 @@ class SecureCommandsIT {
     assertThat(run("", "consume orders" + shop)).isEqualTo("allowed\n");
     assertThat(fail("", "acl grant shop admin --cluster" + shop)).contains("NOT_AUTHORIZED");
 
-    run("", "acl revoke shop write --topic ord*");
+    run("", "acl grant shop write --transaction shop-*");
+    assertThat(run("", "acl list --output plain")).contains("shop\twrite\ttransaction\tshop-*\n");
+    assertThat(fail("", "transaction abort shop-1" + shop)).contains("NOT_AUTHORIZED");
+    run("", "acl revoke shop write --topic ord* --transaction shop-*");
     assertThat(run("", "acl list --output plain" + shop)).isEqualTo("shop\tread\ttopic\tord*\n");
     assertThat(fail("denied\n", "produce orders" + shop)).contains("NOT_AUTHORIZED");
 

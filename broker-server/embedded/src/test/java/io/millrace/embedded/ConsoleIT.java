@@ -2,6 +2,7 @@ package io.millrace.embedded;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
@@ -169,6 +170,30 @@ class ConsoleIT {
     assertThat(latest.at("/records/0/key/text").asText()).isEqualTo("k15");
     JsonNode older = api(cluster, endpoint + latest.get("older"));
     assertThat(older.at("/records/0/key/text").asText()).isEqualTo("k5");
+  }
+
+  @Test
+  void pagesAcrossAbortedRecords() throws IOException {
+    createTopic("torn", 15);
+    try (var producer = client.transactionalProducer("console", Serdes.string(), Serdes.string())) {
+      var keys = IntStream.range(0, 30).mapToObj(i -> "aborted").toList();
+      assertThatThrownBy(
+              () ->
+                  producer.transact(
+                      tx -> {
+                        keys.forEach(key -> tx.send(ProducerRecord.of("torn", key, "v")).join());
+                        throw new ArithmeticException();
+                      }))
+          .isInstanceOf(ArithmeticException.class);
+    }
+    String endpoint = "records?topic=torn&partition=0&offset=";
+
+    JsonNode latest = api(cluster, endpoint);
+    assertThat(latest.get("records")).hasSize(10);
+    assertThat(latest.at("/records/0/key/text").asText()).isEqualTo("k5");
+    JsonNode inside = api(cluster, endpoint + 30);
+    assertThat(inside.get("records")).isEmpty();
+    assertThat(inside.get("older").asLong()).isEqualTo(5);
   }
 
   @Test
