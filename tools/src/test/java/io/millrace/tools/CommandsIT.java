@@ -405,6 +405,24 @@ class CommandsIT {
   }
 
   @Test
+  void benchComparesTransactions() throws IOException {
+    LocalCluster local = LocalCluster.open(new ClusterHome(cluster.home()));
+    String command =
+        "bench compare --transactions 2 --partitions 2 --replicas 1 --fsync on --pairs 1"
+            + " --duration 200ms --warm-up 0 --output json --kafka "
+            + local.file().kafkaBootstrap();
+
+    JsonElement rows = cluster.json(command.split(" "));
+
+    assertThat(rows.getAsJsonArray())
+        .map(JsonElement::getAsJsonObject)
+        .filteredOn(
+            row -> row.get("millrace").getAsDouble() > 0 && row.get("kafka").getAsDouble() > 0)
+        .map(row -> row.get("metric").getAsString())
+        .contains("commitsPerSecond", "commitP50Millis", "commitP99Millis");
+  }
+
+  @Test
   void benchComparesWithAKafkaAddressAndCleansUp() throws IOException {
     Path report = cluster.home().resolve("report");
     LocalCluster local = LocalCluster.open(new ClusterHome(cluster.home()));

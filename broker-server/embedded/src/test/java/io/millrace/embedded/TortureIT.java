@@ -33,7 +33,7 @@ import net.jqwik.api.Tag;
 class TortureIT {
 
   private static final int RECORDS_PER_SECOND = 100;
-  private static final Setup PLAIN = new Setup(2, FsyncPolicy.ALWAYS, false, false);
+  private static final Setup PLAIN = new Setup(2, FsyncPolicy.ALWAYS, false, false, false);
 
   /** Takes about a minute. The seed is fixed, so that every build tests the same schedule. */
   @Property(tries = 1, seed = "1", edgeCases = EdgeCasesMode.NONE, shrinking = ShrinkingMode.OFF)
@@ -45,7 +45,25 @@ class TortureIT {
   @Property(tries = 1, seed = "2", edgeCases = EdgeCasesMode.NONE, shrinking = ShrinkingMode.OFF)
   void secureClusterWithoutFsyncSurvivesEveryFault(@ForAll("everyFault") List<Step> schedule)
       throws Exception {
-    assertSurvives(3, new Setup(2, FsyncPolicy.OS, true, false), schedule);
+    assertSurvives(3, new Setup(2, FsyncPolicy.OS, true, false, true), schedule);
+  }
+
+  /**
+   * Transactions of native and Kafka clients, while leaders change and responses get lost. The
+   * exercises plant three bugs that this run must catch.
+   */
+  @Tag("faults")
+  @Example
+  void transactionsAreAtomic() throws Exception {
+    assertSurvives(
+        3,
+        new Setup(4, FsyncPolicy.ALWAYS, false, false, true),
+        List.of(
+            new Step(Fault.CLIENT_RESET, 0, 8000, Then.HEAL),
+            new Step(Fault.KILL, 0, 5000, Then.RECOVER),
+            new Step(Fault.PARTITION, 1, 5000, Then.RECOVER),
+            new Step(Fault.KILL, 2, 5000, Then.RECOVER),
+            new Step(Fault.LEADER_TRANSFER, 0, 8000, Then.RECOVER)));
   }
 
   /** A generator that no longer gets past validation would pass every other check. */
@@ -53,7 +71,8 @@ class TortureIT {
   @Example
   void greedyClientIsServedAndDoesNoHarm() throws Exception {
     var step = new Step(Fault.CLIENT_DELAY, 0, 45_000, Then.RECOVER);
-    Path run = assertSurvives(3, new Setup(3, FsyncPolicy.ALWAYS, false, true), List.of(step));
+    Path run =
+        assertSurvives(3, new Setup(3, FsyncPolicy.ALWAYS, false, true, false), List.of(step));
 
     try (Stream<String> history = Files.lines(run.resolve("history.tsv"))) {
       Stream<String> accepted =

@@ -186,6 +186,13 @@ public final class ClusterOperations {
     return context.callbacks().deliver(results.get(partition));
   }
 
+  /** Sends any request to the coordinator. */
+  public <R extends Message> CompletableFuture<R> toCoordinator(
+      Api<R> api, RequestDriver.Request request) {
+    var response = context.requests().toCoordinator(api, context.newDeadline(), request);
+    return context.callbacks().deliver(response);
+  }
+
   /** Computes moves that would balance the given topics, or all topics if none is given. */
   public CompletableFuture<List<PartitionMove>> planReassignment(Collection<String> topics) {
     return reassign(

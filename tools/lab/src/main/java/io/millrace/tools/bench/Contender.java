@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.OptionalLong;
 import java.util.UUID;
+import org.HdrHistogram.Histogram;
 
 /**
  * Runs one {@link Scenario} repeatedly against one system, on a topic that it creates and deletes.
@@ -23,6 +24,7 @@ final class Contender implements AutoCloseable {
   private final Scenario scenario;
   private final ProducerConfig config;
   private final Trial trial;
+  private final CommitLoad commits;
 
   /** Creates the topic. {@code checkSignal} is called often, and throws to end the run. */
   Contender(
@@ -33,6 +35,7 @@ final class Contender implements AutoCloseable {
     this.scenario = scenario;
     this.config = config;
     trial = new Trial(driver.name(), config, checkSignal);
+    commits = new CommitLoad(scenario, config, checkSignal);
     driver.createTopic(topic, scenario);
   }
 
@@ -46,6 +49,7 @@ final class Contender implements AutoCloseable {
         driver.sender(topic, scenario.partitions(), config),
         new Trial.Load(scenario.valueBytes(), scenario.keyed() ? Long.MAX_VALUE : 0));
     trial.sendToEach(scenario.partitions());
+    commits.prepare(driver, topic);
     if (scenario.backlog() == 0 && scenario.consumed()) {
       trial.consumeInBackground(() -> driver.receiver(topic, uniqueName()));
     }
@@ -54,7 +58,22 @@ final class Contender implements AutoCloseable {
 
   /** Measures one run. Reading a backlog takes as long as it needs, regardless of the duration. */
   Map<Metric, Double> run(Duration duration) throws InterruptedException {
+    if (scenario.transactions() > 0) {
+      return commit(duration);
+    }
     return scenario.backlog() > 0 ? readBacklog() : stream(duration);
+  }
+
+  private Map<Metric, Double> commit(Duration duration) throws InterruptedException {
+    CpuMeter.Sample start = meter.sample();
+    Histogram micros = commits.run(duration);
+    Map<Metric, Double> metrics =
+        meter.since(start, micros.getTotalCount() * CommitLoad.RECORDS_PER_TRANSACTION);
+    metrics.put(
+        Metric.COMMITS, metrics.get(Metric.THROUGHPUT) / CommitLoad.RECORDS_PER_TRANSACTION);
+    metrics.put(Metric.COMMIT_P50, micros.getValueAtPercentile(50) / 1e3);
+    metrics.put(Metric.COMMIT_P99, micros.getValueAtPercentile(99) / 1e3);
+    return metrics;
   }
 
   private Map<Metric, Double> stream(Duration duration) throws InterruptedException {
@@ -97,6 +116,7 @@ final class Contender implements AutoCloseable {
   @Override
   public void close() throws InterruptedException {
     trial.close();
+    commits.close();
     driver.deleteTopic(topic);
   }
 }

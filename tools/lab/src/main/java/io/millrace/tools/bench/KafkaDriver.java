@@ -59,8 +59,8 @@ final class KafkaDriver implements Driver, AutoCloseable {
     Calls.await(admin.deleteTopics(List.of(topic)).all(), requestTimeout);
   }
 
-  @Override
-  public Sender sender(String topic, int partitions, ProducerConfig config) {
+  private KafkaProducer<byte[], byte[]> producer(
+      int partitions, ProducerConfig config, String transactionalIdOrNull) {
     // Kafka allocates every batch at its full size, so partly filled ones need additional memory.
     long bufferBytes = config.bufferBytes() + 2L * partitions * config.batchBytes();
     Map<String, Object> settings =
@@ -71,13 +71,49 @@ final class KafkaDriver implements Driver, AutoCloseable {
             "buffer.memory", Math.min(bufferBytes, Runtime.getRuntime().maxMemory() / 2),
             "max.block.ms", config.deliveryTimeout().toMillis(),
             "compression.type", Formats.of(config.compression()));
+    Map<String, Object> merged = withOverrides(settings);
+    if (transactionalIdOrNull != null) {
+      merged.put("transactional.id", transactionalIdOrNull);
+    }
     var bytes = new ByteArraySerializer();
-    var producer = new KafkaProducer<>(withOverrides(settings), bytes, bytes);
+    return new KafkaProducer<>(merged, bytes, bytes);
+  }
+
+  @Override
+  public Sender sender(String topic, int partitions, ProducerConfig config) {
+    var producer = producer(partitions, config, null);
     return new Sender() {
       @Override
       public void send(Integer partition, byte[] key, byte[] value, Consumer<Throwable> done) {
         producer.send(
             new ProducerRecord<>(topic, partition, key, value), (ack, error) -> done.accept(error));
+      }
+
+      @Override
+      public void close() {
+        producer.close(Duration.ZERO);
+      }
+    };
+  }
+
+  @Override
+  public Committer committer(String topic, String transactionalId, ProducerConfig config) {
+    var producer = producer(CommitLoad.RECORDS_PER_TRANSACTION, config, transactionalId);
+    return new Committer() {
+      private boolean initialized;
+
+      @Override
+      public void commit(List<Integer> partitions, byte[] value) {
+        if (!initialized) {
+          producer.initTransactions();
+          initialized = true;
+        }
+        producer.beginTransaction();
+        for (int partition : partitions) {
+          // A failed send also fails the commit.
+          var unused = producer.send(new ProducerRecord<>(topic, partition, null, value));
+        }
+        producer.commitTransaction();
       }
 
       @Override

@@ -6,11 +6,13 @@ import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.serialization.Serdes;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
 import java.util.function.Consumer;
@@ -72,6 +74,29 @@ record MillraceDriver(MillraceClient client, Duration requestTimeout) implements
       @Override
       public void close() {
         producer.close(Duration.ZERO);
+      }
+    };
+  }
+
+  @Override
+  public Committer committer(String topic, String transactionalId, ProducerConfig config) {
+    var producer =
+        client.transactionalProducer(transactionalId, config, Serdes.bytes(), Serdes.bytes());
+    return new Committer() {
+      @Override
+      public void commit(List<Integer> partitions, byte[] value) {
+        producer.transact(
+            tx -> {
+              for (int partition : partitions) {
+                // A failed send also fails the commit.
+                var unused = tx.send(ProducerRecord.of(topic, partition, null, value));
+              }
+            });
+      }
+
+      @Override
+      public void close() {
+        producer.close();
       }
     };
   }

@@ -8,6 +8,7 @@ import io.millrace.inspect.Formats;
  * @param rate records per second, or {@link #PEAK}
  * @param backlog the number of records to store and then read, or 0 to produce during the runs
  * @param consumed whether a consumer group reads the records
+ * @param transactions the number of transactional producers, or 0 for one plain producer
  */
 record Scenario(
     int rate,
@@ -17,12 +18,16 @@ record Scenario(
     int replicas,
     boolean keyed,
     boolean fsync,
-    boolean consumed) {
+    boolean consumed,
+    int transactions) {
   static final int PEAK = 0;
 
   @Override
   public String toString() {
     String load = rate == PEAK ? "peak" : Formats.count(rate) + "/s";
+    if (transactions > 0) {
+      load = Formats.count(transactions, "transactional producer");
+    }
     return String.join(
         ", ",
         backlog > 0 ? "backlog" : load,

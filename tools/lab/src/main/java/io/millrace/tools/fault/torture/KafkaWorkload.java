@@ -45,7 +45,7 @@ final class KafkaWorkload implements TortureWorkload {
 
   private final Context context;
   private final Checker checker;
-  private final Map<String, Object> connection = new HashMap<>();
+  private final Map<String, Object> connection;
   private final LoadRecords records = LoadRecords.ofSize(TOPIC, 100);
   private final LoadVerifier verifier = new LoadVerifier();
   private final ReadBack reader;
@@ -62,10 +62,7 @@ final class KafkaWorkload implements TortureWorkload {
       throws InterruptedException {
     this.context = context;
     this.checker = context.checker();
-    connection.put("bootstrap.servers", addresses);
-    if (loginOrNull != null) {
-      connection.putAll(loginOrNull.kafkaSettings());
-    }
+    this.connection = connection(addresses, loginOrNull);
     var spec =
         TopicSpec.builder(TOPIC)
             .partitions(PARTITIONS)
@@ -75,6 +72,16 @@ final class KafkaWorkload implements TortureWorkload {
     producers = List.of(newProducer("none"), newProducer("gzip"));
     sender = Threads.start("millrace-kafka-sender", this::sendAll);
     members.add(new Member());
+  }
+
+  /** Returns the settings with which any Kafka client reaches the cluster. */
+  static Map<String, Object> connection(List<String> addresses, Login loginOrNull) {
+    var settings = new HashMap<String, Object>();
+    settings.put("bootstrap.servers", addresses);
+    if (loginOrNull != null) {
+      settings.putAll(loginOrNull.kafkaSettings());
+    }
+    return settings;
   }
 
   /** The short request timeout causes retries of batches that are already stored. */

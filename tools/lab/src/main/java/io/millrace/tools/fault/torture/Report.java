@@ -26,7 +26,8 @@ public final class Report {
       <p><code>%s</code></p>
       <pre>%s</pre>
       %s
-      <p>Operations may fail during a fault. Fenced commits and expired reads must always fail.</p>
+      <p>Operations may fail during a fault. Fenced commits, late ends and expired reads must
+      always fail.</p>
       <table>
       <tr><th>operation<th>invoked<th>ok<th>fail<th>unknown<th>slowest
       %s</table>

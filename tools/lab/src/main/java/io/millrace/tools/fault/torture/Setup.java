@@ -12,8 +12,10 @@ import java.util.SplittableRandom;
  * @param fsync the policy of the workloads' topics
  * @param secure whether the brokers require TLS and a login
  * @param greedy whether the greedy client runs beside the other workloads
+ * @param transactions whether the transactional workload runs
  */
-public record Setup(long seed, FsyncPolicy fsync, boolean secure, boolean greedy) {
+public record Setup(
+    long seed, FsyncPolicy fsync, boolean secure, boolean greedy, boolean transactions) {
 
   /** Lets the seed make every choice. Half of the runs use the default, {@code fsync=always}. */
   public static Setup random(long seed) {
@@ -21,7 +23,7 @@ public record Setup(long seed, FsyncPolicy fsync, boolean secure, boolean greedy
     var policies =
         List.of(FsyncPolicy.ALWAYS, FsyncPolicy.ALWAYS, FsyncPolicy.INTERVAL, FsyncPolicy.OS);
     FsyncPolicy fsync = policies.get(random.nextInt(policies.size()));
-    return new Setup(seed, fsync, random.nextBoolean(), random.nextBoolean());
+    return new Setup(seed, fsync, random.nextBoolean(), random.nextBoolean(), random.nextBoolean());
   }
 
   /**
@@ -45,7 +47,7 @@ public record Setup(long seed, FsyncPolicy fsync, boolean secure, boolean greedy
   /** Returns the options of {@code millrace torture} that repeat these choices. */
   @Override
   public String toString() {
-    return "--seed=%s --fsync=%s --secure=%s --greedy=%s"
-        .formatted(seed, Formats.of(fsync), secure, greedy);
+    return "--seed=%s --fsync=%s --secure=%s --greedy=%s --transactions=%s"
+        .formatted(seed, Formats.of(fsync), secure, greedy, transactions);
   }
 }

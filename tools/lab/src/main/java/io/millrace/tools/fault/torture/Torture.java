@@ -126,6 +126,9 @@ public final class Torture {
     if (!kafka.isEmpty()) {
       factories.add(context -> new KafkaWorkload(context, kafka, cluster.adminOrNull()));
     }
+    if (setup.transactions()) {
+      factories.add(context -> new TransactionWorkload(context, kafka, cluster.adminOrNull()));
+    }
     for (TortureWorkload.Factory factory : factories) {
       workloads.add(factory.create(newContext(addresses)));
     }

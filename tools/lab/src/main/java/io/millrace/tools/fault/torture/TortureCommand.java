@@ -92,6 +92,11 @@ public final class TortureCommand extends Subcommand {
       description = "Send extreme requests, or not with =false. Default: chosen by the seed")
   private Boolean greedy;
 
+  @Option(
+      names = "--transactions",
+      description = "Also run transactions, or not with =false. Default: chosen by the seed")
+  private Boolean transactions;
+
   private volatile boolean signalled;
   private Stopwatch elapsed;
 
@@ -104,7 +109,8 @@ public final class TortureCommand extends Subcommand {
             seed,
             Objects.requireNonNullElse(fsync, chosen.fsync()),
             Objects.requireNonNullElse(secure, chosen.secure()),
-            Objects.requireNonNullElse(greedy, chosen.greedy()));
+            Objects.requireNonNullElse(greedy, chosen.greedy()),
+            Objects.requireNonNullElse(transactions, chosen.transactions()));
     Path parent = Files.createDirectories(context.home().directory());
     Path directory = Files.createTempDirectory(parent, "torture-" + seed + "-");
     Path html = Objects.requireNonNullElse(reportFile, directory.resolve("report.html"));
