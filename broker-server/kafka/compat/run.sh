@@ -31,6 +31,14 @@ eventually() {
   done
 }
 
+# control_broker kill|start ID: asks the caller of this script to do that, and waits for a line in
+# reply. KafkaCompatIT sets CONTROL_BROKERS. Without it, the brokers keep running.
+control_broker() {
+  [[ -v CONTROL_BROKERS ]] || return 0
+  echo "$1 broker $2" >&3
+  read -r <&4
+}
+
 # Gives the current shell a directory $WORK. On exit, deletes it and stops the background jobs.
 use_work_directory() {
   WORK=$(mktemp -d)
@@ -50,6 +58,10 @@ listeners=PLAINTEXT://$BOOTSTRAP,CONTROLLER://$controller
 log.dirs=$WORK/data
 offsets.topic.replication.factor=1
 offsets.topic.num.partitions=1
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+transaction.state.log.num.partitions=1
+transaction.abort.timed.out.transaction.cleanup.interval.ms=100
 log.initial.task.delay.ms=3600000
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS
@@ -77,14 +89,14 @@ fi
 failures=0
 set +e # Testing the subshell's status with `if` would disable `set -e` inside it.
 for scenario in ${*:-$(compgen -A function scenario_ | cut -d_ -f2-)}; do
-  printf '%-14s ' "$scenario"
+  printf '%-20s ' "$scenario"
   started=$SECONDS
   (
     set -ex
     use_work_directory
     export WORK NAME=${scenario//_/-}-$RANDOM$RANDOM
     "scenario_$scenario"
-  ) &>"$logs/$scenario.log" </dev/null
+  ) 3>&1 4<&0 &>"$logs/$scenario.log" </dev/null
   if (($? == 0)); then
     echo "passed in $((SECONDS - started)) s"
   else

@@ -4,12 +4,14 @@
 create_topic() { tool TopicCommand --create --topic "$1" --partitions 3; }
 groups() { tool consumer.group.ConsumerGroupCommand "$@"; }
 records() { seq "$1" "$2" | awk '{ print "key" $1 % 17 ":value" $1 }'; }
+with_key_in_value() { sed -uE 's/^([^:]*).*/\1:&/'; }
 
 # Checks that the input has a line that matches a pattern, and logs the input.
 contains() { awk -v pattern="$1" '{ print } $0 ~ pattern { found = 1 } END { exit !found }'; }
 
-# Checks that the input has exactly the records FROM to TO, in order for each key.
-is_records() { sort -s -t: -k1,1 | diff - <(records "$1" "$2" | sort -s -t: -k1,1); }
+# Checks that the input has exactly the lines that a command prints, in order for each key.
+is_output_of() { sort -s -t: -k1,1 | diff - <("$@" | sort -s -t: -k1,1); }
+is_records() { is_output_of records "$1" "$2"; }
 
 # round_trip CLIENT...: `CLIENT produce` sends the key:value lines of its input, and
 # `CLIENT consume COUNT` prints records as a group member. A second member must resume from the
@@ -94,9 +96,91 @@ scenario_perf_tools() {
 scenario_flink() {
   create_topic "$NAME"
   create_topic "$NAME-out"
-  records 1 1000 | tr a-z A-Z | sed -E 's/^([^:]*).*/\1:&/' | kcat_client produce
-  jvm flink FlinkJob 1000
+  records 1 1000 | tr a-z A-Z | with_key_in_value | kcat_client produce
+  jvm flink FlinkJob at-least-once 1000
   limited kcat -b "$BOOTSTRAP" -C -e -t "$NAME-out" | is_records 1 1000
+}
+
+# Prints 20 records a second until the file "enough" exists, and leaves their number in "sent".
+feed() {
+  set +x
+  local sent=0
+  until [[ -e $WORK/enough ]]; do
+    records $((sent + 1)) $((sent + 10))
+    sent=$((sent + 10))
+    sleep 0.5
+  done
+  echo "$sent" >"$WORK/sent"
+}
+
+# librdkafka reads only committed records by default.
+results() { limited kcat -b "$BOOTSTRAP" -C -E -e -q -t "$NAME-out" "$@"; }
+has_results() { (($(results | wc -l) >= $1)); }
+await_progress() { eventually has_results $(($(results | wc -l) + 20)); }
+has_exited() { ! kill -0 "$1"; }
+
+# exactly_once EXPECTED STACK PROGRAM...: the program turns each record of a steady input into one
+# result. In each of three rounds a broker is killed under it, and then it crashes (see Crash.java).
+# A fourth instance finishes the work. The committed results must be those of `EXPECTED 1 COUNT`.
+# The program gets the number of its round as a last argument.
+exactly_once() {
+  local program=("${JAVA[@]}" -cp "target/classes:target/lib/$2/*" "${@:3}")
+  local feeder round instance status
+  create_topic "$NAME"
+  create_topic "$NAME-out"
+  feed | with_key_in_value |
+    kcat -b "$BOOTSTRAP" -P -E -K: -t "$NAME" -X enable.idempotence=true &
+  feeder=$!
+  for round in 1 2 3; do
+    "${program[@]}" "$round" &
+    instance=$! status=0
+    await_progress
+    control_broker kill "$round"
+    await_progress
+    touch "$WORK/crash"
+    eventually has_exited "$instance"
+    wait "$instance" || status=$?
+    ((status == 99))
+    rm "$WORK/crash"
+    control_broker start "$round"
+  done
+  touch "$WORK/enough"
+  wait "$feeder"
+  "${program[@]}" 4 &
+  eventually has_results "$(<"$WORK/sent")"
+  results | is_output_of "$1" 1 "$(<"$WORK/sent")"
+}
+
+# Checks that the crashes have left aborted results, which a committed reader had to skip.
+has_aborted_results() { (($(results -X isolation.level=read_uncommitted | wc -l) > $(<"$WORK/sent"))); }
+
+running_counts() { records "$1" "$2" | awk -F: '{ print $1 ":" ++count[$1] }'; }
+
+scenario_streams_exactly_once() { exactly_once running_counts kafka RunningCount; has_aborted_results; }
+scenario_spring_exactly_once() { exactly_once records spring SpringCopier; has_aborted_results; }
+scenario_flink_incrementing() { exactly_once records flink FlinkJob INCREMENTING; }
+scenario_flink_pooling() { exactly_once records flink FlinkJob POOLING; }
+
+transactions() { tool TransactionsCommand "$@"; }
+has_transaction() { transactions list | contains "^$NAME[ \t].*$1"; }
+
+# kcat uses version 1 of the transaction protocol, and commits at the end of its input.
+scenario_transaction_tool() {
+  create_topic "$NAME"
+  { records 1 1000; eventually test -e "$WORK/commit"; } |
+    kcat -b "$BOOTSTRAP" -P -K: -t "$NAME" -p 0 -X "transactional.id=$NAME" &
+  local producer=$!
+  eventually has_transaction Ongoing
+  transactions describe --transactional-id "$NAME" | contains "Ongoing.*$NAME-0"
+  # The last column is the first offset of the open transaction.
+  transactions describe-producers --topic "$NAME" --partition 0 | contains '^[0-9].*[ \t]0[ \t]*$'
+  transactions find-hanging --topic "$NAME" --max-transaction-timeout 0 >"$WORK/hanging"
+  (! contains "$NAME" <"$WORK/hanging")
+  limited kcat -b "$BOOTSTRAP" -C -e -q -t "$NAME" | diff - /dev/null
+  touch "$WORK/commit"
+  wait "$producer"
+  eventually has_transaction CompleteCommit
+  kcat_client consume 1000 | is_records 1 1000
 }
 
 start_postgres() {

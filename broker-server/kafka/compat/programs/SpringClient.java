@@ -1,3 +1,4 @@
+import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
@@ -42,8 +43,12 @@ public class SpringClient {
 
   @Bean
   static ConcurrentKafkaListenerContainerFactory<String, String> kafkaListenerContainerFactory() {
-    Map<String, Object> config =
-        Map.of("bootstrap.servers", SERVERS, "auto.offset.reset", "earliest");
+    return listeners(Map.of());
+  }
+
+  static ConcurrentKafkaListenerContainerFactory<String, String> listeners(Map<String, ?> more) {
+    Map<String, Object> config = new HashMap<>(more);
+    config.putAll(Map.of("bootstrap.servers", SERVERS, "auto.offset.reset", "earliest"));
     var factory = new ConcurrentKafkaListenerContainerFactory<String, String>();
     factory.setConsumerFactory(
         new DefaultKafkaConsumerFactory<>(

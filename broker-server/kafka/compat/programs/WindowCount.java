@@ -84,6 +84,12 @@ class WindowCount {
         .toStream()
         .foreach((key, count) -> counted.put(key.key() + "@" + key.window().start(), count));
 
+    var streams = new KafkaStreams(topology.build(), config(directory));
+    streams.start();
+    return streams;
+  }
+
+  static Properties config(String directory) {
     var config = new Properties();
     config.putAll(CONFIG);
     config.put("application.id", NAME);
@@ -91,9 +97,7 @@ class WindowCount {
     config.put("default.key.serde", Serdes.StringSerde.class);
     config.put("default.value.serde", Serdes.StringSerde.class);
     config.put("session.timeout.ms", 10_000); // Streams does not leave its group when it closes.
-    var streams = new KafkaStreams(topology.build(), config);
-    streams.start();
-    return streams;
+    return config;
   }
 
   void sendEvents() {

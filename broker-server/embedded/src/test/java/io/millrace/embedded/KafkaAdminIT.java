@@ -249,7 +249,8 @@ class KafkaAdminIT {
     assertFails(create(new NewTopic("t", 1, (short) 3)), InvalidReplicationFactorException.class);
     assertFails(
         create(new NewTopic("t", Map.of(0, List.of(7)))), InvalidReplicaAssignmentException.class);
-    assertFails(admin.listTransactions().all(), UnsupportedVersionException.class);
+    assertFails(
+        admin.describeDelegationToken().delegationTokens(), UnsupportedVersionException.class);
   }
 
   @Test

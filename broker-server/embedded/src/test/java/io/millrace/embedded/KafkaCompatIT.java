@@ -3,12 +3,14 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
+import java.io.PrintWriter;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Timeout;
@@ -23,6 +25,9 @@ import org.junit.jupiter.params.provider.MethodSource;
 class KafkaCompatIT {
 
   private static final Path SUITE = Path.of("../kafka/compat");
+
+  /** What {@code control_broker} in run.sh prints. */
+  private static final Pattern BROKER_REQUEST = Pattern.compile("(kill|start) broker (\\d)$");
 
   private static EmbeddedCluster cluster;
 
@@ -51,8 +56,39 @@ class KafkaCompatIT {
     var command =
         new ProcessBuilder(
             SUITE.resolve("run.sh").toString(), cluster.kafkaBootstrapServers(), scenario);
+    command.environment().put("CONTROL_BROKERS", "true");
     Process process = command.redirectErrorStream(true).start();
-    String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-    assertThat(process.waitFor()).as(output).isZero();
+    var output = new StringBuilder();
+    try (var lines = process.inputReader();
+        var replies = new PrintWriter(process.outputWriter(), true)) {
+      for (String line = lines.readLine(); line != null; line = lines.readLine()) {
+        output.append(line).append('\n');
+        Matcher request = BROKER_REQUEST.matcher(line);
+        if (request.find()) {
+          control(request.group(1), Integer.parseInt(request.group(2)));
+          replies.println("done");
+        }
+      }
+    }
+    assertThat(process.waitFor()).as("%s", output).isZero();
+    assertThat(cluster.fatalErrors()).isEmpty();
+  }
+
+  private static void control(String action, int broker) throws IOException {
+    if (action.equals("kill")) {
+      cluster.kill(broker);
+    } else {
+      cluster.start(broker);
+    }
+  }
+
+  /** A scenario that fails may leave a broker down. */
+  @AfterEach
+  void restartBrokers() throws IOException {
+    for (int broker : cluster.ids()) {
+      if (!cluster.isRunning(broker)) {
+        cluster.start(broker);
+      }
+    }
   }
 }

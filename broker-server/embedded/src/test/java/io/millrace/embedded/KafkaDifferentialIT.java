@@ -14,7 +14,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.config.HostPort;
 import io.millrace.embedded.KafkaMessages.Row;
-import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -53,9 +52,11 @@ class KafkaDifferentialIT {
   private static EmbeddedCluster cluster;
   private static KafkaPeer kafka;
   private static KafkaPeer millrace;
+  private static KafkaTransactionScript kafkaTransactions;
+  private static KafkaTransactionScript millraceTransactions;
 
   @BeforeAll
-  static void start() throws IOException {
+  static void start() throws Exception {
     node =
         new ProcessBuilder("../kafka/compat/run.sh", "serve")
             .redirectError(ProcessBuilder.Redirect.INHERIT)
@@ -67,10 +68,14 @@ class KafkaDifferentialIT {
     }
     millrace = new KafkaPeer(cluster.broker(1).kafkaAddress().port(), versions);
     kafka = new KafkaPeer(HostPort.parse(node.inputReader().readLine()).port(), versions);
+    kafkaTransactions = new KafkaTransactionScript(kafka);
+    millraceTransactions = new KafkaTransactionScript(millrace);
   }
 
   @AfterAll
   static void stop() throws Exception {
+    kafkaTransactions.close();
+    millraceTransactions.close();
     node.getOutputStream().close();
     node.waitFor();
     kafka.close();
@@ -104,6 +109,13 @@ class KafkaDifferentialIT {
       kafka.respond(script.tearDown());
       millrace.respond(script.tearDown());
     }
+  }
+
+  @ParameterizedTest(name = "{0}")
+  @MethodSource("io.millrace.embedded.KafkaTransactionScript#cases")
+  void transactsAsKafkaDoes(KafkaTransactionScript.Case test) {
+    String expected = kafkaTransactions.run(test);
+    assertThat(millraceTransactions.run(test)).as("%s", test).isEqualTo(expected);
   }
 
   /** Each has its title in the documentation, and requests whose last response shows it. */

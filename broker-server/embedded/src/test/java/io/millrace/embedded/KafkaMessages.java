@@ -236,7 +236,7 @@ final class KafkaMessages {
   }
 
   /** Without a topic, lists all offsets of the group. */
-  static ApiMessage fetchOffsets(String group, String topic, Integer... partitions) {
+  static OffsetFetchRequestData fetchOffsets(String group, String topic, Integer... partitions) {
     var item =
         new OffsetFetchRequestTopic().setName(topic).setPartitionIndexes(List.of(partitions));
     return new OffsetFetchRequestData()

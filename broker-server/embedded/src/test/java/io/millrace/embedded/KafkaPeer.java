@@ -4,13 +4,11 @@ import static io.millrace.embedded.KafkaMessages.alter;
 import static io.millrace.embedded.KafkaMessages.create;
 import static io.millrace.embedded.KafkaMessages.produce;
 import static io.millrace.embedded.KafkaMessages.topic;
-import static org.awaitility.Awaitility.await;
+import static io.millrace.embedded.KafkaSocket.eventually;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import io.millrace.embedded.KafkaMessages.Row;
 import java.io.IOException;
-import java.time.Duration;
-import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -60,16 +58,6 @@ final class KafkaPeer implements AutoCloseable {
           "topicAuthorizedOperations",
           "configs");
 
-  private static final Set<Errors> TRANSIENT =
-      Set.of(
-          Errors.NOT_LEADER_OR_FOLLOWER,
-          Errors.LEADER_NOT_AVAILABLE,
-          Errors.NOT_COORDINATOR,
-          Errors.COORDINATOR_NOT_AVAILABLE,
-          Errors.COORDINATOR_LOAD_IN_PROGRESS,
-          Errors.OFFSET_NOT_AVAILABLE,
-          Errors.NOT_ENOUGH_REPLICAS);
-
   private static final Set<ApiKeys> CHANGING_METADATA =
       Set.of(
           ApiKeys.CREATE_TOPICS,
@@ -80,16 +68,22 @@ final class KafkaPeer implements AutoCloseable {
 
   private static final String BARRIER = "barrier";
 
+  private final int port;
   private final KafkaSocket socket;
   private final ApiVersionsResponseData versions;
 
   /** The versions are Millrace's, so that both brokers get the same bytes. */
   KafkaPeer(int port, ApiVersionsResponseData versions) throws IOException {
+    this.port = port;
     this.socket = new KafkaSocket(port);
     this.versions = versions;
     call(create(topic(BARRIER, 1, 1, Map.of())));
     call(new FindCoordinatorRequestData().setCoordinatorKeys(List.of(BARRIER)));
     awaitMetadata();
+  }
+
+  int port() {
+    return port;
   }
 
   /** Sends a request until it gets a final response, and waits until a change is in effect. */
@@ -122,14 +116,7 @@ final class KafkaPeer implements AutoCloseable {
   }
 
   private AbstractResponse call(ApiMessage request) {
-    return await()
-        .pollDelay(Duration.ZERO)
-        .pollInterval(Duration.ofMillis(10))
-        .pollInSameThread()
-        .atMost(Duration.ofMinutes(1))
-        .until(
-            () -> socket.call(request, versionOf(request)),
-            response -> Collections.disjoint(response.errorCounts().keySet(), TRANSIENT));
+    return socket.callUntilFinal(request, versionOf(request));
   }
 
   /**
@@ -139,11 +126,7 @@ final class KafkaPeer implements AutoCloseable {
   private void awaitMetadata() {
     for (String type : List.of("LogAppendTime", "CreateTime")) {
       call(alter(BARRIER, OpType.SET, "message.timestamp.type", type));
-      await()
-          .pollDelay(Duration.ZERO)
-          .pollInterval(Duration.ofMillis(2))
-          .pollInSameThread()
-          .until(() -> isStamped() == type.equals("LogAppendTime"));
+      eventually().until(() -> isStamped() == type.equals("LogAppendTime"));
     }
   }
 

@@ -35,6 +35,7 @@ import org.apache.kafka.common.message.DescribeConfigsRequestData;
 import org.apache.kafka.common.message.DescribeConfigsRequestData.DescribeConfigsResource;
 import org.apache.kafka.common.message.DescribeGroupsRequestData;
 import org.apache.kafka.common.message.DescribeLogDirsRequestData;
+import org.apache.kafka.common.message.DescribeProducersRequestData;
 import org.apache.kafka.common.message.DescribeQuorumRequestData;
 import org.apache.kafka.common.message.DescribeUserScramCredentialsRequestData;
 import org.apache.kafka.common.message.DescribeUserScramCredentialsRequestData.UserName;
@@ -55,6 +56,7 @@ import org.apache.kafka.common.message.ListOffsetsRequestData;
 import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsPartition;
 import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsTopic;
 import org.apache.kafka.common.message.ListPartitionReassignmentsRequestData;
+import org.apache.kafka.common.message.ListTransactionsRequestData;
 import org.apache.kafka.common.message.MetadataRequestData;
 import org.apache.kafka.common.message.MetadataRequestData.MetadataRequestTopic;
 import org.apache.kafka.common.message.OffsetCommitRequestData;
@@ -104,6 +106,7 @@ record KafkaRule(ApiMessage request, List<Acl> needs) {
           ApiKeys.FIND_COORDINATOR,
           ApiKeys.OFFSET_FETCH,
           ApiKeys.DESCRIBE_GROUPS,
+          ApiKeys.DESCRIBE_TRANSACTIONS,
           ApiKeys.DESCRIBE_ACLS,
           ApiKeys.DESCRIBE_LOG_DIRS,
           ApiKeys.DESCRIBE_QUORUM,
@@ -114,7 +117,7 @@ record KafkaRule(ApiMessage request, List<Acl> needs) {
 
   private static final byte TOPIC = ConfigResource.Type.TOPIC.id();
 
-  /** Returns the rule for a user, a topic and a group that all have the given name. */
+  /** Returns the rule for a user, a topic, a group and a transactional id of the given name. */
   static KafkaRule of(ApiKeys api, String name) {
     Acl read = Acl.topic(name, READ, name);
     Acl write = Acl.topic(name, WRITE, name);
@@ -124,6 +127,8 @@ record KafkaRule(ApiMessage request, List<Acl> needs) {
     Acl operate = Acl.cluster(name, Acl.Operation.ALTER);
     Acl member = Acl.group(name, READ, name);
     Acl groupAdmin = Acl.group(name, Acl.Operation.DELETE, name);
+    Acl transact = Acl.transaction(name, WRITE, name);
+    var producer = new KafkaTransactor(name, 1, (short) 0);
     return switch (api) {
       case DESCRIBE_CLUSTER -> rule(new DescribeClusterRequestData());
       case METADATA -> rule(metadata(new MetadataRequestTopic().setName(name)), read);
@@ -155,6 +160,13 @@ record KafkaRule(ApiMessage request, List<Acl> needs) {
           rule(new DescribeGroupsRequestData().setGroups(List.of(name)), member);
       case DELETE_GROUPS ->
           rule(new DeleteGroupsRequestData().setGroupsNames(List.of(name)), groupAdmin);
+      case ADD_PARTITIONS_TO_TXN -> rule(producer.addPartition(name), transact, write);
+      case ADD_OFFSETS_TO_TXN -> rule(producer.addOffsets(name), transact, member);
+      case TXN_OFFSET_COMMIT -> rule(producer.commitOffset(name, name, 1), transact, member, read);
+      case END_TXN -> rule(producer.commit(), transact);
+      case DESCRIBE_TRANSACTIONS -> rule(producer.describe(), transact);
+      case LIST_TRANSACTIONS -> rule(new ListTransactionsRequestData());
+      case DESCRIBE_PRODUCERS -> rule(describeProducers(name), read);
       case DESCRIBE_ACLS ->
           rule(new DescribeAclsRequest.Builder(AclBindingFilter.ANY).build().data(), monitor);
       case CREATE_ACLS ->
@@ -243,6 +255,12 @@ record KafkaRule(ApiMessage request, List<Acl> needs) {
     var partitions = List.of(new OffsetForLeaderPartition());
     request.topics().add(new OffsetForLeaderTopic().setTopic(name).setPartitions(partitions));
     return request;
+  }
+
+  private static ApiMessage describeProducers(String name) {
+    var topic = new DescribeProducersRequestData.TopicRequest().setName(name);
+    return new DescribeProducersRequestData()
+        .setTopics(List.of(topic.setPartitionIndexes(List.of(0))));
   }
 
   private static ApiMessage deleteRecords(String name) {

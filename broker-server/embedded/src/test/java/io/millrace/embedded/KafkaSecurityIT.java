@@ -13,7 +13,6 @@ import io.millrace.client.admin.SecurityAdmin;
 import io.millrace.client.admin.TopicSpec;
 import java.io.EOFException;
 import java.io.IOException;
-import java.net.SocketTimeoutException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -49,6 +48,7 @@ import org.apache.kafka.common.message.DeleteTopicsRequestData.DeleteTopicState;
 import org.apache.kafka.common.message.DescribeClusterRequestData;
 import org.apache.kafka.common.message.FetchResponseData;
 import org.apache.kafka.common.message.ListGroupsRequestData;
+import org.apache.kafka.common.message.ListTransactionsRequestData;
 import org.apache.kafka.common.message.MetadataRequestData;
 import org.apache.kafka.common.message.MetadataRequestData.MetadataRequestTopic;
 import org.apache.kafka.common.message.MetadataResponseData;
@@ -81,6 +81,7 @@ class KafkaSecurityIT {
       Set.of(
           Errors.TOPIC_AUTHORIZATION_FAILED,
           Errors.GROUP_AUTHORIZATION_FAILED,
+          Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
           Errors.CLUSTER_AUTHORIZATION_FAILED);
   private static final Duration TIMEOUT = Duration.ofSeconds(90);
 
@@ -127,14 +128,18 @@ class KafkaSecurityIT {
       security.revoke(needed).join();
       security.grant(insufficient(api, needed)).join();
       Errors denial =
-          api == ApiKeys.INIT_PRODUCER_ID
-              ? Errors.CLUSTER_AUTHORIZATION_FAILED
-              : Errors.valueOf(needed.resource() + "_AUTHORIZATION_FAILED");
+          api == ApiKeys.INIT_PRODUCER_ID ? Errors.CLUSTER_AUTHORIZATION_FAILED : denial(needed);
       assertThat(errors(name, rule.request())).as("without %s", needed).containsExactly(denial);
       security.grant(needed).join();
     }
     assertThat(stateOf(name)).isEqualTo(before);
     assertThat(errors(name, rule.request())).doesNotContainAnyElementsOf(DENIALS);
+  }
+
+  private static Errors denial(Acl missing) {
+    return missing.resource() == Acl.Resource.TRANSACTION
+        ? Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+        : Errors.valueOf(missing.resource() + "_AUTHORIZATION_FAILED");
   }
 
   /** Returns ACLs that come close to the needed one but must not replace it. */
@@ -392,6 +397,51 @@ class KafkaSecurityIT {
   }
 
   @Test
+  void transactionalIdNeedsAnAclOfItsOwn() throws Exception {
+    addApplication("teller");
+    addApplication("thief");
+    var mayTransact =
+        new AclBinding(
+            new ResourcePattern(ResourceType.TRANSACTIONAL_ID, "till-", PatternType.PREFIXED),
+            new AccessControlEntry(
+                "User:teller", "*", AclOperation.WRITE, AclPermissionType.ALLOW));
+    Properties config = secure.kafkaProperties("teller");
+    config.put("transactional.id", "till-1");
+    try (var admin = Admin.create(secure.kafkaProperties(SecureCluster.ADMIN));
+        var producer =
+            new KafkaProducer<>(config, new StringSerializer(), new StringSerializer())) {
+      admin.createAcls(List.of(mayTransact)).all().get();
+      assertThat(admin.describeAcls(mayTransact.toFilter()).values().get())
+          .containsExactly(mayTransact);
+      producer.initTransactions();
+      producer.beginTransaction();
+      producer.send(new ProducerRecord<>("teller", "x")).get();
+
+      var open = admin.describeTransactions(List.of("till-1")).description("till-1").get();
+      var stolen = new KafkaTransactor("till-1", open.producerId(), (short) open.producerEpoch());
+      for (ApiMessage request :
+          List.of(
+              stolen.findCoordinator(),
+              stolen.init(1000),
+              stolen.write("thief", 0, "x"),
+              stolen.abort())) {
+        assertThat(errors("thief", request))
+            .as("%s", request)
+            .containsExactly(Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+      }
+      assertThat(errors("teller", KafkaTransactor.named("safe-1").init(1000)))
+          .containsExactly(Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+      assertThat(call("teller", new ListTransactionsRequestData()).toString()).contains("till-1");
+      assertThat(call("thief", new ListTransactionsRequestData()).toString())
+          .doesNotContain("till-1");
+
+      producer.commitTransaction();
+      assertThat(admin.deleteAcls(List.of(mayTransact.toFilter())).all().get())
+          .containsExactly(mayTransact);
+    }
+  }
+
+  @Test
   void theLastAdministratorKeepsAPasswordAndAnInvalidAclCreatesNoUser(@TempDir Path other)
       throws Exception {
     try (var own = SecureCluster.start(other, EmbeddedCluster.builder().brokers(1).kafka());
@@ -489,9 +539,7 @@ class KafkaSecurityIT {
   }
 
   private static void assertDisconnects(KafkaSocket socket, ApiMessage request) {
-    assertThatThrownBy(() -> call(socket, request))
-        .isInstanceOf(IOException.class)
-        .isNotInstanceOf(SocketTimeoutException.class);
+    socket.assertClosedBy(request, versions.apiKeys().find(request.apiKey()).maxVersion());
   }
 
   private static List<Errors> errors(String user, ApiMessage request) throws Exception {

@@ -24,16 +24,14 @@ import org.apache.kafka.common.message.AlterConfigsRequestData.AlterConfigsResou
 import org.apache.kafka.common.message.AlterConfigsRequestData.AlterableConfig;
 import org.apache.kafka.common.message.AlterConfigsResponseData;
 import org.apache.kafka.common.message.ApiVersionsResponseData;
-import org.apache.kafka.common.message.EndTxnRequestData;
-import org.apache.kafka.common.message.EndTxnResponseData;
+import org.apache.kafka.common.message.ExpireDelegationTokenRequestData;
+import org.apache.kafka.common.message.ExpireDelegationTokenResponseData;
 import org.apache.kafka.common.message.FetchRequestData;
 import org.apache.kafka.common.message.FetchRequestData.FetchPartition;
 import org.apache.kafka.common.message.FetchRequestData.FetchTopic;
 import org.apache.kafka.common.message.FetchResponseData;
 import org.apache.kafka.common.message.HeartbeatRequestData;
 import org.apache.kafka.common.message.HeartbeatResponseData;
-import org.apache.kafka.common.message.InitProducerIdRequestData;
-import org.apache.kafka.common.message.InitProducerIdResponseData;
 import org.apache.kafka.common.message.JoinGroupRequestData;
 import org.apache.kafka.common.message.JoinGroupResponseData;
 import org.apache.kafka.common.message.MetadataRequestData;
@@ -137,12 +135,9 @@ class KafkaWireIT {
   }
 
   @Test
-  void rejectsTransactionsAndUnsupportedApis() throws IOException {
-    send(new InitProducerIdRequestData().setTransactionalId("t"), 4);
-    assertThat(((InitProducerIdResponseData) receive()).errorCode())
-        .isEqualTo(Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED.code());
-    send(new EndTxnRequestData(), 1);
-    assertThat(((EndTxnResponseData) receive()).errorCode())
+  void rejectsUnsupportedApis() throws IOException {
+    send(new ExpireDelegationTokenRequestData(), 1);
+    assertThat(((ExpireDelegationTokenResponseData) receive()).errorCode())
         .isEqualTo(Errors.UNSUPPORTED_VERSION.code());
   }
 
