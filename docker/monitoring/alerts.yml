@@ -117,9 +117,17 @@ groups:
           summary: "Failed records remain in queue {{ $labels.queue }}"
           description: "They block their keys, or the dead-letter topic is unavailable."
 
+      - alert: MillraceTransactionStuck
+        expr: max(millrace_transaction_oldest_age_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A transaction has held back its readers for {{ $value | humanizeDuration }}"
+          description: "Find it with `millrace transaction list`, and end it with `transaction abort`."
+
       - alert: MillraceStateNearLimit
         expr: |
-          millrace_budget_used_bytes{budget=~"groups|offsets|producers|queues"}
+          millrace_budget_used_bytes{budget=~"groups|offsets|producers|queues|transactional_ids|transactions"}
           / millrace_budget_limit_bytes > 0.7
         for: 5m
         labels: {severity: warning}

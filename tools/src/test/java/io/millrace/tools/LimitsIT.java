@@ -260,7 +260,8 @@ class LimitsIT {
 
     // Another client deleted the topics, so this client's broker may not have applied that yet.
     await().untilAsserted(() -> assertThat(admin.listTopics().get()).containsExactly("orders"));
-    CLUSTER.succeed("topic", "create", "one-more");
+    // The brokers are still removing 500 replicas each, which takes minutes on a busy machine.
+    CLUSTER.succeed("topic", "create", "one-more", "--request-timeout", "5m");
     CLUSTER.succeedWith("new\n", "produce", "one-more");
     assertThat(CLUSTER.succeed("consume", "one-more", "--group", "new", "--max", "1").out())
         .isEqualTo("new\n");

@@ -2,12 +2,15 @@ package io.millrace.embedded;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.awaitility.Awaitility.await;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.millrace.broker.net.RawClient;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.serialization.Serdes;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.InvalidBatchException;
@@ -27,6 +30,7 @@ import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
 
 /**
  * Produces the traces of the chapters of docs/tour that need a cluster. It sends most requests by
@@ -134,6 +138,39 @@ class TourIT {
     trace.step("fetch from 1, 1 unprocessed", "%s", fetch(1, 3, 1, 0));
     trace.step("fetch from 3, 3 unprocessed", "%s", fetch(3, 3, 3, 0));
     trace.step("fetch from 3, 0 unprocessed", "%s", fetch(3, 3, 0, 0));
+    trace.check();
+  }
+
+  @Test
+  void transactionChapter() throws Exception {
+    var trace = new Trace("9-transaction");
+    var producer = client.transactionalProducer("shop", Serdes.bytes(), Serdes.bytes());
+    trace.heading("An open transaction holds readers back, until it commits:");
+    producer.transact(
+        tx -> {
+          long offset = tx.send(record("bread")).join().offset();
+          trace.step("send bread in a transaction", "ack, offset %d", offset);
+          trace.step("someone else sends salt", "%s", produce(NO_PRODUCER, -1, "salt"));
+          trace.step("read from offset 0", "%s", fetch(0, 100, 0, 0));
+        });
+    trace.step("commit, and read from offset 0", "%s", fetch(0, 100, 0, 30_000));
+
+    trace.heading("The producer freezes in its next one, and a successor takes over:");
+    var successor = client.transactionalProducer("shop", Serdes.bytes(), Serdes.bytes());
+    Executable frozen =
+        () ->
+            producer.transact(
+                tx -> {
+                  long offset = tx.send(record("milk")).join().offset();
+                  trace.step("send milk in a transaction", "ack, offset %d", offset);
+                  successor.transact(next -> next.send(record("eggs")).join());
+                  trace.step("the successor commits eggs", "milk is aborted first");
+                });
+    trace.step(
+        "the old producer wakes, and commits",
+        "rejected: %s",
+        assertThrows(MillraceException.class, frozen).code());
+    trace.step("read from offset 0", "%s", fetch(0, 100, 0, 0));
     trace.check();
   }
 

@@ -44,7 +44,7 @@ final class GroupModel {
     final BitSet processed = new BitSet();
 
     GroupOutcome apply(GroupCommand.Builder command) {
-      return table.apply(command.setGroup(GROUP).build(), 0, RECORDS);
+      return table.apply(command.setGroup(GROUP).build(), 0, RECORDS, RECORDS);
     }
   }
 

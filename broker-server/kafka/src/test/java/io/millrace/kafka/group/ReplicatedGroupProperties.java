@@ -107,7 +107,10 @@ class ReplicatedGroupProperties {
           CommitCommand.newBuilder().setOffset(offset).setFenceEpoch(fenceEpoch).setRewind(true);
       var outcome =
           table.apply(
-              GroupCommand.newBuilder().setGroup("g").setCommit(commit).build(), 0, Long.MAX_VALUE);
+              GroupCommand.newBuilder().setGroup("g").setCommit(commit).build(),
+              0,
+              Long.MAX_VALUE,
+              Long.MAX_VALUE);
       return new WriteResult(outcome.error(), outcome.after().fenceEpoch());
     }
 

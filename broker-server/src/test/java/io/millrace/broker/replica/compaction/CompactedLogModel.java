@@ -30,6 +30,7 @@ import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.BitSet;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -53,9 +54,24 @@ final class CompactedLogModel implements KillPoints.Scenario {
   long logStartOffset;
   int maxKeys = 1000;
   int maxValueBytes = 60;
+  double abortRate;
+
+  final AbortedOffsets aborted =
+      new AbortedOffsets() {
+        @Override
+        public long skip(long offset) {
+          return abortedOffsets.nextClearBit((int) offset);
+        }
+
+        @Override
+        public long trim(long end) {
+          return abortedOffsets.previousClearBit((int) end - 1) + 1;
+        }
+      };
 
   private final Random random;
   private final List<RecordView> all = new ArrayList<>();
+  private final BitSet abortedOffsets = new BitSet();
   private long logTime;
 
   CompactedLogModel(long seed) {
@@ -104,7 +120,9 @@ final class CompactedLogModel implements KillPoints.Scenario {
     for (int i = 0; i < batches; i++) {
       var writer =
           new BatchWriter(random.nextInt(4) == 0 ? Compression.GZIP : Compression.NONE, 1 << 20);
+      boolean isAborted = abortRate > 0 && random.nextDouble() < abortRate;
       for (int count = 1 + random.nextInt(8); count > 0; count--) {
+        abortedOffsets.set(all.size(), isAborted);
         RecordView record = randomRecord();
         writer.tryAppend(record.timestamp(), record.key(), record.value(), record.headers());
         all.add(record);
@@ -133,7 +151,7 @@ final class CompactedLogModel implements KillPoints.Scenario {
     while (Compactor.isNeeded(log.compacted(), point, logStartOffset)) {
       new Compactor(
               log,
-              AbortedOffsets.NONE,
+              aborted,
               point,
               logStartOffset,
               logTime,
@@ -168,7 +186,9 @@ final class CompactedLogModel implements KillPoints.Scenario {
     int end = (int) file.getEndOffset();
     Map<Object, RecordView> latest = new HashMap<>();
     for (RecordView record : all.subList(0, end)) {
-      latest.put(record.key() == null ? record : ByteBuffer.wrap(record.key()), record);
+      if (!aborted.contains(record.offset())) {
+        latest.put(record.key() == null ? record : ByteBuffer.wrap(record.key()), record);
+      }
     }
     latest
         .values()

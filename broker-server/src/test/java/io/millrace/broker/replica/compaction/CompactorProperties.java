@@ -62,6 +62,23 @@ class CompactorProperties {
     }
   }
 
+  @Property(tries = 60)
+  void abortedRecordsNeitherSurviveNorSupersede(
+      @ForAll long seed, @ForAll @IntRange(min = 2, max = 25) int maxKeys) throws Exception {
+    var model = new CompactedLogModel(seed);
+    model.maxKeys = maxKeys;
+    model.abortRate = 0.5;
+    model.start();
+    for (int round = 0; round < 4; round++) {
+      model.append(12);
+      long end = model.aborted.trim(model.log.logEndOffset());
+      model.compact(end, model.point.getEndOffset());
+
+      assertThat(model.log.compacted().info().getEndOffset()).isEqualTo(end);
+      model.check();
+    }
+  }
+
   @Property(tries = 20)
   void replicasAgreeRegardlessOfTheirPasses(@ForAll long seed) throws Exception {
     var once = withBatches(seed, 20);

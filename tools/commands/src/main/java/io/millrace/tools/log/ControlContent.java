@@ -6,6 +6,7 @@ import com.google.protobuf.Message;
 import io.millrace.auth.message.AlterUser;
 import io.millrace.auth.message.UserCommand;
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.log.inspect.SegmentReader;
 import io.millrace.broker.log.segment.SegmentFooter;
 import io.millrace.broker.log.segment.SegmentHeader;
@@ -21,6 +22,8 @@ import io.millrace.protocol.batch.ControlRecord;
 import io.millrace.protocol.message.UserCredentials;
 import io.millrace.queue.message.QueueCommand;
 import io.millrace.queue.message.QueueEntry;
+import io.millrace.transaction.message.TableEntry;
+import io.millrace.transaction.message.TransactionState;
 import java.nio.ByteBuffer;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -53,7 +56,11 @@ record ControlContent(String type, Map<String, Object> fields) {
           case METADATA -> metadataFields(value);
           case CLAIM, COMMIT, GROUP_DELETE -> fields(GroupCommandsEntry.parseFrom(value));
           case CLEAN_POINT -> fields(CleanPoint.parseFrom(value));
-          case TRANSACTION -> Map.of("value", plain(value));
+          case TRANSACTION ->
+              fields(
+                  reader.header().identity().topicId().equals(RaftGroupId.METADATA.topicId())
+                      ? TransactionState.parseFrom(value)
+                      : TableEntry.parseFrom(value));
           case NO_OP -> Map.of();
         });
   }
