@@ -198,7 +198,7 @@ class KafkaTransactionIT {
     producer.beginTransaction();
     producer.sendOffsetsToTransaction(offset(1), member.groupMetadata());
     producer.commitTransaction();
-    assertThat(member.committed(Set.of(partition))).isEqualTo(offset(1));
+    assertThat(offsets(true)).isEqualTo(offset(1));
 
     producer.beginTransaction();
     producer.sendOffsetsToTransaction(offset(2), member.groupMetadata());

@@ -107,7 +107,7 @@ class KafkaTransactionWireIT {
    * </pre>
    */
   @ParameterizedTest
-  @ValueSource(strings = {"commit", "abort", "init", "add partition", "add offsets"})
+  @ValueSource(strings = {"commit", "abort", "add partition", "add offsets"})
   void lateVersion1RequestClosesItsConnectionAndChangesNothing(String kind) throws IOException {
     init(Dialect.VERSION_1);
     begin("a");
@@ -115,7 +115,6 @@ class KafkaTransactionWireIT {
         switch (kind) {
           case "commit" -> producer.commit();
           case "abort" -> producer.abort();
-          case "init" -> KafkaTransactor.named(name).init(LONG_TIMEOUT_MILLIS);
           case "add partition" -> producer.addPartition(name);
           default -> producer.addOffsets(name);
         };

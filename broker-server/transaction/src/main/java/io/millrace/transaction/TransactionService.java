@@ -1,5 +1,6 @@
 package io.millrace.transaction;
 
+import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionMessages;
@@ -18,11 +19,11 @@ import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionId;
+import io.millrace.broker.partition.Status;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.peer.PeerRequestException;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
-import io.millrace.broker.partition.Status;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
@@ -49,7 +50,6 @@ import java.util.function.BiConsumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
-import com.google.protobuf.Message;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
