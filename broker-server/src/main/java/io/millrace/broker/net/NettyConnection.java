@@ -4,7 +4,6 @@ import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.RequestRejectedException;
-import io.millrace.broker.cluster.metadata.ReplicaEntry.Role;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.credentials.PeerTls;

@@ -11,7 +11,6 @@ import io.millrace.broker.common.Meters;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.net.OrderedProtocol;
 import io.millrace.broker.net.OrderedProtocol.Exchange;
-import io.millrace.http.server.Response;
 import io.millrace.kafka.protocol.BoundedReader.ArrayLimits;
 import java.nio.ByteBuffer;
 import java.util.List;
