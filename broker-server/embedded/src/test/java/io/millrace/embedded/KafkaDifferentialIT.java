@@ -114,8 +114,14 @@ class KafkaDifferentialIT {
   @ParameterizedTest(name = "{0}")
   @MethodSource("io.millrace.embedded.KafkaTransactionScript#cases")
   void transactsAsKafkaDoes(KafkaTransactionScript.Case test) {
-    String expected = kafkaTransactions.run(test);
-    assertThat(millraceTransactions.run(test)).as("%s", test).isEqualTo(expected);
+    String inKafka = kafkaTransactions.run(test);
+    String inMillrace = millraceTransactions.run(test);
+    if (test.difference().isPresent()) {
+      assertThat(inMillrace).as("%s", test).isNotEqualTo(inKafka);
+      assertThat(PAGE).content().contains("| " + test.difference().get() + " |");
+    } else {
+      assertThat(inMillrace).as("%s", test).isEqualTo(inKafka);
+    }
   }
 
   /** Each has its title in the documentation, and requests whose last response shows it. */

@@ -10,6 +10,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.stream.Stream;
@@ -75,6 +76,27 @@ final class KafkaTransactionScript implements AutoCloseable {
         case STALE -> state == State.FENCED || (ended && dialect == Dialect.VERSION_2);
         default -> state == State.OPEN && request != Request.WRITE_PLAIN;
       };
+    }
+
+    /** Returns the title of the documented difference from Kafka that this case shows, if any. */
+    Optional<String> difference() {
+      boolean stale = sender == Sender.STALE || state == State.TIMED_OUT;
+      boolean writes = request == Request.WRITE || request == Request.COMMIT_OFFSET;
+      if (request == Request.INIT
+          && (sender == Sender.FUTURE_EPOCH || (stale && state == State.REOPENED))) {
+        return Optional.of("A rejected `InitProducerId`");
+      }
+      if (writes && sender == Sender.UNKNOWN_ID) {
+        return Optional.of("A wrong transactional id");
+      }
+      if (request == Request.COMMIT_OFFSET
+          && state == State.REOPENED
+          && dialect != Dialect.VERSION_2) {
+        return Optional.of("Offsets without `AddOffsetsToTxn`");
+      }
+      return request == Request.WRITE_PLAIN && stale && state != State.REOPENED
+          ? Optional.of("Plain writes of a fenced producer")
+          : Optional.empty();
     }
 
     @Override

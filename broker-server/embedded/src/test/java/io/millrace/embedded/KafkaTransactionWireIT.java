@@ -68,13 +68,13 @@ class KafkaTransactionWireIT {
   @Test
   void version1RejectsWritesOutsideATransaction() {
     init(Dialect.VERSION_1);
-    fail(producer.write(name, 0, "early"), INVALID_TXN_STATE);
-    fail(producer.commitOffset(name, name, 1), INVALID_TXN_STATE);
+    fail(producer.write(name, 0, "early"), Errors.TRANSACTION_ABORTABLE);
+    fail(producer.commitOffset(name, name, 1), Errors.TRANSACTION_ABORTABLE);
     succeed(producer.addPartition(name), producer.write(name, 0, "inside"));
     fail(producer.writePlain(name, 1, "plain"), INVALID_TXN_STATE);
     succeed(producer.commit());
-    fail(producer.write(name, 1, "late"), INVALID_TXN_STATE);
-    fail(producer.commitOffset(name, name, 2), INVALID_TXN_STATE);
+    fail(producer.write(name, 1, "late"), Errors.TRANSACTION_ABORTABLE);
+    fail(producer.commitOffset(name, name, 2), Errors.TRANSACTION_ABORTABLE);
 
     assertThat(reader.readWhenStable()).containsExactly("inside");
     assertThat(reader.highWatermark()).isEqualTo(1);

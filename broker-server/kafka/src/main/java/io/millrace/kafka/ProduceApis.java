@@ -44,6 +44,7 @@ final class ProduceApis {
   /** Lets an unknown producer start at any sequence. */
   private static final AppendOptions RESUME = new AppendOptions(0, true, null, 0);
 
+  private static final int FIRST_VERSION_WITH_ABORTABLE = 11;
   private static final int FIRST_VERSION_THAT_ADDS_PARTITIONS = 12;
 
   /** Identifies a batch without retaining it. The id is null without idempotence. */
@@ -95,7 +96,21 @@ final class ProduceApis {
             error -> toResult(target, ErrorCode.of(error.getCode()), null));
       }
     }
-    return writes.results().thenApply(results -> toResponse(data, results.iterator()));
+    if (options.transaction().getId().isEmpty()
+        || request.version() < FIRST_VERSION_WITH_ABORTABLE) {
+      return writes.results().thenApply(results -> toResponse(data, results.iterator()));
+    }
+    return writes
+        .results()
+        .thenApply(
+            results -> toResponse(data, results.stream().map(ProduceApis::abortable).iterator()));
+  }
+
+  /** Lets a producer abort after a write outside its transaction, where older ones must stop. */
+  private static PartitionProduceResponse abortable(PartitionProduceResponse result) {
+    return result.errorCode() == Errors.INVALID_TXN_STATE.code()
+        ? result.setErrorCode(Errors.TRANSACTION_ABORTABLE.code())
+        : result;
   }
 
   private void append(

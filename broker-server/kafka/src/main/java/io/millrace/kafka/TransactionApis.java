@@ -178,21 +178,24 @@ record TransactionApis(BrokerServices broker, TransactionCalls transactions) {
     TransactionRef sender =
         TransactionCalls.sender(
             request, data.transactionalId(), data.producerId(), data.producerEpoch());
-    boolean raiseEpoch = request.version() >= FIRST_END_THAT_RAISES_EPOCH;
-    return transactions
-        .submit(
-            request.version() >= FIRST_VERSION_WITH_FENCED,
-            coordinator -> {
-              if (!raiseEpoch) {
-                TransactionCalls.requireInOrder(coordinator, request, sender, Lane.TRANSACTION);
-              }
-              return coordinator.end(sender, data.committed(), raiseEpoch, clientOf(request));
-            })
-        .thenApply(
-            state ->
-                new EndTxnResponseData()
-                    .setProducerId(state.getProducer().getId())
-                    .setProducerEpoch((short) state.getProducer().getEpoch()));
+    Client client = clientOf(request);
+    var ended =
+        request.version() >= FIRST_END_THAT_RAISES_EPOCH
+            ? transactions.submit(
+                Errors.PRODUCER_FENCED,
+                Errors.INVALID_TXN_STATE,
+                coordinator -> coordinator.end(sender, data.committed(), true, client))
+            : transactions.submit(
+                request.version() >= FIRST_VERSION_WITH_FENCED,
+                coordinator -> {
+                  TransactionCalls.requireInOrder(coordinator, request, sender, Lane.TRANSACTION);
+                  return coordinator.end(sender, data.committed(), false, client);
+                });
+    return ended.thenApply(
+        state ->
+            new EndTxnResponseData()
+                .setProducerId(state.getProducer().getId())
+                .setProducerEpoch((short) state.getProducer().getEpoch()));
   }
 
   private static Client clientOf(KafkaRequest<?> request) {

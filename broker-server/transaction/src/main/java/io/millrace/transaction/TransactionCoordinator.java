@@ -198,11 +198,13 @@ public final class TransactionCoordinator {
     if (recovers && !isCurrent(sender, state) && !isPrevious(sender, state)) {
       throw fenced(sender, state);
     }
-    boolean repeated =
+    // Either the sender has missed the response with its new epoch, or this is a late copy. The
+    // epoch of a forced abort is not given out, because the entry after it may be committing.
+    boolean hasEpoch =
         recovers
-            ? isPrevious(sender, state) && state.getPhase() == TRANSACTION_EMPTY
+            ? isPrevious(sender, state) && !state.getForced()
             : instance != 0 && instance == state.getInstance();
-    if (repeated) {
+    if (hasEpoch) {
       return confirmed(state);
     }
     var decided =
@@ -312,7 +314,7 @@ public final class TransactionCoordinator {
       TransactionRef sender, boolean commit, boolean raiseEpoch, Client client) {
     TransactionState state = requireId(sender.getId());
     boolean decided = state.getPhase() != TRANSACTION_OPEN && state.getPhase() != TRANSACTION_EMPTY;
-    if (decided && (isPrevious(sender, state) || (!raiseEpoch && isCurrent(sender, state)))) {
+    if (decided && (raiseEpoch ? isPrevious(sender, state) : isCurrent(sender, state))) {
       return repeatEnd(state, commit);
     }
     requireCurrent(sender);

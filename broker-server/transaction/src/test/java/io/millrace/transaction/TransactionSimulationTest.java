@@ -8,12 +8,15 @@ import io.millrace.transaction.SimulatedProducer.Kind;
 import io.millrace.transaction.SimulatedProducer.Outcome;
 import java.util.ArrayList;
 import java.util.Collections;
-import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Collectors;
 import java.util.stream.LongStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 
 /**
  * Runs the real coordinator, registry and partition tables while messages are lost, delayed and
@@ -27,6 +30,8 @@ class TransactionSimulationTest {
   /** About as many events as two producers need for their transactions without faults. */
   private static final int CRASH_POINTS = 400;
 
+  private static final long MAX_MILLIS = 1_000_000;
+
   private static final List<Kind> KINDS =
       List.of(Kind.NATIVE, Kind.KAFKA_VERSION_2, Kind.KAFKA_VERSION_1);
 
@@ -37,6 +42,7 @@ class TransactionSimulationTest {
 
   @Test
   @Tag("faults")
+  @Timeout(1800)
   void transactionsAreAtomicWithACrashAtEveryStep() {
     runAll(LongStream.range(0, 100_000));
   }
@@ -64,13 +70,15 @@ class TransactionSimulationTest {
       new Simulation(only, KINDS).run().schedule.trace().forEach(System.out::println);
       return;
     }
-    Map<Outcome, Integer> outcomes = new EnumMap<>(Outcome.class);
-    seeds.forEach(
-        seed ->
-            new Simulation(seed, KINDS)
-                .run()
-                .attempts()
-                .forEach(attempt -> outcomes.merge(attempt.outcome, 1, Integer::sum)));
+    Stream<Attempt> attempts =
+        seeds.boxed().flatMap(seed -> new Simulation(seed, KINDS).run().attempts().stream());
+    // Most of the time goes into the stack traces of exceptions, and JUnit's thread has deep ones.
+    Map<Outcome, Long> outcomes =
+        CompletableFuture.supplyAsync(
+                () ->
+                    attempts.collect(
+                        Collectors.groupingBy(each -> each.outcome, Collectors.counting())))
+            .join();
     // A simulation in which nothing commits would pass every check.
     assertThat(outcomes.get(Outcome.COMMITTED)).isGreaterThan(outcomes.get(Outcome.NOT_DONE) / 2);
     assertThat(outcomes.get(Outcome.UNKNOWN)).isPositive();
@@ -130,6 +138,7 @@ class TransactionSimulationTest {
           crash(schedule.random.nextInt(Integer.MAX_VALUE));
         }
         stepAndCheck();
+        require(schedule.nowMillis() < MAX_MILLIS, "a producer never finishes");
       }
     }
 

@@ -37,6 +37,7 @@ import org.apache.kafka.common.protocol.Errors;
  */
 record TxnOffsetCommitApi(KafkaCoordinator groups, TransactionCalls transactions) {
 
+  private static final int FIRST_VERSION_WITH_ABORTABLE = 4;
   private static final int FIRST_VERSION_THAT_OPENS = 5;
 
   /** A valid entry of the request, and its place in the response. */
@@ -73,10 +74,14 @@ record TxnOffsetCommitApi(KafkaCoordinator groups, TransactionCalls transactions
         .handle(
             (results, failure) -> {
               for (Item item : items) {
-                item.result.setErrorCode(
+                short code =
                     failure == null
                         ? results.get(item.partition).code()
-                        : Futures.errorCode(failure));
+                        : Futures.errorCode(failure);
+                boolean abortable =
+                    code == Errors.INVALID_TXN_STATE.code()
+                        && request.version() >= FIRST_VERSION_WITH_ABORTABLE;
+                item.result.setErrorCode(abortable ? Errors.TRANSACTION_ABORTABLE.code() : code);
               }
               return response;
             });

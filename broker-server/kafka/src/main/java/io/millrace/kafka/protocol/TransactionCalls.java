@@ -41,6 +41,18 @@ public record TransactionCalls(TransactionService service) {
    */
   public <T> CompletableFuture<T> submit(
       boolean knowsFenced, Function<TransactionCoordinator, CompletableFuture<T>> action) {
+    Errors fenced = knowsFenced ? Errors.PRODUCER_FENCED : Errors.INVALID_PRODUCER_EPOCH;
+    return submit(fenced, fenced, action);
+  }
+
+  /**
+   * Like {@link #submit(boolean, Function)}, with the errors for a producer that was replaced, and
+   * for one whose transaction was aborted by its timeout or an operator.
+   */
+  public <T> CompletableFuture<T> submit(
+      Errors fenced,
+      Errors aborted,
+      Function<TransactionCoordinator, CompletableFuture<T>> action) {
     return service
         .submit(action)
         .exceptionally(
@@ -49,17 +61,17 @@ public record TransactionCalls(TransactionService service) {
                 throw close;
               }
               ErrorInfo cause = TransactionService.toError(failure);
-              Errors error = toKafka(ErrorCode.of(cause.getCode()));
-              boolean tooNew = error == Errors.PRODUCER_FENCED && !knowsFenced;
-              throw (tooNew ? Errors.INVALID_PRODUCER_EPOCH : error).exception(cause.getText());
+              throw toKafka(ErrorCode.of(cause.getCode()), fenced, aborted)
+                  .exception(cause.getText());
             });
   }
 
-  private static Errors toKafka(ErrorCode code) {
+  private static Errors toKafka(ErrorCode code, Errors fenced, Errors aborted) {
     return switch (code) {
       case NOT_LEADER -> Errors.NOT_COORDINATOR;
       case CONCURRENT_TRANSACTION, THROTTLED -> Errors.CONCURRENT_TRANSACTIONS;
-      case PRODUCER_FENCED, TRANSACTION_ABORTED -> Errors.PRODUCER_FENCED;
+      case PRODUCER_FENCED -> fenced;
+      case TRANSACTION_ABORTED -> aborted;
       case UNKNOWN_TRANSACTIONAL_ID -> Errors.INVALID_PRODUCER_ID_MAPPING;
       case INVALID_TRANSACTION_STATE -> Errors.INVALID_TXN_STATE;
       case INVALID_SETTING -> Errors.INVALID_TRANSACTION_TIMEOUT;
