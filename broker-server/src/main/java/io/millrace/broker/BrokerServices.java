@@ -20,6 +20,7 @@ import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.ServerTls;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.monitor.ClusterEvents;
 import io.millrace.broker.monitor.Readiness;
 import io.millrace.broker.monitor.Sampler;
@@ -219,6 +220,10 @@ public final class BrokerServices {
 
   public Disk disk() {
     return broker.context.disk;
+  }
+
+  public DiskSpace diskSpace() {
+    return broker.context.diskSpace;
   }
 
   /** Returns the threads for background disk work. */

@@ -15,6 +15,7 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.partition.NoExtension;
+import io.millrace.broker.partition.PartitionTransactions;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.frame.ApiKind;
@@ -44,7 +45,8 @@ class ExtensionsTest {
     "http.listen, 127.0.0.1:0, millrace-http",
     "kafka.listen, 127.0.0.1:0, millrace-kafka",
     "queue.memory.bytes, 1MiB, millrace-queue",
-    "queue.index.memory.bytes, 1MiB, millrace-queue"
+    "queue.index.memory.bytes, 1MiB, millrace-queue",
+    "transaction.memory.bytes, 1MiB, millrace-transaction"
   })
   void refusesASettingOfAMissingModule(String key, String value, String module) {
     assertThatThrownBy(() -> Extensions.load(config(key, value)))
@@ -84,6 +86,22 @@ class ExtensionsTest {
     assertThatIllegalArgumentException()
         .isThrownBy(() -> metadata.restore(stored.toByteString(), 1, 1));
     assertThat(fatal).hasSize(2).allMatch(text -> text.contains(module + " is not on the class"));
+  }
+
+  @Test
+  void transactionsWithoutTheirModuleAreFatal() {
+    List<Integer> fields = new ArrayList<>();
+    var metadata = new MetadataGroup();
+    metadata.onUnknownField(fields::add);
+    ByteBuffer entry =
+        ControlBatch.encode(ControlType.TRANSACTION, MetadataCommand.getDefaultInstance());
+    assertThatIllegalArgumentException().isThrownBy(() -> metadata.apply(1, 1, entry, null));
+    assertThat(fields).containsExactly(MetadataGroup.SIDECAR_FIELD);
+
+    var stops = new AtomicInteger();
+    var partition = PartitionTransactions.missing(stops::incrementAndGet);
+    assertThatIllegalStateException().isThrownBy(() -> partition.apply(ByteString.EMPTY));
+    assertThat(stops).hasValue(1);
   }
 
   @Test

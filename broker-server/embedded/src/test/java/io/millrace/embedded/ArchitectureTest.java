@@ -93,7 +93,11 @@ class ArchitectureTest {
   void onlyReplicationUsesJRaft() {
     noClasses()
         .that()
-        .resideInAnyPackage("io.millrace.broker.*..", "io.millrace.auth", "io.millrace.queue")
+        .resideInAnyPackage(
+            "io.millrace.broker.*..",
+            "io.millrace.auth",
+            "io.millrace.queue",
+            "io.millrace.transaction")
         .and()
         .resideOutsideOfPackages("..broker.raft..", "..broker.replica..", "..broker.admin")
         .should()
@@ -107,7 +111,11 @@ class ArchitectureTest {
   void brokerAccessesDataThroughDisk() {
     noClasses()
         .that()
-        .resideInAnyPackage("io.millrace.broker..", "io.millrace.auth", "io.millrace.queue")
+        .resideInAnyPackage(
+            "io.millrace.broker..",
+            "io.millrace.auth",
+            "io.millrace.queue",
+            "io.millrace.transaction")
         .and()
         .resideOutsideOfPackages("..broker.config", "..broker.credentials")
         .and()

@@ -19,7 +19,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 /**
  * Runs the scenarios in broker-server/kafka/compat against three brokers. Run install.sh there
- * first.
+ * first. {@code -Dmillrace.scenarios=REGEX} selects some of them.
  */
 @Tag("compat")
 class KafkaCompatIT {
@@ -46,7 +46,8 @@ class KafkaCompatIT {
     return Pattern.compile("(?m)^scenario_(\\w+)")
         .matcher(script)
         .results()
-        .map(match -> match.group(1));
+        .map(match -> match.group(1))
+        .filter(name -> name.matches(System.getProperty("millrace.scenarios", ".*")));
   }
 
   @ParameterizedTest

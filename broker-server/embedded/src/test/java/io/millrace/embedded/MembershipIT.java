@@ -1,6 +1,8 @@
 package io.millrace.embedded;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
+import static org.assertj.core.api.Assertions.assertThatNoException;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
@@ -17,12 +19,16 @@ import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.serialization.Serdes;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeSet;
@@ -311,6 +317,58 @@ class MembershipIT {
       cluster.stop(5);
       submit(cluster, MetadataCommands.forgetBroker(5));
       awaitMetadata(cluster, List.of(1, 2, 3), List.of(4));
+    }
+  }
+
+  /** In the end, the coordinator and the partition have only the state that they have copied. */
+  @Test
+  @Tag("faults")
+  void transactionSurvivesTheReplacementOfEveryDiskAndAPowerLoss() throws Exception {
+    var builder = EmbeddedCluster.builder().setting("checkpoint.interval.millis", 100);
+    var config = ProducerConfig.builder().transactionTimeout(Duration.ofHours(1)).build();
+    try (EmbeddedCluster cluster = builder.brokers(3).topic("orders", 1).start();
+        MillraceClient client = connect(cluster)) {
+      var producer = client.transactionalProducer("shop", config, Serdes.string(), Serdes.string());
+      assertThatIllegalStateException()
+          .isThrownBy(
+              () ->
+                  producer.transact(
+                      tx -> {
+                        tx.send(ProducerRecord.of("orders", "key", "aborted")).join();
+                        throw new IllegalStateException();
+                      }));
+
+      producer.transact(
+          tx -> {
+            tx.send(ProducerRecord.of("orders", "key", "before")).join();
+            assertThatNoException().isThrownBy(() -> replaceEveryDiskAndLosePower(cluster));
+            tx.send(ProducerRecord.of("orders", "key", "after")).join();
+          });
+
+      var reader = client.reader(Serdes.string(), Serdes.string());
+      reader.assignAll("orders");
+      List<String> values = new ArrayList<>();
+      Awaitility.await()
+          .until(
+              () -> {
+                reader.poll(Duration.ofMillis(50)).forEach(record -> values.add(record.value()));
+                return values.contains("after");
+              });
+      assertThat(values).containsExactly("before", "after");
+    }
+  }
+
+  private static void replaceEveryDiskAndLosePower(EmbeddedCluster cluster) throws Exception {
+    for (int id : cluster.ids()) {
+      var before = partition(cluster, "orders", 0).voters();
+      replaceDisk(cluster, id, List.of());
+      cluster.await(
+          "a new replica", () -> !partition(cluster, "orders", 0).voters().equals(before));
+      awaitSettled(cluster, "orders", 0, 1, 2, 3);
+    }
+    cluster.powerLoss();
+    for (int id : cluster.ids()) {
+      cluster.start(id);
     }
   }
 

@@ -48,10 +48,7 @@ class TortureIT {
     assertSurvives(3, new Setup(2, FsyncPolicy.OS, true, false, true), schedule);
   }
 
-  /**
-   * Transactions of native and Kafka clients, while leaders change and responses get lost. The
-   * exercises plant three bugs that this run must catch.
-   */
+  /** Transactions of native and Kafka clients, while leaders change and responses get lost. */
   @Tag("faults")
   @Example
   void transactionsAreAtomic() throws Exception {

@@ -17,6 +17,7 @@ import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Prefetch;
+import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.ProducerFencedException;
 import io.millrace.client.errors.TransactionAbortedException;
 import io.millrace.client.errors.TransactionUnknownException;
@@ -33,6 +34,7 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
@@ -46,6 +48,8 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Transactions of the native client on three brokers. */
 class TransactionIT {
@@ -191,6 +195,39 @@ class TransactionIT {
 
     assertThat(read(name)).containsExactlyInAnyOrder("a1", "b1", "c1");
     assertThat(read(output)).containsExactly("a1", "b1", "c1");
+  }
+
+  /** Long aborted runs must not use up the credit, and many short ones take several fetches. */
+  @ParameterizedTest
+  @ValueSource(ints = {1, 3, 1000})
+  void anyPrefetchLimitReadsExactlyTheCommittedRecords(int prefetch) {
+    createTopic(name, 1);
+    List<String> expected = new ArrayList<>();
+    abort(Collections.nCopies(50, "aborted").toArray(String[]::new));
+    try (var plain = client.producer(Serdes.string(), Serdes.string())) {
+      abortAfter(
+          tx -> {
+            for (int i = 0; i < 70; i++) {
+              store(tx, name, "aborted");
+              expected.add("plain " + i);
+              plain.send(ProducerRecord.of(name, null, "plain " + i)).join();
+            }
+            store(tx, name, "aborted", "aborted");
+          });
+    }
+
+    List<String> values = new ArrayList<>();
+    var config = ReaderConfig.builder().prefetch(Prefetch.of(prefetch)).build();
+    try (var reader = client.reader(config, Serdes.string(), Serdes.string())) {
+      reader.assignAll(name);
+      await()
+          .until(
+              () -> {
+                reader.poll(POLL).forEach(record -> values.add(record.value()));
+                return reader.position(partition) == 192;
+              });
+    }
+    assertThat(values).isEqualTo(expected);
   }
 
   @Test

@@ -17,7 +17,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.apache.kafka.common.message.DescribeProducersRequestData;
 import org.apache.kafka.common.message.DescribeProducersResponseData;
 import org.apache.kafka.common.message.DescribeProducersResponseData.PartitionResponse;
@@ -62,27 +62,27 @@ record TransactionAdminApis(TransactionCalls transactions, Partitions partitions
     request.data().stateFilters().stream()
         .filter(state -> !STATES.containsValue(state) && !UNUSED_STATES.contains(state))
         .forEach(response.unknownStateFilters()::add);
-    if (partitions.broker().metadataGroup().leader() != 0
-        && !partitions.broker().metadataGroup().isReady()) {
+    int leader = partitions.broker().metadataGroup().leader();
+    if (leader != 0 && leader != partitions.broker().identity().id()) {
       return completedFuture(response);
     }
     return transactions
         .submit(
             true,
             coordinator ->
-                coordinator.list(all -> response.setTransactionStates(select(request, all))))
+                coordinator.list("", all -> response.setTransactionStates(select(request, all))))
         // Clients retry only this error.
         .exceptionally(
             unavailable -> response.setErrorCode(Errors.COORDINATOR_LOAD_IN_PROGRESS.code()));
   }
 
   private List<ListTransactionsResponseData.TransactionState> select(
-      KafkaRequest<ListTransactionsRequestData> request, List<TransactionState> all) {
+      KafkaRequest<ListTransactionsRequestData> request, Stream<TransactionState> all) {
     Set<String> states = Set.copyOf(request.data().stateFilters());
     Set<Long> producers = Set.copyOf(request.data().producerIdFilters());
     long minMillis = request.data().durationFilter();
-    return all.stream()
-        .filter(state -> request.caller().allows(Permission.TRANSACTION_DESCRIBE, state.getId()))
+    return all.filter(
+            state -> request.caller().allows(Permission.TRANSACTION_DESCRIBE, state.getId()))
         .map(state -> transactions.service().describe(state, topic -> false))
         .filter(info -> states.isEmpty() || states.contains(STATES.get(info.getPhase())))
         .filter(info -> producers.isEmpty() || producers.contains(info.getProducerId()))
@@ -100,14 +100,7 @@ record TransactionAdminApis(TransactionCalls transactions, Partitions partitions
       KafkaRequest<DescribeTransactionsRequestData> request) {
     Set<String> ids = new LinkedHashSet<>(request.data().transactionalIds());
     return transactions
-        .submit(
-            true,
-            coordinator ->
-                coordinator.list(
-                    all ->
-                        all.stream()
-                            .filter(state -> ids.contains(state.getId()))
-                            .collect(Collectors.toMap(TransactionState::getId, state -> state))))
+        .submit(true, coordinator -> coordinator.find(ids))
         .thenApply(
             found ->
                 new DescribeTransactionsResponseData()

@@ -454,7 +454,8 @@ final class Dispatcher implements PartitionChooser.Candidate {
   }
 
   QueueRecordInfo where(long offset) {
-    if (offset >= partition.highWatermark()) {
+    if (offset >= partition.lastStableOffset()
+        || partition.transactions().aborted().contains(offset)) {
       return QueueRecordInfo.newBuilder().setOffset(offset).build();
     }
     QueueRecordInfo.Builder info = engine.describe(offset);
@@ -472,7 +473,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
   }
 
   private QueuePartitionStats stats() {
-    var stats = engine.stats(partition.highWatermark()).setPartition(partition.id().partition());
+    var stats = engine.stats(partition.lastStableOffset()).setPartition(partition.id().partition());
     if (state.firstUnfinished() < stats.getHighWatermark()) {
       stats.setOldestAgeMillis(
           Math.max(1, service.clock.millis() - log.timeOf(state.firstUnfinished())));

@@ -40,7 +40,8 @@ public final class BrokerConfig {
   private static final List<ConfigKey<?>> CORE_KEYS = new ArrayList<>();
 
   /** The prefixes of the modules' keys. They only serve to name a module that is missing. */
-  private static final List<String> MODULES = List.of("auth", "http", "kafka", "queue");
+  private static final List<String> MODULES =
+      List.of("auth", "http", "kafka", "queue", "transaction");
 
   public static final ConfigKey<Integer> BROKER_ID =
       define(

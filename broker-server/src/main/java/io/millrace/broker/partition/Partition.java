@@ -144,9 +144,9 @@ public final class Partition implements ReplicaStateMachine {
     sequencer.appendInTerm(ControlBatch.encode(ControlType.QUEUE, entry), term, done);
   }
 
-  /** Like {@link #appendExtensionEntry}, for {@link PartitionTransactions#apply} in any term. */
-  public void appendTransactionEntry(MessageLite entry, Consumer<Status> done) {
-    sequencer.appendControl(ControlBatch.encode(ControlType.TRANSACTION, entry), done);
+  /** Like {@link #appendExtensionEntry}, for {@link PartitionTransactions#apply}. */
+  public void appendTransactionEntry(MessageLite entry, long term, Consumer<Status> done) {
+    sequencer.appendInTerm(ControlBatch.encode(ControlType.TRANSACTION, entry), term, done);
   }
 
   /** Sets the size in bytes above which appends are rejected. 0 means unlimited. */
@@ -246,7 +246,7 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   /** Confirms that this replica still leads in the term in which the caller has read some state. */
-  CompletableFuture<Status> confirmLeader(long term) {
+  public CompletableFuture<Status> confirmLeader(long term) {
     if (checkLeader() instanceof PartitionError error) {
       return CompletableFuture.completedFuture(error);
     }

@@ -42,6 +42,9 @@ public final class ConsumerGroupTable {
   /** The number of tombstones after an erase command that does not specify it. */
   private static final int DEFAULT_MAX_TOMBSTONES = 1000;
 
+  /** A new group whose first offsets are staged has only a fence, and an abort leaves that. */
+  private static final int MAX_TOMBSTONES_AFTER_STAGING = 32;
+
   /** A deleted group, whose fence epoch is kept to reject late claims. */
   private record Tombstone(long fenceEpoch, String group) {}
 
@@ -89,11 +92,17 @@ public final class ConsumerGroupTable {
     }
     if (command.hasErase()) {
       int max = command.getErase().getMaxTombstones();
-      while (tombstones.size() > (max == 0 ? DEFAULT_MAX_TOMBSTONES : max)) {
-        groups.remove(tombstones.pollFirst().group());
-      }
+      trimTombstones(max == 0 ? DEFAULT_MAX_TOMBSTONES : max);
+    } else if (command.getCommit().hasTransaction()) {
+      trimTombstones(MAX_TOMBSTONES_AFTER_STAGING);
     }
     return outcome;
+  }
+
+  private void trimTombstones(int max) {
+    while (tombstones.size() > max) {
+      groups.remove(tombstones.pollFirst().group());
+    }
   }
 
   /** A group's state and the partition's offsets before a command. */

@@ -62,6 +62,19 @@ class ConsumerGroupTableTest {
   }
 
   @Test
+  void stagedCommitsOfNewGroupsLeaveFewFences() {
+    var commit = CommitCommand.newBuilder().setFenceEpoch(1).setOffset(20);
+    commit.getTransactionBuilder().setId("id");
+    for (int i = 0; i < 1000; i++) {
+      var command = GroupCommand.newBuilder().setGroup("new-" + i).setCommit(commit).build();
+      assertThat(table.apply(command, LOG_START, END, END).accepted()).isTrue();
+    }
+
+    assertThat(table.names()).isEmpty();
+    assertThat(table.toImage()).hasSize(32);
+  }
+
+  @Test
   void firstClaimStoresItsStartOffset() {
     assertThat(claim(5, "a", StartPolicy.START_LATEST).started()).isTrue();
     assertThat(now().processed()).isEqualTo(ProcessedOffsets.upTo(END));

@@ -36,7 +36,6 @@ final class MarkerSender {
               .setProducerId(state.getWriterId())
               .setNumber(state.getNumber())
               .setCommit(TransactionRegistry.isCommit(state))
-              .setFinishedBelow(registry.finishedBelow())
               .build();
       send(missing);
     }

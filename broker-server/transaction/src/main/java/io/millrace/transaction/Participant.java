@@ -17,6 +17,7 @@ import io.millrace.common.Outcome;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.TransactionMarker;
 import io.millrace.protocol.message.TransactionRef;
+import io.millrace.transaction.TransactionTable.Enlistment;
 import io.millrace.transaction.message.Begin;
 import io.millrace.transaction.message.TableEntry;
 import io.millrace.transaction.message.TableImage;
@@ -43,8 +44,18 @@ final class Participant implements PartitionTransactions {
 
   private static final long ORPHAN_CHECK_MILLIS = 5000;
 
-  /** Charged for each held write, so that the budget also bounds the number of tiny ones. */
-  private static final int HELD_BYTES = 512;
+  /**
+   * Charged for each held write. That bounds their number to a few thousand, and with it the
+   * requests that wait for the coordinator.
+   */
+  private static final int HELD_BYTES = 8 << 10;
+
+  /** Includes the id, so that nobody can queue writes in front of another user's producer. */
+  private record Writer(String id, long producerId) {
+    Writer(TransactionRef transaction) {
+      this(transaction.getId(), transaction.getProducerId());
+    }
+  }
 
   private record Held(TransactionRef transaction, int bytes, Consumer<Status> then) {}
 
@@ -53,8 +64,11 @@ final class Participant implements PartitionTransactions {
   private final TransactionTable table;
   private final AtomicBoolean orphanCheckScheduled = new AtomicBoolean();
 
-  /** By producer id. A producer has a queue while one of its writes is held. Guarded by itself. */
-  private final Map<Long, Queue<Held>> held = new HashMap<>();
+  /** A producer has a queue while one of its writes is held. Guarded by itself. */
+  private final Map<Writer, Queue<Held>> held = new HashMap<>();
+
+  /** Makes the check of a BEGIN or a marker, and its proposal, one step. */
+  private final Object proposing = new Object();
 
   private final Quota.Charge memory; // Guarded by itself.
   private volatile boolean stopped;
@@ -70,36 +84,48 @@ final class Participant implements PartitionTransactions {
 
   @Override
   public void enlist(TransactionRef transaction, int bytes, Consumer<Status> then) {
-    try {
-      synchronized (memory) {
-        memory.check(HELD_BYTES);
-      }
-    } catch (LimitExceededException e) {
-      then.accept(error(e.code(), e.text()));
+    if (checkLimits(transaction) instanceof PartitionError error) {
+      then.accept(error);
       return;
     }
     Held write = new Held(transaction, HELD_BYTES + bytes, then);
-    Runnable next;
+    Runnable next; // Runs outside the lock.
     synchronized (held) {
-      Queue<Held> queue = held.get(transaction.getProducerId());
+      Queue<Held> queue = held.get(new Writer(transaction));
       if (queue == null && table.accepts(transaction)) {
         next = () -> then.accept(Status.OK);
       } else if (!service.heldBytes.tryAcquire(write.bytes)) {
-        next =
-            () ->
-                then.accept(
-                    error(
-                        ErrorCode.THROTTLED,
-                        "too many writes are waiting for the transaction coordinator"));
+        String message = "too many writes are waiting for the transaction coordinator";
+        next = () -> then.accept(error(ErrorCode.THROTTLED, message));
       } else {
         next = queue == null ? () -> begin(transaction) : () -> {};
-        held.computeIfAbsent(transaction.getProducerId(), id -> new ArrayDeque<>()).add(write);
+        held.computeIfAbsent(new Writer(transaction), writer -> new ArrayDeque<>()).add(write);
       }
     }
     next.run();
   }
 
+  private Status checkLimits(TransactionRef transaction) {
+    String problem = TransactionCoordinator.validateId(transaction.getId());
+    if (problem != null) {
+      return error(ErrorCode.UNKNOWN_TRANSACTIONAL_ID, problem);
+    }
+    if (!service.diskSpace.admitsCommits()) {
+      return error(ErrorCode.DISK_FULL, "the leader's disk is full; delete records or add space");
+    }
+    try {
+      synchronized (memory) {
+        memory.check(TransactionTable.OPEN_BYTES);
+      }
+      return Status.OK;
+    } catch (LimitExceededException e) {
+      return error(e.code(), e.text());
+    }
+  }
+
   private void begin(TransactionRef transaction) {
+    long term = partition.leaderTerm();
+    Enlistment enlistment = table.startEnlistment(transaction.getProducerId());
     var begin =
         Begin.newBuilder()
             .setId(transaction.getId())
@@ -107,18 +133,30 @@ final class Participant implements PartitionTransactions {
     FatalErrorHandler.watch(
         service
             .enlistAtCoordinator(transaction, partition.id())
-            .thenCompose(
-                number -> append(TableEntry.newBuilder().setBegin(begin.setNumber(number))))
+            .thenCompose(number -> logBegin(enlistment, begin.setNumber(number), term))
             .thenApply(this::withCertainOutcome)
             .exceptionally(this::notEnlisted)
             .thenAccept(
-                // Leave the apply thread, which must not propose.
-                status -> service.scheduler.schedule(0, () -> release(transaction, status))));
+                status -> {
+                  table.endEnlistment(enlistment);
+                  // Leave the apply thread, which must not propose.
+                  service.scheduler.schedule(0, () -> release(transaction, status));
+                }));
+  }
+
+  private CompletableFuture<Status> logBegin(
+      Enlistment enlistment, Begin.Builder begin, long term) {
+    synchronized (proposing) {
+      return term != 0 && table.mayBegin(enlistment, begin.getNumber())
+          ? append(TableEntry.newBuilder().setBegin(begin), term)
+          : CompletableFuture.completedFuture(justEnded());
+    }
   }
 
   /** The write itself was not proposed, so its outcome is certain even if that of BEGIN is not. */
   private Status withCertainOutcome(Status begun) {
-    return begun instanceof PartitionError error && error.code().outcome() == Outcome.UNKNOWN
+    return begun instanceof PartitionError error
+            && (error.code().outcome() == Outcome.UNKNOWN || error.code() == ErrorCode.STALE_TERM)
         ? error(ErrorCode.NOT_READY, "the leader changed while the transaction began")
         : begun;
   }
@@ -135,33 +173,35 @@ final class Participant implements PartitionTransactions {
 
   /** Passes on a producer's held writes in order, up to the first of another transaction. */
   private void release(TransactionRef transaction, Status status) {
-    while (true) {
-      Held write;
-      synchronized (held) {
-        Queue<Held> queue = held.get(transaction.getProducerId());
-        write = queue.peek();
-        if (write == null) {
-          held.remove(transaction.getProducerId());
-          return;
-        }
-        if (write.transaction.equals(transaction)) {
-          queue.remove();
-        }
-      }
+    Writer writer = new Writer(transaction);
+    for (Held write = firstHeld(writer); write != null; write = firstHeld(writer)) {
       if (!write.transaction.equals(transaction)) {
         begin(write.transaction);
         return;
+      }
+      synchronized (held) {
+        held.get(writer).remove();
       }
       service.heldBytes.release(write.bytes);
       write.then.accept(status);
     }
   }
 
+  /** An empty queue is removed only here, so that no new write overtakes the last released one. */
+  private Held firstHeld(Writer writer) {
+    synchronized (held) {
+      Held first = held.get(writer).peek();
+      if (first == null) {
+        held.remove(writer);
+      }
+      return first;
+    }
+  }
+
   @Override
   public Status checkBatch(BatchId batch, boolean transactional) {
     if (transactional && !table.accepts(batch.producerId(), batch.epoch())) {
-      // The retry asks the coordinator, which knows why.
-      return error(ErrorCode.CONCURRENT_TRANSACTION, "the transaction has just ended");
+      return justEnded();
     }
     if (!transactional && table.hasOpen(batch.producerId())) {
       String message = batch + " is not transactional, but its producer has an open transaction";
@@ -170,18 +210,28 @@ final class Participant implements PartitionTransactions {
     return Status.OK;
   }
 
-  /** Logs a marker. It needs no memory and no disk space check, so it works at every limit. */
-  CompletableFuture<Status> end(TransactionMarker marker) {
-    if (partition.checkLeader() instanceof PartitionError notLeader) {
-      return CompletableFuture.completedFuture(notLeader);
-    }
-    table.markerProposed(marker);
-    return append(TableEntry.newBuilder().setMarker(marker));
+  /** The error is retriable. The retry asks the coordinator, which knows the reason. */
+  private Status justEnded() {
+    return error(ErrorCode.CONCURRENT_TRANSACTION, "the transaction has just ended");
   }
 
-  private CompletableFuture<Status> append(TableEntry.Builder entry) {
+  /**
+   * Ends a transaction. That needs no memory and no disk space check, so it works at every limit.
+   * If nothing is open, a majority must confirm that no other leader can have begun it.
+   */
+  CompletableFuture<Status> end(TransactionMarker marker) {
+    long term = partition.leaderTerm();
+    synchronized (proposing) {
+      if (term != 0 && table.markerArrived(marker)) {
+        return append(TableEntry.newBuilder().setMarker(marker), term);
+      }
+    }
+    return partition.confirmLeader(term);
+  }
+
+  private CompletableFuture<Status> append(TableEntry.Builder entry, long term) {
     CompletableFuture<Status> applied = new CompletableFuture<>();
-    partition.appendTransactionEntry(entry.build(), applied::complete);
+    partition.appendTransactionEntry(entry.build(), term, applied::complete);
     return applied;
   }
 

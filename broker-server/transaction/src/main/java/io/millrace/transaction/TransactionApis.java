@@ -18,9 +18,9 @@ import io.millrace.protocol.message.TransactionListResponse;
 import io.millrace.protocol.message.TransactionMarkerRequest;
 import io.millrace.transaction.TransactionCoordinator.Client;
 import io.millrace.transaction.message.TransactionState;
-import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
+import java.util.stream.Stream;
 
 /** Handles the native requests of transactions; see {@code transaction.proto}. */
 record TransactionApis(TransactionService service, EventLog events) {
@@ -87,16 +87,17 @@ record TransactionApis(TransactionService service, EventLog events) {
     var header = request.header(TransactionListRequest.parser());
     Scope scope = request.scope();
     responder.respondWhenDone(
-        service.submit(coordinator -> coordinator.list(all -> page(all, header, scope))));
+        service.submit(
+            coordinator -> coordinator.list(header.getAfter(), ids -> page(ids, header, scope))));
   }
 
   private TransactionListResponse page(
-      List<TransactionState> all, TransactionListRequest request, Scope scope) {
+      Stream<TransactionState> ids, TransactionListRequest request, Scope scope) {
     var response = TransactionListResponse.newBuilder();
     int bytes = 0;
-    for (TransactionState state : all) {
-      if (state.getId().compareTo(request.getAfter()) > 0
-          && (request.getAll() || TransactionRegistry.isUnfinished(state))
+    for (var each = ids.iterator(); each.hasNext(); ) {
+      TransactionState state = each.next();
+      if ((request.getAll() || TransactionRegistry.isUnfinished(state))
           && scope.canSeeTransactionalId(state.getId())) {
         if (response.getTransactionsCount() == IDS_PER_PAGE || bytes > BYTES_PER_PAGE) {
           return response.setMore(true).build();

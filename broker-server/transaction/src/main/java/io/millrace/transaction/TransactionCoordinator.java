@@ -33,8 +33,8 @@ import java.util.Collection;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
-import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.SortedSet;
 import java.util.TreeSet;
@@ -43,6 +43,8 @@ import java.util.function.BiConsumer;
 import java.util.function.Function;
 import java.util.function.LongUnaryOperator;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * Decides the outcome of every transaction, for one term of the metadata leader.
@@ -166,21 +168,36 @@ public final class TransactionCoordinator {
   /**
    * Gives a producer an epoch that fences all earlier ones, after ending the id's transaction.
    *
+   * <pre>
+   * the sender has          because                               result
+   * no epoch                it is new                             the next epoch
+   * no epoch                its request is a late copy            the current epoch
+   * the current epoch       a write has failed                    the next epoch
+   * the previous epoch      its transaction has timed out         the next epoch
+   * the previous epoch      it has missed a response              the current epoch
+   * any other epoch         it has a successor                    PRODUCER_FENCED
+   * </pre>
+   *
    * @param sender has a producer id if it recovers from an error (KIP-360), and otherwise 0
    * @param instance identifies a native producer, or is 0
    */
   public CompletableFuture<TransactionState> init(
       TransactionRef sender, int timeoutMillis, long instance, Client client) {
-    String problem = GroupNames.validateFreeForm(sender.getId());
+    String problem = validateId(sender.getId());
     if (problem != null) {
-      return failedFuture(
-          error(MALFORMED_REQUEST, "%s", problem.replace("Group name", "The transactional id")));
+      return failedFuture(error(MALFORMED_REQUEST, "%s", problem));
     }
     if (timeoutMillis < 1 || timeoutMillis > MAX_TIMEOUT_MILLIS) {
       String message = "the transaction timeout is %s ms; set it to between 1 and %s";
       return failedFuture(error(INVALID_SETTING, message, timeoutMillis, MAX_TIMEOUT_MILLIS));
     }
     return enqueue(sender.getId(), () -> initNow(sender, timeoutMillis, instance, client));
+  }
+
+  /** Returns what is wrong with a transactional id, or null. The rules are those of a group id. */
+  static String validateId(String id) {
+    String problem = GroupNames.validateFreeForm(id);
+    return problem == null ? null : problem.replace("Group name", "The transactional id");
   }
 
   private CompletableFuture<TransactionState> initNow(
@@ -198,8 +215,8 @@ public final class TransactionCoordinator {
     if (recovers && !isCurrent(sender, state) && !isPrevious(sender, state)) {
       throw fenced(sender, state);
     }
-    // Either the sender has missed the response with its new epoch, or this is a late copy. The
-    // epoch of a forced abort is not given out, because the entry after it may be committing.
+    // After a forced abort, an earlier attempt may have proposed the next epoch already. Answering
+    // with the current one would let that entry fence the sender.
     boolean hasEpoch =
         recovers
             ? isPrevious(sender, state) && !state.getForced()
@@ -269,8 +286,7 @@ public final class TransactionCoordinator {
     }
     SortedSet<GroupPartition> partitions = TransactionRegistry.partitions(state);
     if (!partitions.addAll(added)) {
-      // A partition needs no confirmation, because it ignores the number of an ended transaction.
-      return mode == AddMode.VERIFY ? completedFuture(state) : confirmed(state);
+      return confirmed(state);
     }
     if (mode == AddMode.VERIFY) {
       throw error(INVALID_TRANSACTION_STATE, "the partition was not added to the transaction");
@@ -367,6 +383,8 @@ public final class TransactionCoordinator {
   /**
    * Aborts without the producer's knowledge. The epoch must change. Otherwise the producer's next
    * write would open a new transaction, and its commit would commit only that second half.
+   *
+   * @param mayRecover false if a new producer takes over, so that the old one cannot return
    */
   private CompletableFuture<TransactionState> forceAbort(
       TransactionState state, boolean mayRecover) {
@@ -426,7 +444,8 @@ public final class TransactionCoordinator {
       }
     }
     markers.forgetFinished();
-    registry.all().stream()
+    registry
+        .all()
         .filter(state -> !TransactionRegistry.isUnfinished(state) && isExpired(state, now))
         .sorted(Comparator.comparingLong(TransactionState::getUpdatedMillis))
         .limit(MAX_EXPIRIES_PER_TICK)
@@ -493,14 +512,22 @@ public final class TransactionCoordinator {
   }
 
   /**
-   * Passes the state of all ids, in ascending order, to a function. It runs after the confirmation,
-   * so that waiting requests do not each hold a copy of the list.
+   * Passes the states of the ids above the given one, in ascending order, to a function. It runs
+   * after the confirmation, so that waiting requests do not each hold a copy of the list.
    */
-  public <T> CompletableFuture<T> list(Function<List<TransactionState>, T> reader) {
-    return confirmed(reader)
+  public <T> CompletableFuture<T> list(String after, Function<Stream<TransactionState>, T> reader) {
+    return confirmed(after)
+        .thenApply(id -> reader.apply(registry.after(id).map(this::withMarkersApplied)));
+  }
+
+  /** Returns the states of those of the ids that exist. */
+  public CompletableFuture<Map<String, TransactionState>> find(Set<String> ids) {
+    return confirmed(ids.stream())
         .thenApply(
-            current ->
-                current.apply(registry.all().stream().map(this::withMarkersApplied).toList()));
+            each ->
+                each.map(registry::get)
+                    .filter(Objects::nonNull)
+                    .collect(Collectors.toMap(TransactionState::getId, this::withMarkersApplied)));
   }
 
   // Plumbing

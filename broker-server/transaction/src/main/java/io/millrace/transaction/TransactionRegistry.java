@@ -26,6 +26,8 @@ import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.UUID;
+import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.stream.Stream;
 
 /**
  * The state of every transactional id. It is replicated in the metadata log, so each broker has a
@@ -45,7 +47,7 @@ public final class TransactionRegistry implements MetadataSidecar {
   /** Each id pays for a typical transaction, so that existing producers continue at the limit. */
   private static final long PREPAID_BYTES = 4 * TOPIC_BYTES;
 
-  private final NavigableMap<String, TransactionState> byId = new TreeMap<>();
+  private final NavigableMap<String, TransactionState> byId = new ConcurrentSkipListMap<>();
   private final NavigableMap<Long, TransactionState> unfinishedByNumber = new TreeMap<>();
   private final Quota memory;
   private long index;
@@ -64,10 +66,12 @@ public final class TransactionRegistry implements MetadataSidecar {
       return false;
     }
     if (current != null) {
-      remove(current);
+      discharge(current);
     }
-    if (!entry.getDeleted()) {
-      add(appliedAt(index, entry));
+    if (entry.getDeleted()) {
+      byId.remove(entry.getId());
+    } else {
+      add(appliedAt(index, entry)); // Replaces the id in one step, so that no listing misses it.
     }
     return true;
   }
@@ -86,8 +90,7 @@ public final class TransactionRegistry implements MetadataSidecar {
     memory.charge(state.getOwner(), bytes(state));
   }
 
-  private void remove(TransactionState state) {
-    byId.remove(state.getId());
+  private void discharge(TransactionState state) {
     unfinishedByNumber.remove(state.getNumber());
     memory.charge(state.getOwner(), -bytes(state));
   }
@@ -98,13 +101,14 @@ public final class TransactionRegistry implements MetadataSidecar {
   }
 
   @Override
-  public ByteString checkpoint() {
-    return RegistryImage.newBuilder().addAllIds(all()).build().toByteString();
+  public synchronized ByteString checkpoint() {
+    return RegistryImage.newBuilder().addAllIds(byId.values()).build().toByteString();
   }
 
   @Override
   public synchronized void restore(long checkpointIndex, ByteString image) {
-    all().forEach(this::remove);
+    byId.values().forEach(this::discharge);
+    byId.clear();
     parse(RegistryImage.parser(), image).getIdsList().forEach(this::add);
     index = checkpointIndex;
   }
@@ -122,9 +126,14 @@ public final class TransactionRegistry implements MetadataSidecar {
     return byId.get(id);
   }
 
-  /** Returns all ids in ascending order. */
-  synchronized List<TransactionState> all() {
-    return List.copyOf(byId.values());
+  /** Returns the ids above the given one, in ascending order, without copying them. */
+  Stream<TransactionState> after(String id) {
+    return byId.tailMap(id, false).values().stream();
+  }
+
+  /** Returns all ids in ascending order. None is empty. */
+  Stream<TransactionState> all() {
+    return after("");
   }
 
   synchronized boolean isEmpty() {
@@ -134,11 +143,6 @@ public final class TransactionRegistry implements MetadataSidecar {
   /** Returns the transactions that are open or ending, oldest first. */
   synchronized List<TransactionState> unfinished() {
     return List.copyOf(unfinishedByNumber.values());
-  }
-
-  /** Returns a number below which every transaction has ended in all its partitions. */
-  synchronized long finishedBelow() {
-    return unfinishedByNumber.isEmpty() ? index + 1 : unfinishedByNumber.firstKey();
   }
 
   /**

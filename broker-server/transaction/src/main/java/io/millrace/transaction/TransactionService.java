@@ -15,6 +15,7 @@ import io.millrace.broker.common.Meters;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
@@ -71,6 +72,7 @@ public final class TransactionService {
   final Quota partitionMemory;
   final ByteBudget heldBytes;
   final Scheduler scheduler;
+  final DiskSpace diskSpace;
 
   private final BrokerServices broker;
   private final MetadataGroup metadata;
@@ -89,6 +91,7 @@ public final class TransactionService {
     this.broker = broker;
     metadata = broker.metadataGroup();
     scheduler = broker.scheduler();
+    diskSpace = broker.diskSpace();
     thread = broker.groups().coordinator().thread();
     idMemory = new Quota(TransactionExtension.ID_MEMORY, broker.config());
     partitionMemory = new Quota(TransactionExtension.PARTITION_MEMORY, broker.config());

@@ -11,12 +11,12 @@ import io.millrace.transaction.message.StagedCommit;
 import io.millrace.transaction.message.TableEntry;
 import io.millrace.transaction.message.TableImage;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.NavigableSet;
 import java.util.Objects;
+import java.util.Set;
 import java.util.TreeMap;
-import java.util.TreeSet;
 import java.util.function.Consumer;
 
 /**
@@ -32,8 +32,8 @@ import java.util.function.Consumer;
  * marker: abort 812                            106    100 to 101, and 105
  * </pre>
  *
- * <p>Entries can be late or repeated. A marker ends only the transaction with its number, and the
- * table remembers that number. Otherwise a late BEGIN would block the readers:
+ * <p>Markers can be late or repeated, so each ends only the transaction with its number. A BEGIN
+ * must never follow its marker, or it would block the readers:
  *
  * <pre>
  * leader       asks to join 812; the response is delayed
@@ -41,17 +41,22 @@ import java.util.function.Consumer;
  * leader       logs BEGIN 812 and a batch, for which no marker will ever come
  * </pre>
  *
+ * <p>The coordinator admits a partition only while the transaction is open. So such a marker can
+ * only arrive while the leader's request is under way, and an {@link Enlistment} notes it.
+ *
  * <p>Thread-safe.
  */
 final class TransactionTable {
 
-  private static final long OPEN_BYTES = 400;
-  private static final long ENDED_BYTES = 100;
+  static final long OPEN_BYTES = 400;
   private static final long STAGED_BYTES = 400;
 
   private static final class Open {
     final Begin begin;
     final OffsetRanges offsets = new OffsetRanges();
+
+    /** Whether this replica has received the marker as the leader. It is not replicated. */
+    boolean ending;
 
     Open(Begin begin) {
       this.begin = begin;
@@ -62,19 +67,25 @@ final class TransactionTable {
     }
   }
 
+  /** The leader's attempt to join a transaction, from its request until BEGIN is applied. */
+  static final class Enlistment {
+    private final long producerId;
+
+    /** The highest number of the producer whose marker has arrived meanwhile. */
+    private long ended;
+
+    private Enlistment(long producerId) {
+      this.producerId = producerId;
+    }
+  }
+
   private final Consumer<GroupCommand> storeOffsets;
   private final Map<Long, Open> openByProducer = new TreeMap<>();
 
-  /** Each producer's last transaction that has ended, unless it is below {@link #finishedBelow}. */
-  private final Map<Long, Long> endedByProducer = new TreeMap<>();
-
   private final Map<String, List<StagedCommit>> stagedByGroup = new TreeMap<>();
 
-  /** The numbers whose marker this replica has proposed. Only this is not replicated. */
-  private final NavigableSet<Long> ending = new TreeSet<>();
-
+  private final Set<Enlistment> enlistments = new HashSet<>();
   private final OffsetRanges aborted = new OffsetRanges();
-  private long finishedBelow;
   private long openAndStagedBytes;
   private volatile long firstOpenOffset = Long.MAX_VALUE;
 
@@ -88,25 +99,56 @@ final class TransactionTable {
   /** Returns whether a write of this transaction may be proposed now. */
   synchronized boolean accepts(TransactionRef transaction) {
     Open open = find(transaction);
-    return open != null && !ending.contains(open.begin.getNumber());
+    return open != null && !open.ending;
   }
 
   /** Like {@link #accepts(TransactionRef)}, for a batch whose id has been checked that way. */
   synchronized boolean accepts(long producerId, int epoch) {
     Open open = find(producerId, epoch);
-    return open != null && !ending.contains(open.begin.getNumber());
+    return open != null && !open.ending;
   }
 
   synchronized boolean hasOpen(long producerId) {
     return openByProducer.containsKey(producerId);
   }
 
+  /** Call this before asking the coordinator. BEGIN must then be proposed in the same term. */
+  synchronized Enlistment startEnlistment(long producerId) {
+    Enlistment enlistment = new Enlistment(producerId);
+    enlistments.add(enlistment);
+    return enlistment;
+  }
+
+  /** Returns whether BEGIN may be proposed. No marker may be proposed in between. */
+  synchronized boolean mayBegin(Enlistment enlistment, long number) {
+    return number > enlistment.ended;
+  }
+
+  /** Call this once BEGIN is applied, or will not be. */
+  synchronized void endEnlistment(Enlistment enlistment) {
+    enlistments.remove(enlistment);
+  }
+
   /**
    * Stops accepting a transaction's writes. Call it before proposing the marker, or a batch could
    * be accepted while the marker commits, and be acknowledged although it is too late.
+   *
+   * @return false if the marker need not be logged, because it would find nothing to end
    */
-  synchronized void markerProposed(TransactionMarker marker) {
-    ending.add(marker.getNumber());
+  synchronized boolean markerArrived(TransactionMarker marker) {
+    boolean needed = false;
+    Open open = openByProducer.get(marker.getProducerId());
+    if (open != null && open.begin.getNumber() == marker.getNumber()) {
+      open.ending = true;
+      needed = true;
+    }
+    for (Enlistment each : enlistments) {
+      if (each.producerId == marker.getProducerId()) {
+        each.ended = Math.max(each.ended, marker.getNumber());
+        needed = true; // Its BEGIN may be proposed already.
+      }
+    }
+    return needed;
   }
 
   private Open find(long producerId, int epoch) {
@@ -137,15 +179,17 @@ final class TransactionTable {
   private void begin(Begin begin) {
     long producerId = begin.getProducer().getId();
     Open current = openByProducer.get(producerId);
-    long last =
-        current != null ? current.begin.getNumber() : endedByProducer.getOrDefault(producerId, 0L);
-    if (begin.getNumber() <= last || begin.getNumber() < finishedBelow) {
+    if (current != null && begin.getNumber() <= current.begin.getNumber()) {
       return;
     }
     if (current != null) {
       close(current, false); // Its marker was lost with the end of a log; see Participant.
     }
-    add(new Open(begin));
+    Open open = new Open(begin);
+    open.ending =
+        enlistments.stream()
+            .anyMatch(each -> each.producerId == producerId && !mayBegin(each, begin.getNumber()));
+    add(open);
   }
 
   private void add(Open open) {
@@ -171,13 +215,6 @@ final class TransactionTable {
     Open open = openByProducer.get(marker.getProducerId());
     if (open != null && open.begin.getNumber() == marker.getNumber()) {
       close(open, marker.getCommit());
-    }
-    ending.remove(marker.getNumber());
-    ending.headSet(marker.getFinishedBelow()).clear();
-    endedByProducer.merge(marker.getProducerId(), marker.getNumber(), Math::max);
-    if (marker.getFinishedBelow() > finishedBelow || marker.getNumber() < finishedBelow) {
-      finishedBelow = Math.max(finishedBelow, marker.getFinishedBelow());
-      endedByProducer.values().removeIf(number -> number < finishedBelow);
     }
   }
 
@@ -233,6 +270,11 @@ final class TransactionTable {
     return outcome;
   }
 
+  /**
+   * Stores or drops a group's offsets of one transaction, and keeps those of others staged. A
+   * rewind, which is what Kafka clients commit, replaces all progress. Once it is stored, it also
+   * cancels the offsets that were staged before it, which would otherwise overwrite it later.
+   */
   private void settleOffsets(String group, long number, boolean commit) {
     for (StagedCommit staged : unstage(group)) {
       if (staged.getNumber() != number) {
@@ -289,35 +331,28 @@ final class TransactionTable {
 
   /** Returns the approximate heap usage. */
   synchronized long bytes() {
-    return openAndStagedBytes + ENDED_BYTES * endedByProducer.size() + aborted.bytes();
+    return openAndStagedBytes + aborted.bytes();
   }
 
   // Checkpoints
 
   synchronized TableImage toImage() {
-    var image =
-        TableImage.newBuilder().setFinishedBelow(finishedBelow).addAllAborted(aborted.toImage());
+    var image = TableImage.newBuilder().addAllAborted(aborted.toImage());
     for (Open open : openByProducer.values()) {
       image.addOpenBuilder().setBegin(open.begin).addAllOffsets(open.offsets.toImage());
     }
-    endedByProducer.forEach(
-        (id, number) -> image.addEndedBuilder().setProducerId(id).setNumber(number));
     stagedByGroup.values().forEach(image::addAllStaged);
     return image.build();
   }
 
   /** Fills an empty table. */
   synchronized void restore(TableImage image) {
-    finishedBelow = image.getFinishedBelow();
     aborted.restore(image.getAbortedList());
     for (TableImage.Open stored : image.getOpenList()) {
       Open open = new Open(stored.getBegin());
       open.offsets.restore(stored.getOffsetsList());
       add(open);
     }
-    image
-        .getEndedList()
-        .forEach(ended -> endedByProducer.put(ended.getProducerId(), ended.getNumber()));
     image.getStagedList().forEach(this::stage);
   }
 }

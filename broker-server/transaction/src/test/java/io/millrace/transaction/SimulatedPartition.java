@@ -111,15 +111,22 @@ final class SimulatedPartition {
         Begin.newBuilder()
             .setId(transaction.getId())
             .setProducer(TransactionCoordinator.epochOf(transaction));
+    TransactionTable leader = table;
+    var enlistment = leader.startEnlistment(transaction.getProducerId());
     return schedule
-        .call(() -> coordinator.get().handle(leader -> leader.add(transaction, List.of(id), mode)))
+        .call(() -> coordinator.get().handle(it -> it.add(transaction, List.of(id), mode)))
         .thenCompose(
-            state -> propose(TableEntry.newBuilder().setBegin(begin.setNumber(state.getNumber()))));
+            state ->
+                leader == table && leader.mayBegin(enlistment, state.getNumber())
+                    ? propose(TableEntry.newBuilder().setBegin(begin.setNumber(state.getNumber())))
+                    : failedFuture(retry()))
+        .whenComplete((begun, failure) -> leader.endEnlistment(enlistment));
   }
 
   CompletableFuture<Void> end(TransactionMarker marker) {
-    table.markerProposed(marker);
-    return propose(TableEntry.newBuilder().setMarker(marker));
+    return table.markerArrived(marker)
+        ? propose(TableEntry.newBuilder().setMarker(marker))
+        : completedFuture(null);
   }
 
   private CompletableFuture<Void> propose(TableEntry.Builder builder) {

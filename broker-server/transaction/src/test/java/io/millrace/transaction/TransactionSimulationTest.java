@@ -215,8 +215,7 @@ class TransactionSimulationTest {
     private void checkNothingIsLeft() {
       assertThat(coordinator.registry().unfinished()).as("unfinished transactions").isEmpty();
       assertThat(coordinator.memoryBytes())
-          .isEqualTo(
-              coordinator.registry().all().stream().mapToLong(TransactionRegistry::bytes).sum());
+          .isEqualTo(coordinator.registry().all().mapToLong(TransactionRegistry::bytes).sum());
       for (SimulatedPartition partition : partitions) {
         assertThat(partition.table().open()).as("transactions that block readers").isEmpty();
         assertThat(partition.table().hasStagedOffsets("group")).isFalse();

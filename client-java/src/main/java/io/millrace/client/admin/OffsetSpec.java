@@ -11,7 +11,7 @@ public sealed interface OffsetSpec {
 
   /**
    * The last stable offset, at which readers stop. It is the first offset of any open transaction,
-   * or else the high watermark, which is the offset after the last committed record.
+   * or else the high watermark, which is the offset after the last replicated record.
    */
   record Latest() implements OffsetSpec {}
 

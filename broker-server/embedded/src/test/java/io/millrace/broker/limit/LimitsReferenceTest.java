@@ -2,6 +2,7 @@ package io.millrace.broker.limit;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.Extensions;
 import io.millrace.broker.config.BrokerConfig;
 import java.lang.reflect.Field;
 import java.nio.file.Files;
@@ -76,7 +77,7 @@ class LimitsReferenceTest {
     settings.setProperty("broker.id", "1");
     settings.setProperty("listen", "127.0.0.1:0");
     settings.setProperty("data.dir", "data");
-    return BrokerConfig.of(settings, mebibytes << 20, List.of());
+    return BrokerConfig.of(settings, mebibytes << 20, Extensions.settings());
   }
 
   private static long constant(String className, String name) {

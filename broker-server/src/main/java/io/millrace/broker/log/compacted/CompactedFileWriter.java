@@ -109,12 +109,19 @@ public final class CompactedFileWriter {
     info.setBytes(info.getBytes() + bytes.remaining());
   }
 
-  /** Writes the footer and commits the file. The last record must be just below the end offset. */
+  /**
+   * Writes the footer and commits the file. Empty batches cover the offsets after the last record,
+   * which belong to aborted transactions.
+   */
   public void commit() throws IOException {
     flushBatch();
-    if (baseOffset != info.getEndOffset()) {
-      throw new IllegalStateException(
-          "the records end at offset " + baseOffset + " instead of " + info.getEndOffset());
+    while (baseOffset < info.getEndOffset()) {
+      if (chunk == null) {
+        chunk = footer.addChunksBuilder().setBaseOffset(baseOffset);
+      }
+      write(
+          BatchWriter.emptyBatch(
+              (int) Math.min(Integer.MAX_VALUE, info.getEndOffset() - baseOffset)));
     }
     footer
         .setVersion(CompactedFile.FORMAT_VERSION)

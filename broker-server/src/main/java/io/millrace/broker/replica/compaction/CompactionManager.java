@@ -151,9 +151,8 @@ public final class CompactionManager implements AutoCloseable {
             || (maxBytes > 0 && log.prefix().recordBytes() > maxBytes - maxBytes / 4);
     CompactedInfo file = log.compacted().info();
     CompactionPolicy policy = new CompactionPolicy(settings, clock::millisForAge);
-    long cleanable =
+    long endOffset =
         policy.endOffset(file, log.segments(), partition.lastStableOffset(), lowOnSpace);
-    long endOffset = partition.transactions().aborted().trim(cleanable);
     CleanPoint next =
         policy.advanceHorizon(point, file, clock.millis()).toBuilder()
             .setEndOffset(endOffset)

@@ -91,8 +91,7 @@ final class Compactor {
     // A backlog takes several passes, so that space is freed early and a restart repeats little.
     long maxRecords = Math.max(limits.maxKeys(), 2 * old.getRecords());
     maxRecords = Math.min(maxRecords, MAX_RECORDS_PER_KEY * limits.maxKeys());
-    // Like the clean point, a pass must end with a record that it can keep; see isRetained.
-    endOffset = Math.min(endOffset, aborted.skip(dirtyOffset + maxRecords - 1) + 1);
+    endOffset = Math.min(endOffset, dirtyOffset + maxRecords);
     latest = new OffsetMap((int) Math.min(limits.maxKeys(), endOffset - dirtyOffset));
   }
 
@@ -121,9 +120,12 @@ final class Compactor {
     long chunkBytes = log.prefix().recordBytes() / MAX_CHUNKS;
     try (CompactedPrefix.Replacement output = log.compacted().replace(limits.minFreeBytes())) {
       var writer = new CompactedFileWriter(output, bounds, chunkBytes, limits.chunkMillis());
+      // The last record always stays, because some Kafka clients cannot advance over a trailing
+      // gap. They are told to skip aborted records, so those need no such help.
+      long last = aborted.trim(endOffset) - 1;
       RecordVisitor copy =
           (record, logTime) -> {
-            if (isRetained(record)) {
+            if (record.offset() == last || isRetained(record)) {
               writer.append(record, logTime);
             }
           };
@@ -137,16 +139,15 @@ final class Compactor {
     ByteBuffer key = record.key();
     long previous = key == null ? -1 : latest.put(key, record.offset());
     if (previous == OffsetMap.FULL) {
-      endOffset = aborted.trim(record.offset());
+      endOffset = record.offset();
     } else if (previous >= 0) {
       superseded.set((int) (previous - dirtyOffset));
     }
   }
 
   private boolean isRetained(RecordCursor record) {
-    // The last record always stays, because some Kafka clients cannot advance over a trailing gap.
     // Records without a key predate the cleanup policy.
-    if (record.offset() == endOffset - 1 || record.key() == null) {
+    if (record.key() == null) {
       return true;
     }
     if (record.isTombstone() && record.offset() < tombstoneHorizon) {

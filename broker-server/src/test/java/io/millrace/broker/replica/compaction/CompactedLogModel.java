@@ -184,6 +184,7 @@ final class CompactedLogModel implements KillPoints.Scenario {
   private List<RecordView> expected(long from) {
     CompactedInfo file = log.compacted().info();
     int end = (int) file.getEndOffset();
+    long last = aborted.trim(end) - 1;
     Map<Object, RecordView> latest = new HashMap<>();
     for (RecordView record : all.subList(0, end)) {
       if (!aborted.contains(record.offset())) {
@@ -199,7 +200,9 @@ final class CompactedLogModel implements KillPoints.Scenario {
                     && record.offset() < file.getTombstoneHorizon());
     return all.stream()
         .skip(from)
-        .filter(record -> record.offset() >= end - 1 || latest.containsValue(record))
+        .filter(
+            record ->
+                record.offset() >= end || record.offset() == last || latest.containsValue(record))
         .toList();
   }
 

@@ -67,11 +67,11 @@ class CompactorProperties {
       @ForAll long seed, @ForAll @IntRange(min = 2, max = 25) int maxKeys) throws Exception {
     var model = new CompactedLogModel(seed);
     model.maxKeys = maxKeys;
-    model.abortRate = 0.5;
+    model.abortRate = seed % 2 == 0 ? 0.5 : 0.9;
     model.start();
     for (int round = 0; round < 4; round++) {
       model.append(12);
-      long end = model.aborted.trim(model.log.logEndOffset());
+      long end = model.log.logEndOffset();
       model.compact(end, model.point.getEndOffset());
 
       assertThat(model.log.compacted().info().getEndOffset()).isEqualTo(end);

@@ -1,0 +1,192 @@
+package io.millrace.transaction;
+
+import static java.util.concurrent.CompletableFuture.completedFuture;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.catchThrowable;
+
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.limit.Quota;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.protocol.message.TransactionMarker;
+import io.millrace.protocol.message.TransactionRef;
+import io.millrace.transaction.TransactionCoordinator.AddMode;
+import io.millrace.transaction.TransactionCoordinator.Client;
+import io.millrace.transaction.message.TransactionState;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BiConsumer;
+import org.junit.jupiter.api.Test;
+
+/** The limits, which the simulation is too short to reach. Nothing fails or waits here. */
+class TransactionCoordinatorTest implements TransactionCoordinator.Environment {
+
+  private static final int TIMEOUT_MILLIS = 60_000;
+  private static final List<GroupPartition> PARTITION =
+      List.of(new GroupPartition(new UUID(1, 1), 0));
+  private static final Client ANNA = new Client("anna", id -> id);
+  private static final Client BERT = new Client("bert", id -> id);
+
+  private final Quota memory = new Quota(TransactionExtension.ID_MEMORY, 100_000);
+  private final TransactionRegistry registry = new TransactionRegistry(memory);
+  private final TransactionCoordinator coordinator =
+      new TransactionCoordinator(registry, memory, this, 0);
+  private final List<TransactionMarker> markers = new ArrayList<>();
+  private long nowMillis;
+  private long index;
+  private long producerId;
+
+  @Test
+  void lastEpochIsFollowedByANewProducerId() {
+    TransactionRef last = atLastEpoch();
+    open(last);
+
+    TransactionRef next = refOf(coordinator.end(last, true, true, ANNA));
+
+    assertThat(next.getProducerId()).isNotEqualTo(last.getProducerId());
+    assertThat(next.getEpoch()).isZero();
+    assertThat(markers).extracting(TransactionMarker::getProducerId).containsOnly(1L);
+    assertThat(refOf(coordinator.end(last, true, true, ANNA))).as("a retry").isEqualTo(next);
+  }
+
+  @Test
+  void producerRecoversFromATimeoutAtTheLastEpoch() {
+    TransactionRef last = atLastEpoch();
+    open(last);
+    advance(TIMEOUT_MILLIS);
+    assertThat(errorOf(coordinator.end(last, true, true, ANNA)))
+        .isEqualTo(ErrorCode.TRANSACTION_ABORTED);
+
+    TransactionRef next = refOf(coordinator.init(last, TIMEOUT_MILLIS, 0, ANNA));
+
+    assertThat(next.getEpoch()).isZero();
+    open(next);
+  }
+
+  @Test
+  void anotherUserWhoTakesAnIdGetsItsOwnProducerIdAndPaysForIt() {
+    TransactionRef first = refOf(init("shared", ANNA));
+    open(first);
+
+    TransactionRef second = refOf(init("shared", BERT));
+
+    assertThat(second.getProducerId()).isNotEqualTo(first.getProducerId());
+    assertThat(markers).extracting(TransactionMarker::getCommit).containsExactly(false);
+    assertThat(memory.used("anna")).isZero();
+    assertThat(memory.used("bert")).isPositive();
+  }
+
+  @Test
+  void floodOfIdsStopsOnlyNewIdsOfItsUserAndThenExpires() {
+    TransactionRef existing = refOf(init("existing", ANNA));
+    TransactionRef idle = refOf(init("idle", BERT));
+    int flood = 0;
+    while (!init("flood-" + flood, ANNA).isCompletedExceptionally()) {
+      assertThat(++flood).isLessThan(100);
+    }
+    assertThat(errorOf(init("one-more", ANNA))).isEqualTo(ErrorCode.LIMIT_EXCEEDED);
+    open(existing);
+    assertThat(coordinator.end(existing, true, true, ANNA)).isCompleted();
+    assertThat(init("new", BERT)).isCompleted();
+
+    advance(TransactionCoordinator.SCARCE_IDLE_MILLIS);
+    assertThat(init("one-more", ANNA)).isCompleted();
+
+    advance(TransactionCoordinator.IDLE_MILLIS);
+    advance(TransactionCoordinator.IDLE_MILLIS);
+    assertThat(memory.total().used()).isZero();
+    assertThat(errorOf(coordinator.add(idle, PARTITION, AddMode.OPEN_OR_EXTEND)))
+        .isEqualTo(ErrorCode.UNKNOWN_TRANSACTIONAL_ID);
+    open(refOf(coordinator.init(idle, TIMEOUT_MILLIS, 0, BERT)));
+  }
+
+  @Test
+  void addingPartitionsDoesNotExtendTheTimeout() {
+    TransactionRef producer = refOf(init("slow", ANNA));
+    open(producer);
+    advance(TIMEOUT_MILLIS - 1);
+    coordinator
+        .add(producer, List.of(new GroupPartition(new UUID(1, 1), 1)), AddMode.EXTEND)
+        .join();
+    assertThat(markers).isEmpty();
+
+    advance(1);
+
+    assertThat(markers).extracting(TransactionMarker::getCommit).containsExactly(false);
+  }
+
+  private TransactionRef atLastEpoch() {
+    TransactionState state = init("old", ANNA).join();
+    var aged = state.toBuilder();
+    aged.getProducerBuilder().setEpoch(TransactionCoordinator.MAX_EPOCH);
+    append(aged.build());
+    return refOf(completedFuture(registry.get("old")));
+  }
+
+  private CompletableFuture<TransactionState> init(String id, Client client) {
+    var sender = TransactionRef.newBuilder().setId(id).build();
+    return coordinator.init(sender, TIMEOUT_MILLIS, 0, client);
+  }
+
+  private void open(TransactionRef producer) {
+    coordinator.add(producer, PARTITION, AddMode.OPEN_OR_EXTEND).join();
+  }
+
+  private void advance(long millis) {
+    nowMillis += millis;
+    coordinator.tick();
+  }
+
+  private static TransactionRef refOf(CompletableFuture<TransactionState> response) {
+    TransactionState state = response.join();
+    return TransactionRef.newBuilder()
+        .setId(state.getId())
+        .setProducerId(state.getProducer().getId())
+        .setEpoch(state.getProducer().getEpoch())
+        .build();
+  }
+
+  private static ErrorCode errorOf(CompletableFuture<?> response) {
+    return ((MillraceException) catchThrowable(response::join).getCause()).code();
+  }
+
+  @Override
+  public long nowMillis() {
+    return nowMillis;
+  }
+
+  @Override
+  public CompletableFuture<Void> delay(long millis) {
+    throw new AssertionError("nothing has to wait");
+  }
+
+  @Override
+  public CompletableFuture<Long> append(TransactionState state) {
+    return completedFuture(registry.apply(++index, state.toByteString()) ? index : 0);
+  }
+
+  @Override
+  public CompletableFuture<Boolean> confirmLeader() {
+    return completedFuture(true);
+  }
+
+  @Override
+  public CompletableFuture<Long> allocateProducerId() {
+    return completedFuture(++producerId);
+  }
+
+  @Override
+  public void send(
+      TransactionMarker marker,
+      Collection<GroupPartition> partitions,
+      BiConsumer<GroupPartition, Boolean> done) {
+    markers.add(marker);
+    partitions.forEach(partition -> done.accept(partition, true));
+  }
+
+  @Override
+  public void decided(TransactionState state) {}
+}
