@@ -237,6 +237,10 @@
               <shadedPattern>io.millrace.embedded.shaded.queue</shadedPattern>
             </relocation>
             <relocation>
+              <pattern>io.millrace.transaction</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.transaction</shadedPattern>
+            </relocation>
+            <relocation>
               <pattern>com.google.gson</pattern>
               <shadedPattern>io.millrace.embedded.shaded.com.google.gson</shadedPattern>
             </relocation>
