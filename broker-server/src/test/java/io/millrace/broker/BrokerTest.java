@@ -85,7 +85,8 @@ class BrokerTest {
           client.send(kind, 1, kind.request().parseFrom(new byte[0]));
           assertThat(ErrorCode.of(client.read().error().getCode()) == ErrorCode.UNKNOWN_API)
               .as("%s is unknown", kind)
-              .isEqualTo(kind.name().matches("QUEUE_.*|DEAD_LETTER|AUTHENTICATE|USER_.*"));
+              .isEqualTo(
+                  kind.name().matches("QUEUE_.*|TRANSACTION_.*|DEAD_LETTER|AUTHENTICATE|USER_.*"));
         }
       }
       try (RawClient client = connect(broker)) {

@@ -73,6 +73,10 @@ class ErrorCodeTest {
       58 LEASE_LOST NOT_DONE
       59 INVALID_FILTER NOT_DONE
       60 INVALID_DELAY NOT_DONE
+      61 INVALID_TRANSACTION_STATE NOT_DONE
+      62 TRANSACTION_ABORTED NOT_DONE
+      63 UNKNOWN_TRANSACTIONAL_ID NOT_DONE
+      64 CONCURRENT_TRANSACTION NOT_DONE retriable
       70 NOT_AUTHORIZED NOT_DONE
       71 UNKNOWN_USER NOT_DONE
       72 USER_EXISTS NOT_DONE
@@ -112,7 +116,7 @@ class ErrorCodeTest {
   }
 
   @ParameterizedTest
-  @ValueSource(ints = {-1, 38, 63, 64, 999, 1009, Integer.MAX_VALUE, Integer.MIN_VALUE})
+  @ValueSource(ints = {-1, 38, 65, 999, 1009, Integer.MAX_VALUE, Integer.MIN_VALUE})
   void unknownNumberHasUnknownOutcome(int number) {
     assertThat(ErrorCode.of(number)).isSameAs(ErrorCode.SERVER_ERROR);
     assertThat(ErrorCode.of(number).outcome()).isEqualTo(Outcome.UNKNOWN);

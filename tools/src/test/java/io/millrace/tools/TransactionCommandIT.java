@@ -57,7 +57,7 @@ class TransactionCommandIT {
           assertThat(run("transaction list --output plain"))
               .startsWith("stuck\topen\t")
               .endsWith("\torders/0\n");
-          assertThat(run("group why billing")).contains("stuck", "transaction abort");
+          assertThat(run("group why billing")).contains("stuck", "transaction list");
           assertThat(cluster.fail("where", "orders/0/3")).contains("open transaction");
         });
     abortOne("orders", () -> {});

@@ -72,6 +72,11 @@ class AuthorizationIT {
       QUEUE_DESCRIBE | READ GROUP q | queue: 'q'
       QUEUE_WHERE | READ GROUP q | queue: 'q'
       QUEUE_PURGE | ADMIN GROUP q | queue: 'q'
+      TRANSACTION_INIT | WRITE TRANSACTION x | transaction { id: 'x' } timeout_millis: 1000
+      TRANSACTION_END | WRITE TRANSACTION x | transaction { id: 'x' }
+      TRANSACTION_ABORT | ADMIN TRANSACTION none | id: 'none'
+      PRODUCE | WRITE TOPIC t, WRITE TRANSACTION x | transactional_id: 'x' batches { ID }
+      COMMIT | READ GROUP g, READ TOPIC t, WRITE TRANSACTION x | group: 'g' partitions { ID transaction { id: 'x' } }
       NETWORK_FAULTS | ADMIN CLUSTER | action: FAULTS_READ
       REASSIGN | ADMIN CLUSTER | action: REASSIGN_PLAN
       DECOMMISSION | ADMIN CLUSTER | broker: 9
@@ -95,6 +100,7 @@ class AuthorizationIT {
       OFFSET_FETCH | READ TOPIC hidden | group: 'known' | hidden
       QUEUE_LIST | READ GROUP q | | "q"
       QUEUE_WHERE | READ TOPIC hidden | queue: 'known-queue' | hidden-key
+      TRANSACTION_LIST | WRITE TRANSACTION hid* | all: true | hidden
       USER_LIST | ADMIN CLUSTER | | "admin"
       """;
 
@@ -123,6 +129,7 @@ class AuthorizationIT {
     for (String topic : List.of("t", "hidden", "idle")) {
       prepare(ApiKind.CREATE_TOPIC, "name: '" + topic + "' settings { partitions: 1 }");
     }
+    prepare(ApiKind.TRANSACTION_INIT, "transaction { id: 'hidden' } timeout_millis: 1000");
     prepare(ApiKind.QUEUE_CREATE, "queue: 'q' topic: 't'");
     prepare(ApiKind.QUEUE_CREATE, "queue: 'known-queue' topic: 'hidden'");
     prepare(ApiKind.COMMIT, "group: 'hidden' partitions { %s }".formatted(id("t")));

@@ -260,9 +260,9 @@ class PartitionTest {
     ByteString image = fixture.partition.checkpoint();
     assertThatThrownBy(() -> fixture.partition.restore(image, 2, 1))
         .isInstanceOf(IllegalStateException.class);
-    ByteString newer = PartitionImage.newBuilder().setVersion(4).build().toByteString();
+    ByteString newer = PartitionImage.newBuilder().setVersion(5).build().toByteString();
     assertThatThrownBy(() -> fixture.newPartition().restore(newer, 2, 1))
-        .hasMessageContaining("version 4");
+        .hasMessageContaining("version 5");
     assertThatThrownBy(
             () -> fixture.newPartition().restore(ByteString.copyFromUtf8("garbage"), 2, 1))
         .isInstanceOf(IllegalStateException.class);

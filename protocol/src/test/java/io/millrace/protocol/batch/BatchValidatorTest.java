@@ -75,7 +75,6 @@ class BatchValidatorTest {
         forged("magic 1", b -> b.put(16, (byte) 1), ErrorCode.UNSUPPORTED_MAGIC, "magic 1"),
         forged("magic 3", b -> b.put(16, (byte) 3), ErrorCode.UNSUPPORTED_MAGIC, "supported: 2"),
         attributes("timestamp type", 0x08, "attributes 0x0008"),
-        attributes("transactional bit", 0x10, "attributes 0x0010"),
         attributes("control bit", 0x20, "attributes 0x0020 contain bits that clients must not set"),
         attributes("delete horizon", 0x40, "attributes 0x0040"),
         attributes("unused bit 7", 0x80, "attributes 0x0080"),

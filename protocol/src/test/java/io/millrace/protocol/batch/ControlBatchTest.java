@@ -34,7 +34,8 @@ class ControlBatchTest {
             "1010 METADATA",
             "1011 NO_OP",
             "1012 BARRIER",
-            "1013 QUEUE");
+            "1013 QUEUE",
+            "1014 TRANSACTION");
     assertThat(List.of(-1, 0, 999, 1019, 1020, 1040, 32767))
         .allSatisfy(code -> assertThat(ControlType.of(code)).isNull());
   }

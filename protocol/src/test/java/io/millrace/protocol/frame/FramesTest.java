@@ -137,6 +137,10 @@ class FramesTest {
             "50 AUTHENTICATE",
             "51 USER_ALTER",
             "52 USER_LIST",
+            "60 TRANSACTION_INIT",
+            "61 TRANSACTION_END",
+            "62 TRANSACTION_LIST",
+            "63 TRANSACTION_ABORT",
             "100 PEER_HELLO",
             "101 RAFT",
             "102 METADATA_COMMAND",
@@ -148,7 +152,9 @@ class FramesTest {
             "108 REPLICA_CHECKPOINT",
             "110 PEER_PROOF",
             "111 DEAD_LETTER",
-            "115 BARRIER_PROGRESS");
+            "115 BARRIER_PROGRESS",
+            "116 TRANSACTION_ENLIST",
+            "117 TRANSACTION_MARKER");
     for (ApiKind kind : ApiKind.values()) {
       assertThat(ApiKind.of(kind.code())).isSameAs(kind);
     }

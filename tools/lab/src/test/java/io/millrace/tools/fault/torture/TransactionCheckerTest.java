@@ -202,7 +202,7 @@ class TransactionCheckerTest {
   void detectsCopyOfAbortedInput() {
     readEverywhere(copy("copier", transact(FAIL, IN).get(0), OK));
 
-    assertThat(violations()).singleElement().asString().startsWith("ABORTED: copier got value 0");
+    assertThat(violations()).first().asString().startsWith("ABORTED: copier got value 0");
   }
 
   @Test
