@@ -620,7 +620,8 @@ public final class TransactionCoordinator {
   private TransactionState requireId(String id) {
     TransactionState state = registry.get(id);
     if (state == null) {
-      throw error(UNKNOWN_TRANSACTIONAL_ID, "the transactional id is unknown, or has expired");
+      throw error(
+          UNKNOWN_TRANSACTIONAL_ID, "the transactional id %.512s is unknown, or has expired", id);
     }
     return state;
   }

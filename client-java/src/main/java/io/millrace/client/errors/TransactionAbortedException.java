@@ -24,9 +24,16 @@ public final class TransactionAbortedException extends MillraceException {
   public TransactionAbortedException(String transactionalId, Throwable cause) {
     super(
         ErrorCode.TRANSACTION_ABORTED,
-        "the transaction of '" + transactionalId + "' has not taken effect: " + cause.getMessage(),
+        "the transaction of '"
+            + transactionalId
+            + "' has not taken effect: "
+            + withoutOwnCode(cause),
         cause);
     this.reason = cause instanceof MillraceException error ? error.code() : ErrorCode.REJECTED;
+  }
+
+  private static String withoutOwnCode(Throwable cause) {
+    return String.valueOf(cause.getMessage()).replace(ErrorCode.TRANSACTION_ABORTED + ": ", "");
   }
 
   /** Returns whether the same transaction can succeed, as it can after a timeout or an outage. */

@@ -121,7 +121,7 @@ final class Compactor {
     try (CompactedPrefix.Replacement output = log.compacted().replace(limits.minFreeBytes())) {
       var writer = new CompactedFileWriter(output, bounds, chunkBytes, limits.chunkMillis());
       // The last record always stays, because some Kafka clients cannot advance over a trailing
-      // gap. They are told to skip aborted records, so those need no such help.
+      // gap. An aborted one must not stay, and committed readers are told to skip its offset.
       long last = aborted.trim(endOffset) - 1;
       RecordVisitor copy =
           (record, logTime) -> {

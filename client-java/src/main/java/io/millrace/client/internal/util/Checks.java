@@ -20,6 +20,8 @@ public final class Checks {
 
   private static final Pattern ILLEGAL_CHARACTER = Pattern.compile("[^a-zA-Z0-9._-]");
 
+  private static final int MAX_TRANSACTIONAL_ID_CHARS = 512;
+
   private Checks() {}
 
   public static void atLeast(String name, long value, long min) {
@@ -105,10 +107,15 @@ public final class Checks {
     return name;
   }
 
-  /** A transactional id is free-form, as in Kafka. The broker checks its limits. */
+  /** A transactional id is free-form, as in Kafka. */
   public static String transactionalId(String id) {
     if (id == null || id.isEmpty()) {
       throw new IllegalArgumentException("the transactional id is empty");
+    }
+    if (id.length() > MAX_TRANSACTIONAL_ID_CHARS || id.chars().anyMatch(Character::isISOControl)) {
+      throw new IllegalArgumentException(
+          "the transactional id has %d characters; use at most %d, and no control characters"
+              .formatted(id.length(), MAX_TRANSACTIONAL_ID_CHARS));
     }
     return id;
   }
