@@ -96,14 +96,14 @@ final class ProduceApis {
             error -> toResult(target, ErrorCode.of(error.getCode()), null));
       }
     }
-    if (options.transaction().getId().isEmpty()
-        || request.version() < FIRST_VERSION_WITH_ABORTABLE) {
-      return writes.results().thenApply(results -> toResponse(data, results.iterator()));
-    }
+    boolean canAbort =
+        !options.transaction().getId().isEmpty()
+            && request.version() >= FIRST_VERSION_WITH_ABORTABLE;
     return writes
         .results()
         .thenApply(
-            results -> toResponse(data, results.stream().map(ProduceApis::abortable).iterator()));
+            results -> canAbort ? results.stream().map(ProduceApis::abortable).toList() : results)
+        .thenApply(results -> toResponse(data, results.iterator()));
   }
 
   /** Lets a producer abort after a write outside its transaction, where older ones must stop. */

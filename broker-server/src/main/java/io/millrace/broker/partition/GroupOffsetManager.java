@@ -112,6 +112,7 @@ public final class GroupOffsetManager {
   public void commit(String group, String user, CommitCommand commit, Consumer<GroupReply> done) {
     CommitCommand.Builder stored = commit.toBuilder().setTimeMillis(now());
     var command = GroupCommand.newBuilder().setGroup(group).setUser(user).setCommit(stored);
+    // Check the leadership first, so that a follower does not enlist in the transaction.
     Status valid = partition.checkLeader().andThen(() -> checkCommit(group, commit));
     if (valid.isOk() && commit.hasTransaction()) {
       int bytes = commit.getSerializedSize();

@@ -336,7 +336,8 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   private GroupOutcome applyGroupCommand(GroupCommand command) {
-    long stable = Math.min(highWatermark, Math.max(logStartOffset, transactions.firstOpenOffset()));
+    // Every replica must get the same outcome, so ignore where the local files start.
+    long stable = lastStableOffset(replicatedLogStartOffset());
     return transactions.applyGroupCommand(command, state.apply(command, stable));
   }
 
@@ -563,9 +564,13 @@ public final class Partition implements ReplicaStateMachine {
    * high watermark. Every record below it is either committed or aborted for good.
    */
   public long lastStableOffset() {
+    return lastStableOffset(logStartOffset());
+  }
+
+  private long lastStableOffset(long start) {
     // Read in this order, because a batch joins its transaction before the high watermark moves.
     long end = highWatermark;
-    return Math.min(end, Math.max(logStartOffset(), transactions.firstOpenOffset()));
+    return Math.min(end, Math.max(start, transactions.firstOpenOffset()));
   }
 
   /** Returns the offset after the last record that is both committed and written locally. */

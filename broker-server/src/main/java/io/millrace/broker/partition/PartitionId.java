@@ -14,7 +14,7 @@ public record PartitionId(UUID topicId, int partition, String topicName) {
   }
 
   /** Creates an error whose message starts with the name of this partition. */
-  PartitionError error(ErrorCode code, String format, @Nullable Object... args) {
+  public PartitionError error(ErrorCode code, String format, @Nullable Object... args) {
     return new PartitionError(code, this + ": " + format.formatted(args));
   }
 

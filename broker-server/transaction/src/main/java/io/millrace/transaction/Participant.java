@@ -272,7 +272,7 @@ final class Participant implements PartitionTransactions {
   }
 
   private PartitionError error(ErrorCode code, String message) {
-    return new PartitionError(code, partition.id() + ": " + message);
+    return partition.id().error(code, "%s", message);
   }
 
   // On the apply thread

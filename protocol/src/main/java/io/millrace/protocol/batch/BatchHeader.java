@@ -153,6 +153,11 @@ public record BatchHeader(
     return (attributes(buf, pos) & TRANSACTIONAL_BIT) != 0;
   }
 
+  /** Returns true if the batch's records belong to a transaction. */
+  public boolean isTransactional() {
+    return (attributes & TRANSACTIONAL_BIT) != 0;
+  }
+
   /** Returns the offset after the last record. */
   public static long nextOffset(ByteBuffer buf, int pos) {
     return baseOffset(buf, pos) + lastOffsetDelta(buf, pos) + 1;

@@ -230,8 +230,7 @@ public final class BatchValidator {
     // Epoch and sequence mean nothing without a producer id, and KafkaJS sets them to 0.
     boolean all =
         header.producerId() >= 0 && header.producerEpoch() >= 0 && header.baseSequence() >= 0;
-    boolean transactional = (header.attributes() & BatchHeader.TRANSACTIONAL_BIT) != 0;
-    if ((header.hasProducerId() || transactional) && !all) {
+    if ((header.hasProducerId() || header.isTransactional()) && !all) {
       throw invalid(
           String.format(
               "producer id %s, epoch %s and base sequence %s must not be negative",

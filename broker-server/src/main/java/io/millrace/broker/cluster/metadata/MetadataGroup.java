@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.MessageLite;
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.LimitExceededException;
@@ -341,13 +342,14 @@ public final class MetadataGroup implements ReplicaStateMachine {
 
   @Override
   public void restore(ByteString image, long index, long term) {
-    MetadataState restored = reportingUnknownField(() -> initial.restore(image));
+    MetadataImage parsed = MetadataImages.parse(image);
+    MetadataState restored = reportingUnknownField(() -> initial.restore(parsed));
     long last = restored.index() - restored.skipped();
     if (last > index) {
       throw new IllegalStateException(
           "checkpoint at index " + index + " contains metadata of later index " + last);
     }
-    restoreSidecar(index + restored.skipped(), MetadataImages.parse(image).getSidecar());
+    restoreSidecar(index + restored.skipped(), parsed.getSidecar());
     applied = restored;
     publish();
     notifyListeners();

@@ -46,7 +46,8 @@ final class MetadataImages {
     try {
       return MetadataImage.parseFrom(image);
     } catch (InvalidProtocolBufferException e) {
-      throw new IllegalArgumentException("the metadata image is not readable", e);
+      throw new IllegalArgumentException(
+          "metadata image of " + image.size() + " bytes is not readable", e);
     }
   }
 

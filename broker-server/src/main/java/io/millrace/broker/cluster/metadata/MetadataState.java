@@ -319,11 +319,15 @@ public record MetadataState(
    * @throws IllegalArgumentException if the image is malformed or needs another module
    */
   public MetadataState restore(ByteString image) {
+    return restore(MetadataImages.parse(image));
+  }
+
+  MetadataState restore(MetadataImage image) {
     try {
-      return MetadataImages.toState(MetadataImage.parseFrom(image), parts);
+      return MetadataImages.toState(image, parts);
     } catch (InvalidProtocolBufferException e) {
       throw new IllegalArgumentException(
-          "metadata image of " + image.size() + " bytes is not readable", e);
+          "a module's part of the metadata image is not readable", e);
     }
   }
 

@@ -150,7 +150,7 @@ final class DumpPrinter {
         "ok",
         details.problem != null
             ? details.problem
-            : Objects.toString(details.control, isTransactional(header) ? "transactional" : ""));
+            : Objects.toString(details.control, header.isTransactional() ? "transactional" : ""));
     for (RecordView record : details.records) {
       out.printf(
           RECORD,
@@ -176,10 +176,6 @@ final class DumpPrinter {
 
   private static String instant(long millis) {
     return millis < 0 ? "-" : Instant.ofEpochMilli(millis).toString();
-  }
-
-  private static boolean isTransactional(BatchHeader header) {
-    return (header.attributes() & BatchHeader.TRANSACTIONAL_BIT) != 0;
   }
 
   private static String producer(BatchHeader header) {
@@ -222,7 +218,7 @@ final class DumpPrinter {
     object.put("producerId", orNull(header.producerId()));
     object.put("producerEpoch", orNull(header.producerEpoch()));
     object.put("baseSequence", orNull(header.baseSequence()));
-    object.put("transactional", isTransactional(header));
+    object.put("transactional", header.isTransactional());
     object.put("compression", Objects.toString(header.compression(), null));
     object.put("control", details.control == null ? null : details.control.type());
     object.put("content", details.control == null ? null : details.control.fields());
