@@ -10,6 +10,7 @@ import io.netty.util.HashedWheelTimer;
 import io.netty.util.Timeout;
 import io.netty.util.TimerTask;
 import io.netty.util.concurrent.DefaultThreadFactory;
+import io.netty.util.concurrent.RejectedExecutionHandlers;
 import io.netty.util.concurrent.ScheduledFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
@@ -34,6 +35,9 @@ public record BrokerExecutors(int brokerId, FatalErrorHandler fatalErrorHandler)
 
   private static final int IDLE_SECONDS = 10;
   private static final int WHEEL_SLOTS = 512;
+
+  /** How long an event loop runs tasks before it polls its sockets. Netty's default is a second. */
+  private static final int MAX_TASK_MILLIS = 10;
 
   /** Returns an unstarted thread. Anything that the task throws is fatal. */
   public Thread newThread(String name, Runnable task) {
@@ -108,7 +112,13 @@ public record BrokerExecutors(int brokerId, FatalErrorHandler fatalErrorHandler)
         threads, threadFactory(name), NioIoHandler.newFactory()) {
       @Override
       protected IoEventLoop newChild(Executor executor, IoHandlerFactory factory, Object... args) {
-        return new SingleThreadIoEventLoop(this, executor, factory) {
+        return new SingleThreadIoEventLoop(
+            this,
+            executor,
+            factory,
+            Integer.MAX_VALUE,
+            RejectedExecutionHandlers.reject(),
+            MAX_TASK_MILLIS) {
           @Override
           public void execute(Runnable task) {
             super.execute(() -> BrokerExecutors.run(task));

@@ -29,7 +29,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>The socket is not read while any pause reason applies: too many in-flight requests, too many
  * unsent response bytes, no memory for the current frame, throttling, a request that must complete
- * first, or a move to the peer event loops.
+ * first, the end of its turn on the event loop, or a move to the peer event loops.
  *
  * <p>Methods run on the channel's event loop unless noted otherwise.
  */
@@ -42,6 +42,13 @@ final class NettyConnection implements Connection {
   static final int MOVING = 8;
   static final int THROTTLED = 16;
   static final int ORDER = 32;
+  static final int TURN = 64;
+
+  /**
+   * The number of requests after which a client lets the other connections of its event loop run.
+   * Without turns, 200 clients that pipeline small requests delay everyone else by seconds.
+   */
+  static final int REQUESTS_PER_TURN = 16;
 
   /** How long to discard input after the final response. Unread input would cause a TCP reset. */
   private static final int LINGER_MILLIS = 1_000;
@@ -72,6 +79,7 @@ final class NettyConnection implements Connection {
   private Transport transport = Transport.PLAINTEXT;
   private @Nullable PeerTranscript challenge;
   private long throttleMillis;
+  private long clientRequests;
   private boolean requiresLogin;
   private Runnable onResume = () -> {};
   private CompletableFuture<Void> lastRequest = CompletableFuture.completedFuture(null);
@@ -305,6 +313,10 @@ final class NettyConnection implements Connection {
     if (role != Role.PEER && inFlightRequests >= config.requestsPerConnection()) {
       pause(REQUESTS);
     }
+    if (role == Role.CLIENT && ++clientRequests % REQUESTS_PER_TURN == 0) {
+      pause(TURN);
+      runOnEventLoop(() -> resume(TURN));
+    }
   }
 
   /** Returns whether a client is still waiting for a response. Thread-safe. */
@@ -360,7 +372,7 @@ final class NettyConnection implements Connection {
 
   void pause(int reason) {
     if ((pauseReasons & reason) == 0 && !closing) {
-      if (reason != ORDER) {
+      if (reason != ORDER && reason != TURN) {
         shared.metrics.pauses.increment();
       }
       pauseReasons |= reason;

@@ -48,6 +48,7 @@ import io.netty.buffer.ByteBufAllocator;
 import io.netty.buffer.Unpooled;
 import io.netty.buffer.UnpooledByteBufAllocator;
 import io.netty.channel.Channel;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -181,6 +182,37 @@ class NettyServerTest {
   private long budget(String name) {
     return (long)
         metrics.registry.get("millrace.budget.used.bytes").tag("budget", name).gauge().value();
+  }
+
+  @Test
+  void pipeliningClientLetsOtherWorkOfItsEventLoopRun() throws IOException {
+    int requests = 100;
+    AtomicInteger served = new AtomicInteger();
+    CompletableFuture<Integer> servedBeforeOtherWork = new CompletableFuture<>();
+    handle(
+        ApiKind.METADATA,
+        (request, responder) -> {
+          if (served.incrementAndGet() == 1) {
+            Runnable otherWork = () -> servedBeforeOtherWork.complete(served.get());
+            request.connection().eventLoop().execute(otherWork);
+          }
+          respondEmpty(request, responder);
+        });
+    start(config());
+    var frames = new ByteArrayOutputStream();
+    for (int i = 0; i < requests; i++) {
+      frames.write(
+          RawClient.frame(ApiKind.METADATA, i, MetadataRequest.getDefaultInstance(), new byte[0]));
+    }
+
+    try (RawClient client = connect()) {
+      client.write(frames.toByteArray());
+      for (int i = 0; i < requests; i++) {
+        assertThat(client.read().correlation()).isEqualTo(i);
+      }
+    }
+
+    assertThat(servedBeforeOtherWork.join()).isLessThanOrEqualTo(NettyConnection.REQUESTS_PER_TURN);
   }
 
   @Test
