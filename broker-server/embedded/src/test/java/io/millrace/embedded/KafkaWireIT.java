@@ -24,6 +24,8 @@ import org.apache.kafka.common.message.AlterConfigsRequestData.AlterConfigsResou
 import org.apache.kafka.common.message.AlterConfigsRequestData.AlterableConfig;
 import org.apache.kafka.common.message.AlterConfigsResponseData;
 import org.apache.kafka.common.message.ApiVersionsResponseData;
+import org.apache.kafka.common.message.DeleteGroupsRequestData;
+import org.apache.kafka.common.message.DeleteGroupsResponseData;
 import org.apache.kafka.common.message.ExpireDelegationTokenRequestData;
 import org.apache.kafka.common.message.ExpireDelegationTokenResponseData;
 import org.apache.kafka.common.message.FetchRequestData;
@@ -293,13 +295,30 @@ class KafkaWireIT {
             });
   }
 
+  /** A slow machine can only make the wait longer, so it cannot fail this test. */
+  @Test
+  void groupCanBeDeletedAsSoonAsItsLastSessionHasExpired() throws IOException {
+    int sessionMillis = 500;
+    joinWithoutSync(0, sessionMillis);
+    Awaitility.await().pollDelay(Duration.ofMillis(sessionMillis + 1)).until(() -> true);
+
+    send(new DeleteGroupsRequestData().setGroupsNames(List.of(topic)), 0);
+
+    short error = ((DeleteGroupsResponseData) receive()).results().find(topic).errorCode();
+    assertThat(Errors.forCode(error)).isEqualTo(Errors.NONE);
+  }
+
   private JoinGroupResponseData joinWithoutSync(int version) throws IOException {
+    return joinWithoutSync(version, 120_000);
+  }
+
+  private JoinGroupResponseData joinWithoutSync(int version, int sessionMillis) throws IOException {
     var join =
         new JoinGroupRequestData()
             .setGroupId(topic)
             .setProtocolType("test")
             .setRebalanceTimeoutMs(0)
-            .setSessionTimeoutMs(120_000);
+            .setSessionTimeoutMs(sessionMillis);
     join.protocols().add(new JoinGroupRequestData.JoinGroupRequestProtocol().setName("test"));
     JoinGroupResponseData member;
     do {

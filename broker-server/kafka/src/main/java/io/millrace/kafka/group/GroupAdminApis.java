@@ -90,9 +90,7 @@ record GroupAdminApis(KafkaCoordinator coordinator, int brokerId) {
     if (!entry.members().isEmpty()) {
       return GroupDescriptions.toKafka(entry, coordinator.state());
     }
-    ClassicGroup membership = coordinator.get(entry.name()).membership;
-    membership.tick(); // A session that has just expired must not be reported.
-    return GroupDescriptions.toKafka(entry.name(), membership);
+    return GroupDescriptions.toKafka(entry.name(), coordinator.get(entry.name()).membership);
   }
 
   private static DescribedGroup missing(String name, short version) {

@@ -258,11 +258,18 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
 
   /**
    * Returns a group for reading. One that Kafka clients do not use has no members and is not kept.
+   *
+   * <p>Timeouts that are due take effect first. Kafka's timers are exact, so a client that has
+   * waited for a session to expire expects the member to be gone, and not only at the next tick.
    */
   Group get(String name) {
     checkName(name);
     Group group = load(name);
-    return group != null ? group : new Group(name);
+    if (group == null) {
+      return new Group(name);
+    }
+    group.membership.tick();
+    return group;
   }
 
   /**

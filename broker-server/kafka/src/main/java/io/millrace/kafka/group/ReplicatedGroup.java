@@ -225,7 +225,11 @@ final class ReplicatedGroup {
     Map<GroupPartition, Optional<CommittedOffset>> erasures = new HashMap<>();
     withOffsets.forEach(partition -> erasures.put(partition, Optional.empty()));
     var removal = RemoveGroup.newBuilder().setGroup(update.getGroup());
-    return write(erasures)
+    // An entry in flight, such as that for a session that has just expired, changes the epoch.
+    CompletableFuture<Void> stored =
+        appending ? store(image()) : CompletableFuture.completedFuture(null);
+    return stored
+        .thenCompose(done -> write(erasures))
         .thenAccept(results -> results.values().forEach(Errors::maybeThrow))
         .thenApply(
             erased ->
