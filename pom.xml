@@ -39,7 +39,9 @@
     <it.forks>3</it.forks>
     <skipTests>false</skipTests>
     <!-- Tests with one of these tags run only with the profile of the same name. -->
-    <excludedGroups>faults,compat,browser</excludedGroups>
+    <excludedGroups>faults,compat,browser,torture</excludedGroups>
+    <!-- The tag torture is the exception. The profiles faults and full run it in a later step. -->
+    <skipTorture>true</skipTorture>
     <!-- Test JVMs are short-lived, so the optimizing compiler costs more than it gains. -->
     <test.jvm>-Xmx1g -XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=128m -XX:+UseSerialGC -Dcom.google.protobuf.use_unsafe_pre22_gencode=true</test.jvm>
     <!-- The modules of the core set this to ERROR. -->
@@ -525,7 +527,7 @@
             <include>**/*IT.java</include>
           </includes>
           <forkCount>${it.forks}</forkCount>
-          <!-- Starts TortureIT, the longest class, early, so that it does not run alone at the end. -->
+          <!-- Starts TortureIT, a long class, early, so that it does not run alone at the end. -->
           <runOrder>reversealphabetical</runOrder>
           <argLine>@{argLine} ${test.jvm}</argLine>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>
@@ -698,7 +700,8 @@
     <profile>
       <id>faults</id>
       <properties>
-        <excludedGroups>compat,browser</excludedGroups>
+        <excludedGroups>compat,browser,torture</excludedGroups>
+        <skipTorture>${skipTests}</skipTorture>
       </properties>
     </profile>
     <!-- Runs only the tests against third-party clients and servers. -->
@@ -721,7 +724,8 @@
     <profile>
       <id>full</id>
       <properties>
-        <excludedGroups/>
+        <excludedGroups>torture</excludedGroups>
+        <skipTorture>${skipTests}</skipTorture>
       </properties>
     </profile>
     <!-- Writes each module's report to target/site/jacoco. -->

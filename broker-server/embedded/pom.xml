@@ -303,6 +303,22 @@
             <classpathDependencyExclude>org.slf4j:slf4j-simple</classpathDependencyExclude>
           </classpathDependencyExcludes>
         </configuration>
+        <executions>
+          <!-- The long torture runs check progress, so they get the machine to themselves. -->
+          <execution>
+            <id>torture</id>
+            <goals>
+              <goal>integration-test</goal>
+            </goals>
+            <configuration>
+              <skip>${skipTorture}</skip>
+              <groups>torture</groups>
+              <excludedGroups>none()</excludedGroups>
+              <forkCount>1</forkCount>
+              <reportNameSuffix>alone</reportNameSuffix>
+            </configuration>
+          </execution>
+        </executions>
       </plugin>
     </plugins>
   </build>

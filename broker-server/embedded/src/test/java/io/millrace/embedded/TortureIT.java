@@ -3,6 +3,7 @@ package io.millrace.embedded;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.admin.FsyncPolicy;
+import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.fault.torture.Fault;
 import io.millrace.tools.fault.torture.Report;
 import io.millrace.tools.fault.torture.Setup;
@@ -12,10 +13,13 @@ import io.millrace.tools.fault.torture.Torture;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.stream.Stream;
 import net.jqwik.api.Arbitraries;
 import net.jqwik.api.Arbitrary;
+import net.jqwik.api.Assume;
 import net.jqwik.api.Combinators;
 import net.jqwik.api.EdgeCasesMode;
 import net.jqwik.api.Example;
@@ -29,11 +33,19 @@ import net.jqwik.api.Tag;
 /**
  * Runs the workloads and the checker of {@code millrace torture} under generated fault schedules.
  * Each run leaves its report and history in {@code target/torture}.
+ *
+ * <p>The long runs belong to the fault tier, but have the tag {@code torture}, so that they run
+ * after the other tests and not beside them. Their checker requires steady progress, which a
+ * cluster cannot make while other clusters take most of the processor.
  */
 class TortureIT {
 
   private static final int RECORDS_PER_SECOND = 100;
   private static final Setup PLAIN = new Setup(2, FsyncPolicy.ALWAYS, false, false, false);
+  private static final Duration SHRINKING_LIMIT = Duration.ofMinutes(10);
+
+  /** Null until a schedule has failed. jqwik creates one instance for each property. */
+  private Stopwatch shrinking;
 
   /** Takes about a minute. The seed is fixed, so that every build tests the same schedule. */
   @Property(tries = 1, seed = "1", edgeCases = EdgeCasesMode.NONE, shrinking = ShrinkingMode.OFF)
@@ -41,7 +53,7 @@ class TortureIT {
     assertSurvives(3, PLAIN, schedule);
   }
 
-  @Tag("faults")
+  @Tag("torture")
   @Property(tries = 1, seed = "2", edgeCases = EdgeCasesMode.NONE, shrinking = ShrinkingMode.OFF)
   void secureClusterWithoutFsyncSurvivesEveryFault(@ForAll("everyFault") List<Step> schedule)
       throws Exception {
@@ -49,7 +61,7 @@ class TortureIT {
   }
 
   /** Transactions of native and Kafka clients, while leaders change and responses get lost. */
-  @Tag("faults")
+  @Tag("torture")
   @Example
   void transactionsAreAtomic() throws Exception {
     assertSurvives(
@@ -64,7 +76,7 @@ class TortureIT {
   }
 
   /** A generator that no longer gets past validation would pass every other check. */
-  @Tag("faults")
+  @Tag("torture")
   @Example
   void greedyClientIsServedAndDoesNoHarm() throws Exception {
     var step = new Step(Fault.CLIENT_DELAY, 0, 45_000, Then.RECOVER);
@@ -80,19 +92,19 @@ class TortureIT {
     }
   }
 
-  @Tag("faults")
-  @Property(tries = 5, edgeCases = EdgeCasesMode.NONE)
+  @Tag("torture")
+  @Property(tries = 5, edgeCases = EdgeCasesMode.NONE, shrinking = ShrinkingMode.FULL)
   void threeBrokersSurviveAnySchedule(@ForAll("schedules") List<Step> schedule) throws Exception {
-    assertSurvives(3, setupFor(schedule), schedule);
+    tryGenerated(3, schedule);
   }
 
-  @Tag("faults")
-  @Property(tries = 3, edgeCases = EdgeCasesMode.NONE)
+  @Tag("torture")
+  @Property(tries = 3, edgeCases = EdgeCasesMode.NONE, shrinking = ShrinkingMode.FULL)
   void fiveBrokersSurviveAnySchedule(@ForAll("schedules") List<Step> schedule) throws Exception {
-    assertSurvives(5, setupFor(schedule), schedule);
+    tryGenerated(5, schedule);
   }
 
-  @Tag("faults")
+  @Tag("torture")
   @Example
   void reportsUnexpectedExceptions() throws Exception {
     var unsupported = new Step(Fault.PAUSE, 0, 1000, Then.RECOVER);
@@ -111,7 +123,7 @@ class TortureIT {
    * Retention overtakes broker 2, and a full disk prolongs its resync. The leader keeps sending
    * InstallSnapshot, and the partition drops one request without breaking the connection.
    */
-  @Tag("faults")
+  @Tag("torture")
   @Example
   void followerCatchesUpAfterALostInstallSnapshot() throws Exception {
     assertSurvives(
@@ -147,8 +159,21 @@ class TortureIT {
         .as(Step::new);
   }
 
-  private static Setup setupFor(List<Step> schedule) {
-    return Setup.random(schedule.toString().hashCode());
+  /**
+   * Runs a generated schedule, unless shrinking has used up its time. From then on every smaller
+   * schedule is skipped, so jqwik reports the smallest one that has failed.
+   *
+   * <p>jqwik's own limit, {@link ShrinkingMode#BOUNDED}, only stops waiting for the shrinker. Its
+   * thread would go on starting clusters beside the tests that follow, and make them fail too.
+   */
+  private void tryGenerated(int brokers, List<Step> schedule) throws Exception {
+    Assume.that(shrinking == null || !shrinking.hasElapsed(SHRINKING_LIMIT));
+    try {
+      assertSurvives(brokers, Setup.random(schedule.toString().hashCode()), schedule);
+    } catch (Exception | AssertionError failure) {
+      shrinking = Objects.requireNonNullElseGet(shrinking, Stopwatch::start);
+      throw failure;
+    }
   }
 
   private static Path newDirectory() throws IOException {
