@@ -119,6 +119,14 @@ has_results() { (($(results | wc -l) >= $1)); }
 await_progress() { eventually has_results $(($(results | wc -l) + 20)); }
 has_exited() { ! kill -0 "$1"; }
 
+# On a slow machine the backlog is larger and also shrinks more slowly, so only a standstill fails.
+await_results() {
+  local count
+  while count=$(results | wc -l) && ((count < $1)); do
+    eventually has_results $((count + 1))
+  done
+}
+
 # exactly_once EXPECTED STACK PROGRAM...: the program turns each record of a steady input into one
 # result. In each of three rounds a broker is killed under it, and then it crashes (see Crash.java).
 # A fourth instance finishes the work. The committed results must be those of `EXPECTED 1 COUNT`.
@@ -147,7 +155,7 @@ exactly_once() {
   touch "$WORK/enough"
   wait "$feeder"
   "${program[@]}" 4 &
-  eventually has_results "$(<"$WORK/sent")"
+  await_results "$(<"$WORK/sent")"
   results | is_output_of "$1" 1 "$(<"$WORK/sent")"
 }
 
