@@ -23,6 +23,7 @@ import org.apache.kafka.clients.consumer.CloseOptions;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
@@ -42,6 +43,9 @@ final class KafkaWorkload implements TortureWorkload {
   private static final int PARTITIONS = 3;
   private static final int KEYS = 100;
   private static final int MAX_MEMBERS = 3;
+
+  /** Short, because the members share a thread and each must poll in time. */
+  private static final Duration COMMIT_TIMEOUT = Duration.ofSeconds(1);
 
   private final Context context;
   private final Checker checker;
@@ -219,7 +223,7 @@ final class KafkaWorkload implements TortureWorkload {
         var polled = consumer.poll(Duration.ofMillis(10));
         polled.forEach(this::process);
         if (!polled.isEmpty()) {
-          commit();
+          commit(polled.nextOffsets());
         }
       } catch (GroupMaxSizeReachedException e) {
         // The greedy client has filled the memory for groups. The next poll joins again.
@@ -243,15 +247,28 @@ final class KafkaWorkload implements TortureWorkload {
       checker.processed(partition(number), record.offset());
     }
 
-    private void commit() {
+    /**
+     * Commits the offsets after the records that were just polled. The commit is synchronous,
+     * because Kafka's classic consumer can send asynchronous commits out of order. Any broker then
+     * keeps the last one that it receives, which the checker would report as a lost commit:
+     *
+     * <pre>
+     * commitAsync(10)     the coordinator is unknown, so the commit waits for a slow lookup
+     *                     the heartbeat thread starts a second lookup, which is fast
+     * commitAsync(20)     sent at once; the group's offset is 20
+     *                     the first lookup ends and its commit is sent; the offset is 10
+     * </pre>
+     */
+    private void commit(Map<TopicPartition, OffsetAndMetadata> offsets) {
       long invoked = System.nanoTime();
-      consumer.commitAsync(
-          (offsets, error) -> {
-            context.history().completed("kafka-commit", String.valueOf(offsets), invoked, error);
-            if (error == null) {
-              offsets.forEach((key, value) -> acknowledged(key.partition(), value.offset()));
-            }
-          });
+      KafkaException error = null;
+      try {
+        consumer.commitSync(offsets, COMMIT_TIMEOUT);
+        offsets.forEach((key, value) -> acknowledged(key.partition(), value.offset()));
+      } catch (KafkaException e) {
+        error = e;
+      }
+      context.history().completed("kafka-commit", offsets.toString(), invoked, error);
     }
 
     private void acknowledged(int number, long offset) {
