@@ -84,12 +84,14 @@ public final class IndexedBatch {
       return batch.duplicate();
     }
     int size = BatchHeader.SIZE + offsets.stream().mapToInt(this::sizeOf).sum();
+    // The records are no longer compressed, but the batch's append time still replaces their own.
+    short attributes = (short) (header.attributes() & BatchHeader.LOG_APPEND_TIME_BIT);
     ByteBuffer selected = ByteBuffer.allocate(size).put(batch.slice(0, BatchHeader.SIZE));
     offsets.forEach(offset -> selected.put(records.slice(position(offset), sizeOf(offset))));
     selected
         .flip()
         .putInt(BatchHeader.BATCH_LENGTH_OFFSET, size - BatchHeader.LOG_OVERHEAD)
-        .putShort(BatchHeader.ATTRIBUTES_OFFSET, (short) Compression.NONE.id())
+        .putShort(BatchHeader.ATTRIBUTES_OFFSET, attributes)
         .putInt(BatchHeader.RECORD_COUNT_OFFSET, offsets.size());
     BatchWriter.restamp(
         selected, header.producerId(), header.producerEpoch(), header.baseSequence());

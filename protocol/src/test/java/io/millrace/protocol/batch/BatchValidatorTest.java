@@ -143,6 +143,10 @@ class BatchValidatorTest {
     assertThat(new IndexedBatch(batch).record(1, true).timestamp()).isEqualTo(expected);
     assertThat(BatchReader.records(batch, MAX_BYTES))
         .allMatch(each -> each.timestamp() == expected);
+    ByteBuffer part = new IndexedBatch(batch).select(List.of(1L));
+    assertThat(BatchReader.records(part, MAX_BYTES))
+        .singleElement()
+        .matches(each -> each.timestamp() == expected);
   }
 
   @Test
