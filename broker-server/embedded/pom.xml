@@ -148,6 +148,7 @@
               <include>io.prometheus:*</include>
               <include>org.hdrhistogram:*</include>
               <include>org.roaringbitmap:*</include>
+              <include>com.google.re2j:*</include>
               <include>org.apache.kafka:*</include>
               <include>org.webjars.npm:*</include>
               <include>org.mvnpm:*</include>
@@ -255,6 +256,10 @@
             <relocation>
               <pattern>org.HdrHistogram</pattern>
               <shadedPattern>io.millrace.embedded.shaded.org.HdrHistogram</shadedPattern>
+            </relocation>
+            <relocation>
+              <pattern>com.google.re2j</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.com.google.re2j</shadedPattern>
             </relocation>
             <relocation>
               <pattern>org.roaringbitmap</pattern>

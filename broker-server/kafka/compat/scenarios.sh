@@ -1,6 +1,8 @@
 # The scenarios of run.sh. A scenario fails if any of its commands fails. It and its programs get
 # the variables BOOTSTRAP, WORK (a temporary directory) and NAME (an unused topic and group name).
 
+export PROTOCOL=classic # The group.protocol of the Java clients.
+
 create_topic() { tool TopicCommand --create --topic "$1" --partitions 3; }
 groups() { tool consumer.group.ConsumerGroupCommand "$@"; }
 records() { seq "$1" "$2" | awk '{ print "key" $1 % 17 ":value" $1 }'; }
@@ -39,7 +41,7 @@ console_client() {
         --reader-property parse.key=true --reader-property key.separator=: ;;
     consume)
       tool consumer.ConsoleConsumer --topic "$NAME" --group "$NAME" --from-beginning \
-        --max-messages "$2" \
+        --max-messages "$2" --command-property "group.protocol=$PROTOCOL" \
         --formatter-property print.key=true --formatter-property key.separator=: | grep '^key' ;;
   esac
 }
@@ -51,6 +53,9 @@ scenario_kcat() { round_trip kcat_client; }
 scenario_kafkajs() { NODE_PATH=target/node_modules round_trip limited node programs/client.js; }
 scenario_python() { round_trip limited /usr/bin/python3 programs/client.py; }
 scenario_console_tools() { round_trip console_client; }
+scenario_java_4_consumer_protocol() { PROTOCOL=consumer scenario_java_4; }
+scenario_spring_consumer_protocol() { PROTOCOL=consumer scenario_spring; }
+scenario_console_tools_consumer_protocol() { PROTOCOL=consumer scenario_console_tools; }
 scenario_streams() { jvm kafka WindowCount; }
 
 scenario_topic_tool() {
@@ -83,6 +88,43 @@ scenario_group_tool() {
   kcat_client consume 100 | is_records 1 100
   groups --delete --group "$NAME" | contains successful
   groups --list | (! contains "$NAME")
+}
+
+share_groups() { tool consumer.group.ShareGroupCommand --group "$NAME" "$@"; }
+has_share_offsets() { share_groups --describe | contains "$1"; }
+is_jobs() { sort | diff - <(records "$1" "$2" | sort); }
+
+console_worker() {
+  tool consumer.ConsoleShareConsumer --topic "$NAME" --group "$NAME" --max-messages "$1" \
+    --formatter-property print.key=true --formatter-property key.separator=: | grep '^key'
+}
+
+# share_round_trip WORKER...: `WORKER COUNT` prints records as a share consumer with its default
+# settings. The group starts at the end of the log, and a second worker gets only later records.
+share_round_trip() {
+  tool TopicCommand --create --topic "$NAME" --partitions 1
+  records 1 10 | kcat_client produce
+  "$@" 1000 >"$WORK/jobs" &
+  local worker=$!
+  eventually has_share_offsets ' 0 +10 '
+  records 11 1010 | kcat_client produce
+  wait "$worker"
+  is_jobs 11 1010 <"$WORK/jobs"
+  records 1011 1500 | kcat_client produce
+  "$@" 490 | is_jobs 1011 1500
+}
+
+scenario_share_spring() { share_round_trip jvm spring SpringWorker; }
+
+scenario_share_tools() {
+  share_round_trip console_worker
+  eventually has_share_offsets ' 0 +1500 +0'
+  tool consumer.group.ShareGroupCommand --list | contains "$NAME"
+  share_groups --describe --state | contains Empty
+  share_groups --reset-offsets --topic "$NAME" --to-earliest --execute
+  console_worker 1500 | is_jobs 1 1500
+  share_groups --delete | contains successful
+  tool consumer.group.ShareGroupCommand --list | (! contains "$NAME")
 }
 
 scenario_perf_tools() {
@@ -166,6 +208,7 @@ running_counts() { records "$1" "$2" | awk -F: '{ print $1 ":" ++count[$1] }'; }
 
 scenario_streams_exactly_once() { exactly_once running_counts kafka RunningCount; has_aborted_results; }
 scenario_spring_exactly_once() { exactly_once records spring SpringCopier; has_aborted_results; }
+scenario_spring_exactly_once_consumer_protocol() { PROTOCOL=consumer scenario_spring_exactly_once; }
 scenario_flink_incrementing() { exactly_once records flink FlinkJob INCREMENTING; }
 scenario_flink_pooling() { exactly_once records flink FlinkJob POOLING; }
 

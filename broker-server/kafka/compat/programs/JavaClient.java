@@ -34,7 +34,11 @@ class JavaClient {
 
   static void consume(int count) {
     Map<String, Object> config =
-        Map.of("bootstrap.servers", SERVERS, "group.id", NAME, "auto.offset.reset", "earliest");
+        Map.of(
+            "bootstrap.servers", SERVERS,
+            "group.id", NAME,
+            "group.protocol", System.getenv("PROTOCOL"),
+            "auto.offset.reset", "earliest");
     try (var consumer =
         new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
       consumer.subscribe(List.of(NAME));

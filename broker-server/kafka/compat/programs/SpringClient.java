@@ -49,6 +49,7 @@ public class SpringClient {
   static ConcurrentKafkaListenerContainerFactory<String, String> listeners(Map<String, ?> more) {
     Map<String, Object> config = new HashMap<>(more);
     config.putAll(Map.of("bootstrap.servers", SERVERS, "auto.offset.reset", "earliest"));
+    config.put("group.protocol", System.getenv("PROTOCOL"));
     var factory = new ConcurrentKafkaListenerContainerFactory<String, String>();
     factory.setConsumerFactory(
         new DefaultKafkaConsumerFactory<>(

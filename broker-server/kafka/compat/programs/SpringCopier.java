@@ -1,3 +1,4 @@
+import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
@@ -43,9 +44,11 @@ public class SpringCopier {
 
   @Bean
   static ConcurrentKafkaListenerContainerFactory<String, String> kafkaListenerContainerFactory() {
-    var factory =
-        SpringClient.listeners(
-            Map.of("isolation.level", "read_committed", "session.timeout.ms", 10_000));
+    Map<String, Object> config = new HashMap<>(Map.of("isolation.level", "read_committed"));
+    if (System.getenv("PROTOCOL").equals("classic")) {
+      config.put("session.timeout.ms", 10_000); // Otherwise, it is a config of the group.
+    }
+    var factory = SpringClient.listeners(config);
     factory
         .getContainerProperties()
         .setKafkaAwareTransactionManager(new KafkaTransactionManager<>(PRODUCERS));

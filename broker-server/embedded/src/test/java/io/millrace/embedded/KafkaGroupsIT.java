@@ -43,17 +43,22 @@ import org.apache.kafka.common.errors.InconsistentGroupProtocolException;
 import org.apache.kafka.common.errors.InvalidGroupIdException;
 import org.apache.kafka.common.errors.OffsetMetadataTooLarge;
 import org.apache.kafka.common.errors.UnknownMemberIdException;
-import org.apache.kafka.common.errors.UnsupportedVersionException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedClass;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Consumer groups with stock kafka-clients, and their interplay with native clients. */
+/**
+ * Consumer groups with stock kafka-clients under each {@code group.protocol}, and their interplay
+ * with native clients.
+ */
+@ParameterizedClass
+@ValueSource(strings = {"classic", "consumer"})
 class KafkaGroupsIT {
 
   private static final int PARTITIONS = 4;
@@ -66,10 +71,20 @@ class KafkaGroupsIT {
   private final List<KafkaConsumer<String, String>> consumers = new ArrayList<>();
   private final List<String> received = new ArrayList<>();
   private final String group = "g-" + UUID.randomUUID();
+  private final boolean classic;
+
+  KafkaGroupsIT(String protocol) {
+    classic = protocol.equals("classic");
+  }
 
   @BeforeAll
   static void start() throws Exception {
-    cluster = EmbeddedCluster.builder().brokers(3).kafka().start();
+    cluster =
+        EmbeddedCluster.builder()
+            .brokers(3)
+            .kafka()
+            .setting("group.consumer.heartbeat.interval.ms", 100)
+            .start();
     client = MillraceClient.connect(cluster.bootstrapServers());
     Map<String, Object> config = Map.of("bootstrap.servers", cluster.kafkaBootstrapServers());
     admin = Admin.create(config);
@@ -98,8 +113,12 @@ class KafkaGroupsIT {
   @ParameterizedTest
   @ValueSource(classes = {RangeAssignor.class, CooperativeStickyAssignor.class})
   void rebalancesNeitherLoseNorRepeatRecords(Class<?> assignor) {
-    Map<String, Object> settings =
-        Map.of("partition.assignment.strategy", assignor.getName(), "max.poll.records", 5);
+    Map<String, Object> settings = new HashMap<>(Map.of("max.poll.records", 5));
+    if (classic) {
+      settings.put("partition.assignment.strategy", assignor.getName());
+    } else {
+      settings.put("group.remote.assignor", assignor == RangeAssignor.class ? "range" : "uniform");
+    }
     var first = member(settings);
     var second = consumer(settings);
     for (var consumer : consumers) {
@@ -118,7 +137,23 @@ class KafkaGroupsIT {
   }
 
   @Test
-  void staticMemberRestartsWithoutRebalanceAndFencesItsPredecessor() throws Exception {
+  void staticMemberRestartsWithoutRebalance() throws Exception {
+    if (classic) {
+      fenceRunningPredecessor();
+    } else {
+      close(member(Map.of("group.instance.id", "a"))); // Here, the predecessor must stop first.
+      assertThat(member(Map.of("group.instance.id", "a")).assignment()).hasSize(PARTITIONS);
+    }
+    closeConsumers();
+    assertThat(describe().members()).hasSize(1);
+    admin
+        .removeMembersFromConsumerGroup(group, new RemoveMembersFromConsumerGroupOptions())
+        .all()
+        .get();
+    assertThat(describe().groupState()).isEqualTo(GroupState.EMPTY);
+  }
+
+  private void fenceRunningPredecessor() {
     // A heartbeat would notice the fencing first, and the client would then not send the commit.
     Map<String, Object> withoutHeartbeats =
         Map.of(
@@ -137,13 +172,6 @@ class KafkaGroupsIT {
       assertThatThrownBy(() -> old.commitSync(offset(0, 1)))
           .isInstanceOf(FencedInstanceIdException.class);
     }
-    closeConsumers();
-    assertThat(describe().members()).hasSize(1);
-    admin
-        .removeMembersFromConsumerGroup(group, new RemoveMembersFromConsumerGroupOptions())
-        .all()
-        .get();
-    assertThat(describe().groupState()).isEqualTo(GroupState.EMPTY);
   }
 
   @Test
@@ -158,7 +186,9 @@ class KafkaGroupsIT {
       assertThat(offsets()).isEqualTo(offset(0, 7));
       member.commitSync(offset(0, 3));
       assertThat(offsets()).isEqualTo(offset(0, 3));
-      assertThat(member.groupMetadata()).isEqualTo(identity);
+      assertThat(member.groupMetadata().memberId()).isEqualTo(identity.memberId());
+      // A member epoch also advances with the entry that starts a new coordinator's commits.
+      assertThat(!classic || member.groupMetadata().equals(identity)).isTrue();
       assertThat(describe().groupState()).isEqualTo(GroupState.STABLE);
     } finally {
       cluster.start(coordinator);
@@ -223,7 +253,8 @@ class KafkaGroupsIT {
     assertThat(description.members().get(0).assignment()).hasSize(PARTITIONS);
 
     var target = Map.of(new io.millrace.common.TopicPartition("orders", 0), 10L);
-    assertThatThrownBy(groups.reset(group, target, false)::get).hasMessageContaining("billing");
+    assertThatThrownBy(groups.reset(group, target, false)::get)
+        .hasMessageContaining(member.groupMetadata().memberId());
     groups.reset(group, target, true).get();
     assertThatThrownBy(() -> member.commitSync(offset(0, 40)))
         .isInstanceOf(CommitFailedException.class);
@@ -252,8 +283,7 @@ class KafkaGroupsIT {
       assertFails(
           admin.alterConsumerGroupOffsets(group, offset(0, 0)).all(),
           UnknownMemberIdException.class);
-      assertThatThrownBy(() -> member(Map.of()))
-          .isInstanceOf(InconsistentGroupProtocolException.class);
+      assertThatThrownBy(() -> member(Map.of())).isInstanceOf(conflict());
       closeConsumers();
     }
 
@@ -264,28 +294,15 @@ class KafkaGroupsIT {
   @Test
   void queueNamesAndInvalidNamesAreRejected() throws Exception {
     client.admin().queues().create(QueueSpec.of(group, "orders")).get();
-    assertThatThrownBy(() -> member(Map.of())).isInstanceOf(InvalidGroupIdException.class);
+    assertThatThrownBy(() -> member(Map.of())).isInstanceOf(conflict());
     closeConsumers();
     assertThatThrownBy(() -> member(Map.of("group.id", "a\nb")))
         .isInstanceOf(InvalidGroupIdException.class);
   }
 
-  @Test
-  void newGroupProtocolIsReportedAsUnsupported() {
-    Map<String, Object> config =
-        Map.of(
-            "bootstrap.servers",
-            cluster.kafkaBootstrapServers(),
-            "group.id",
-            group,
-            "group.protocol",
-            "consumer");
-    try (var consumer =
-        new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
-      consumer.subscribe(List.of("orders"));
-      assertThatThrownBy(() -> pollUntil(() -> !consumer.poll(Duration.ofMillis(10)).isEmpty()))
-          .isInstanceOf(UnsupportedVersionException.class);
-    }
+  /** Returns Kafka's error for joining a group of another kind. */
+  private Class<? extends Exception> conflict() {
+    return classic ? InconsistentGroupProtocolException.class : GroupIdNotFoundException.class;
   }
 
   private KafkaConsumer<String, String> consumer(Map<String, Object> settings) {
@@ -294,7 +311,10 @@ class KafkaGroupsIT {
     config.put("group.id", group);
     config.put("auto.offset.reset", "earliest");
     config.put("enable.auto.commit", false);
-    config.put("heartbeat.interval.ms", 100);
+    config.put("group.protocol", classic ? "classic" : "consumer");
+    if (classic) {
+      config.put("heartbeat.interval.ms", 100);
+    }
     config.put("fetch.max.wait.ms", 50);
     config.putAll(settings);
     var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());

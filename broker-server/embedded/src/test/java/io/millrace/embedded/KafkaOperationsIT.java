@@ -183,14 +183,16 @@ class KafkaOperationsIT {
     send(up);
     var start = new OffsetAndMetadata(0);
     admin.alterConsumerGroupOffsets("unrelated", Map.of(orders, start)).all().get();
-    admin.alterConsumerGroupOffsets("resuming", Map.of(up, start, down, start)).all().get();
+    for (String group : List.of("resuming", "resuming-consumer")) {
+      admin.alterConsumerGroupOffsets(group, Map.of(up, start, down, start)).all().get();
+    }
 
     cluster.kill(victim);
     try {
       assertThat(admin.listConsumerGroupOffsets("unrelated").partitionsToOffsetAndMetadata().get())
           .isEqualTo(Map.of(orders, start));
       admin.deleteConsumerGroups(List.of("unrelated")).all().get();
-      for (String group : List.of("resuming", "new")) {
+      for (String group : List.of("resuming", "new", "resuming-consumer", "new-consumer")) {
         try (var consumer = consumer(group)) {
           consumer.subscribe(List.of("scratch"));
           assertThat(consumer.poll(Duration.ofMinutes(2))).as(group).hasSize(1);
@@ -252,6 +254,8 @@ class KafkaOperationsIT {
             cluster.kafkaBootstrapServers(),
             "group.id",
             group,
+            "group.protocol",
+            group.endsWith("-consumer") ? "consumer" : "classic",
             "auto.offset.reset",
             "earliest");
     return new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());

@@ -15,8 +15,11 @@ import org.apache.kafka.common.compress.Compression;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.message.AlterConfigsRequestData;
 import org.apache.kafka.common.message.AlterPartitionReassignmentsRequestData;
+import org.apache.kafka.common.message.AlterShareGroupOffsetsRequestData;
 import org.apache.kafka.common.message.AlterUserScramCredentialsRequestData;
 import org.apache.kafka.common.message.AlterUserScramCredentialsRequestData.ScramCredentialDeletion;
+import org.apache.kafka.common.message.ConsumerGroupDescribeRequestData;
+import org.apache.kafka.common.message.ConsumerGroupHeartbeatRequestData;
 import org.apache.kafka.common.message.CreateAclsRequestData;
 import org.apache.kafka.common.message.CreatePartitionsRequestData;
 import org.apache.kafka.common.message.CreatePartitionsRequestData.CreatePartitionsTopic;
@@ -27,6 +30,7 @@ import org.apache.kafka.common.message.DeleteGroupsRequestData;
 import org.apache.kafka.common.message.DeleteRecordsRequestData;
 import org.apache.kafka.common.message.DeleteRecordsRequestData.DeleteRecordsPartition;
 import org.apache.kafka.common.message.DeleteRecordsRequestData.DeleteRecordsTopic;
+import org.apache.kafka.common.message.DeleteShareGroupOffsetsRequestData;
 import org.apache.kafka.common.message.DeleteTopicsRequestData;
 import org.apache.kafka.common.message.DeleteTopicsRequestData.DeleteTopicState;
 import org.apache.kafka.common.message.DescribeClientQuotasRequestData;
@@ -37,6 +41,8 @@ import org.apache.kafka.common.message.DescribeGroupsRequestData;
 import org.apache.kafka.common.message.DescribeLogDirsRequestData;
 import org.apache.kafka.common.message.DescribeProducersRequestData;
 import org.apache.kafka.common.message.DescribeQuorumRequestData;
+import org.apache.kafka.common.message.DescribeShareGroupOffsetsRequestData;
+import org.apache.kafka.common.message.DescribeShareGroupOffsetsRequestData.DescribeShareGroupOffsetsRequestGroup;
 import org.apache.kafka.common.message.DescribeUserScramCredentialsRequestData;
 import org.apache.kafka.common.message.DescribeUserScramCredentialsRequestData.UserName;
 import org.apache.kafka.common.message.ElectLeadersRequestData;
@@ -66,13 +72,18 @@ import org.apache.kafka.common.message.OffsetDeleteRequestData;
 import org.apache.kafka.common.message.OffsetDeleteRequestData.OffsetDeleteRequestPartition;
 import org.apache.kafka.common.message.OffsetDeleteRequestData.OffsetDeleteRequestTopic;
 import org.apache.kafka.common.message.OffsetFetchRequestData;
-import org.apache.kafka.common.message.OffsetFetchRequestData.OffsetFetchRequestTopic;
+import org.apache.kafka.common.message.OffsetFetchRequestData.OffsetFetchRequestGroup;
+import org.apache.kafka.common.message.OffsetFetchRequestData.OffsetFetchRequestTopics;
 import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData;
 import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData.OffsetForLeaderPartition;
 import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData.OffsetForLeaderTopic;
 import org.apache.kafka.common.message.ProduceRequestData;
 import org.apache.kafka.common.message.ProduceRequestData.PartitionProduceData;
 import org.apache.kafka.common.message.ProduceRequestData.TopicProduceData;
+import org.apache.kafka.common.message.ShareAcknowledgeRequestData;
+import org.apache.kafka.common.message.ShareFetchRequestData;
+import org.apache.kafka.common.message.ShareGroupDescribeRequestData;
+import org.apache.kafka.common.message.ShareGroupHeartbeatRequestData;
 import org.apache.kafka.common.message.SyncGroupRequestData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ApiMessage;
@@ -106,6 +117,9 @@ record KafkaRule(ApiMessage request, List<Acl> needs) {
           ApiKeys.FIND_COORDINATOR,
           ApiKeys.OFFSET_FETCH,
           ApiKeys.DESCRIBE_GROUPS,
+          ApiKeys.CONSUMER_GROUP_DESCRIBE,
+          ApiKeys.SHARE_GROUP_DESCRIBE,
+          ApiKeys.DESCRIBE_SHARE_GROUP_OFFSETS,
           ApiKeys.DESCRIBE_TRANSACTIONS,
           ApiKeys.DESCRIBE_ACLS,
           ApiKeys.DESCRIBE_LOG_DIRS,
@@ -156,6 +170,25 @@ record KafkaRule(ApiMessage request, List<Acl> needs) {
       case OFFSET_FETCH -> rule(fetchOffset(name), member, read);
       case OFFSET_DELETE -> rule(deleteOffset(name), groupAdmin, read);
       case LIST_GROUPS -> rule(new ListGroupsRequestData());
+      case CONSUMER_GROUP_HEARTBEAT ->
+          rule(new ConsumerGroupHeartbeatRequestData().setGroupId(name), member);
+      case CONSUMER_GROUP_DESCRIBE ->
+          rule(new ConsumerGroupDescribeRequestData().setGroupIds(List.of(name)), member);
+      case SHARE_GROUP_HEARTBEAT ->
+          rule(new ShareGroupHeartbeatRequestData().setGroupId(name), member);
+      case SHARE_GROUP_DESCRIBE ->
+          rule(new ShareGroupDescribeRequestData().setGroupIds(List.of(name)), member);
+      case SHARE_FETCH -> rule(new ShareFetchRequestData().setGroupId(name), member);
+      case SHARE_ACKNOWLEDGE -> rule(new ShareAcknowledgeRequestData().setGroupId(name), member);
+      case DESCRIBE_SHARE_GROUP_OFFSETS ->
+          rule(
+              new DescribeShareGroupOffsetsRequestData()
+                  .setGroups(List.of(new DescribeShareGroupOffsetsRequestGroup().setGroupId(name))),
+              member);
+      case ALTER_SHARE_GROUP_OFFSETS ->
+          rule(new AlterShareGroupOffsetsRequestData().setGroupId(name), member);
+      case DELETE_SHARE_GROUP_OFFSETS ->
+          rule(new DeleteShareGroupOffsetsRequestData().setGroupId(name), groupAdmin);
       case DESCRIBE_GROUPS ->
           rule(new DescribeGroupsRequestData().setGroups(List.of(name)), member);
       case DELETE_GROUPS ->
@@ -313,8 +346,14 @@ record KafkaRule(ApiMessage request, List<Acl> needs) {
   }
 
   private static ApiMessage fetchOffset(String name) {
-    var topic = new OffsetFetchRequestTopic().setName(name).setPartitionIndexes(List.of(0));
-    return new OffsetFetchRequestData().setGroupId(name).setTopics(List.of(topic));
+    var topic = new OffsetFetchRequestTopics().setName(name).setPartitionIndexes(List.of(0));
+    return fetchOffsets(name, List.of(topic));
+  }
+
+  /** Asks for all of the group's offsets if the topics are null. */
+  static ApiMessage fetchOffsets(String group, List<OffsetFetchRequestTopics> topics) {
+    return new OffsetFetchRequestData()
+        .setGroups(List.of(new OffsetFetchRequestGroup().setGroupId(group).setTopics(topics)));
   }
 
   private static ApiMessage deleteOffset(String name) {

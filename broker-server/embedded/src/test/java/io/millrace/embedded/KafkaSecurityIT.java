@@ -44,6 +44,8 @@ import org.apache.kafka.common.errors.SaslAuthenticationException;
 import org.apache.kafka.common.errors.TopicAuthorizationException;
 import org.apache.kafka.common.message.ApiVersionsRequestData;
 import org.apache.kafka.common.message.ApiVersionsResponseData;
+import org.apache.kafka.common.message.ConsumerGroupDescribeRequestData;
+import org.apache.kafka.common.message.ConsumerGroupHeartbeatRequestData;
 import org.apache.kafka.common.message.DeleteTopicsRequestData.DeleteTopicState;
 import org.apache.kafka.common.message.DescribeClusterRequestData;
 import org.apache.kafka.common.message.FetchResponseData;
@@ -52,9 +54,11 @@ import org.apache.kafka.common.message.ListTransactionsRequestData;
 import org.apache.kafka.common.message.MetadataRequestData;
 import org.apache.kafka.common.message.MetadataRequestData.MetadataRequestTopic;
 import org.apache.kafka.common.message.MetadataResponseData;
-import org.apache.kafka.common.message.OffsetFetchRequestData;
 import org.apache.kafka.common.message.SaslAuthenticateRequestData;
 import org.apache.kafka.common.message.SaslHandshakeRequestData;
+import org.apache.kafka.common.message.ShareFetchRequestData;
+import org.apache.kafka.common.message.ShareGroupHeartbeatRequestData;
+import org.apache.kafka.common.message.ShareGroupHeartbeatResponseData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ApiMessage;
 import org.apache.kafka.common.protocol.Errors;
@@ -180,7 +184,7 @@ class KafkaSecurityIT {
         List.of(
             new MetadataRequestData().setTopics(null),
             new ListGroupsRequestData(),
-            new OffsetFetchRequestData().setGroupId("lister").setTopics(null))) {
+            KafkaRule.fetchOffsets("lister", null))) {
       assertThat(call(SecureCluster.ADMIN, listing).toString()).contains("hidden");
       assertThat(call("lister", listing).toString()).contains("lister").doesNotContain("hidden");
     }
@@ -200,6 +204,56 @@ class KafkaSecurityIT {
     }
     assertThat(errors("lister", KafkaRule.describeConfigs(ConfigResource.Type.BROKER, "1")))
         .containsExactly(Errors.CLUSTER_AUTHORIZATION_FAILED);
+  }
+
+  @Test
+  void subscriptionCoversOnlyTopicsThatTheUserMaySee() throws Exception {
+    addApplication("subscriber");
+    var join =
+        new ConsumerGroupHeartbeatRequestData()
+            .setGroupId("subscriber")
+            .setMemberId("member")
+            .setRebalanceTimeoutMs(60_000)
+            .setTopicPartitions(List.of());
+    assertThat(errors("subscriber", join.duplicate().setSubscribedTopicNames(List.of("hidden"))))
+        .containsExactly(Errors.TOPIC_AUTHORIZATION_FAILED);
+
+    assertThat(errors("subscriber", join.setSubscribedTopicRegex("hidden|subscriber"))).isEmpty();
+    var describe = new ConsumerGroupDescribeRequestData().setGroupIds(List.of("subscriber"));
+    assertThat(call(SecureCluster.ADMIN, describe).toString())
+        .contains("topicName='subscriber'")
+        .doesNotContain("topicName='hidden'");
+  }
+
+  @Test
+  void shareConsumerNeedsTheAclsOfANativeWorker() throws Exception {
+    String user = "worker";
+    Acl read = Acl.topic(user, READ, "jobs");
+    Acl deadLetters = Acl.topic(user, WRITE, "jobs.mailer.dlq");
+    secure.admin().admin().createTopic(TopicSpec.of("jobs", 1, 1)).join();
+    secure.addUser(user, Acl.group(user, READ, "mailer"), read, deadLetters);
+    var join =
+        new ShareGroupHeartbeatRequestData()
+            .setGroupId("mailer")
+            .setMemberId("member")
+            .setSubscribedTopicNames(List.of("jobs"));
+    assertThat(call(user, join).toString()).contains("millrace queue create mailer --topic jobs");
+    assertThat(secure.admin().admin().queues().list().join()).isEmpty();
+
+    var joined = (ShareGroupHeartbeatResponseData) call(SecureCluster.ADMIN, join).data();
+    var topic = new ShareFetchRequestData.FetchTopic();
+    topic.setTopicId(joined.assignment().topicPartitions().get(0).topicId());
+    topic.partitions().add(new ShareFetchRequestData.FetchPartition());
+    var fetch = new ShareFetchRequestData().setGroupId("mailer").setMemberId("member");
+    fetch.topics().add(topic);
+    for (ApiMessage request : List.of(join, fetch)) {
+      assertThat(errors(user, request)).isEmpty();
+      for (Acl needed : List.of(read, deadLetters)) {
+        security.revoke(needed).join();
+        assertThat(errors(user, request)).containsExactly(Errors.TOPIC_AUTHORIZATION_FAILED);
+        security.grant(needed).join();
+      }
+    }
   }
 
   @Test

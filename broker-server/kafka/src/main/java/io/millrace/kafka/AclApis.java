@@ -10,6 +10,7 @@ import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.Connection;
 import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.Futures;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.message.AclEntries;
 import io.millrace.protocol.message.AclEntry;
@@ -177,7 +178,7 @@ record AclApis(BrokerServices broker, AuthApis auth) {
       KafkaRequest<CreateAclsRequestData> request) {
     request.caller().require(Permission.CLUSTER_ALTER, "");
     var response = new CreateAclsResponseData();
-    return Changes.oneAtATime(
+    return Futures.oneAtATime(
             request.data().creations(),
             acl ->
                 Changes.attempt(() -> grant(request.connection(), acl), Errors.INVALID_REQUEST)
@@ -224,10 +225,10 @@ record AclApis(BrokerServices broker, AuthApis auth) {
   private CompletableFuture<DeleteAclsResponseData> delete(
       KafkaRequest<DeleteAclsRequestData> request) {
     request.caller().require(Permission.CLUSTER_ALTER, "");
-    return Changes.oneAtATime(
+    return Futures.oneAtATime(
             request.data().filters(),
             filter ->
-                Changes.oneAtATime(
+                Futures.oneAtATime(
                         matching(toFilter(filter)), grant -> revoke(request.connection(), grant))
                     .thenApply(new DeleteAclsFilterResult().setErrorMessage(null)::setMatchingAcls))
         .thenApply(new DeleteAclsResponseData()::setFilterResults);

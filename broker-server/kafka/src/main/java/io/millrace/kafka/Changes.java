@@ -11,7 +11,6 @@ import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.ResponseContext;
-import java.util.ArrayList;
 import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -56,17 +55,6 @@ final class Changes {
       reported = reported.thenAcceptBoth(result, (earlier, error) -> report.accept(item, error));
     }
     return reported;
-  }
-
-  /** Starts each item's change when the previous one is done, and collects the results. */
-  static <T, R> CompletableFuture<List<R>> oneAtATime(
-      Collection<T> items, Function<T, CompletableFuture<R>> change) {
-    List<R> results = new ArrayList<>();
-    CompletableFuture<Void> previous = completedFuture(null);
-    for (T item : items) {
-      previous = previous.thenCompose(done -> change.apply(item)).thenAccept(results::add);
-    }
-    return previous.thenApply(done -> results);
   }
 
   /** Keeps the order of the items. */

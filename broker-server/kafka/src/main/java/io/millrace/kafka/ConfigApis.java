@@ -4,7 +4,6 @@ import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.state.GroupNames;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.KafkaRequest;
@@ -38,22 +37,14 @@ import org.apache.kafka.common.message.ListConfigResourcesRequestData;
 import org.apache.kafka.common.message.ListConfigResourcesResponseData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
-import org.apache.kafka.common.requests.DescribeConfigsResponse.ConfigSource;
 import org.apache.kafka.common.requests.DescribeConfigsResponse.ConfigType;
 
 /** Handles the APIs that describe and alter the configs of topics, brokers and groups. */
-record ConfigApis(BrokerServices broker, TopicApis topics, BrokerConfigs brokerConfigs) {
-
-  /** In Kafka too, these apply only to groups with {@code group.protocol=consumer}. */
-  private static final ConfigDef GROUP_DEFINITIONS = new ConfigDef();
-
-  static {
-    var positive = ConfigDef.Range.atLeast(1);
-    Configs.defineStored(
-        GROUP_DEFINITIONS, "consumer.session.timeout.ms", ConfigDef.Type.INT, 45_000, positive);
-    Configs.defineStored(
-        GROUP_DEFINITIONS, "consumer.heartbeat.interval.ms", ConfigDef.Type.INT, 5_000, positive);
-  }
+record ConfigApis(
+    BrokerServices broker,
+    TopicApis topics,
+    BrokerConfigs brokerConfigs,
+    GroupConfigs groupConfigs) {
 
   void register(ApiTable apis) {
     apis.add(ApiKeys.DESCRIBE_CONFIGS, 1, 4, this::describeConfigs);
@@ -84,24 +75,10 @@ record ConfigApis(BrokerServices broker, TopicApis topics, BrokerConfigs brokerC
       }
       case GROUP -> {
         caller.require(alter ? Permission.GROUP_ALTER_CONFIGS : Permission.GROUP_DESCRIBE, name);
-        yield groupConfigs(name);
+        yield groupConfigs.of(name);
       }
       default -> throw new InvalidRequestException("Only topics, brokers and groups have configs");
     };
-  }
-
-  private Configs groupConfigs(String name) {
-    String problem = GroupNames.validateFreeForm(name);
-    if (problem != null) {
-      throw new InvalidRequestException(problem);
-    }
-    return new Configs(
-        GROUP_DEFINITIONS,
-        List.of(
-            new Configs.Layer(
-                ConfigSource.GROUP_CONFIG,
-                DynamicConfigs.of(broker.metadata().state()).valuesOf(true, name)),
-            new Configs.Layer(ConfigSource.DEFAULT_CONFIG, Configs.defaults(GROUP_DEFINITIONS))));
   }
 
   private CompletableFuture<DescribeConfigsResponseData> describeConfigs(
@@ -286,11 +263,14 @@ record ConfigApis(BrokerServices broker, TopicApis topics, BrokerConfigs brokerC
             BrokerConfigs.checkTopicDefault(config, changes.get(setting.name()));
           }
         });
+    boolean group = resource.type() == ConfigResource.Type.GROUP;
+    if (group) {
+      groupConfigs.checkChanges(resource.name(), changes);
+    }
     if (validateOnly || changes.isEmpty()) {
       return Changes.NOTHING_TO_DO;
     }
     caller.audit("alter the configs of " + resource.type() + " " + resource.name());
-    boolean group = resource.type() == ConfigResource.Type.GROUP;
     return Changes.submit(broker, DynamicConfigs.command(group, resource.name(), changes), 0);
   }
 

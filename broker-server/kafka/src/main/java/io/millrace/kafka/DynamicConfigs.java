@@ -58,8 +58,9 @@ record DynamicConfigs(NavigableSet<DynamicConfig> configs) implements MetadataPa
   }
 
   Map<String, String> valuesOf(boolean group, String resource) {
-    return configs.stream()
-        .filter(config -> config.getGroup() == group && config.getResource().equals(resource))
+    var first = DynamicConfig.newBuilder().setGroup(group).setResource(resource).build();
+    return configs.tailSet(first).stream()
+        .takeWhile(config -> config.getGroup() == group && config.getResource().equals(resource))
         .collect(Collectors.toMap(DynamicConfig::getName, DynamicConfig::getValue));
   }
 

@@ -11,6 +11,9 @@ import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.KafkaLogin;
 import io.millrace.kafka.protocol.KafkaProtocol;
 import io.millrace.kafka.protocol.TransactionCalls;
+import io.millrace.kafka.share.ShareGroups;
+import io.millrace.queue.QueueApis;
+import io.millrace.queue.QueueExtension;
 import io.millrace.transaction.TransactionExtension;
 import java.io.IOException;
 import java.net.InetSocketAddress;
@@ -50,7 +53,7 @@ public final class KafkaListener implements Extension {
 
   @Override
   public List<String> requires() {
-    return List.of("millrace-auth", "millrace-transaction");
+    return List.of("millrace-auth", "millrace-transaction", "millrace-queue");
   }
 
   @Override
@@ -89,7 +92,8 @@ public final class KafkaListener implements Extension {
     TopicApis topics = new TopicApis(broker, configs);
     topics.register(apis);
     new ClusterApis(broker, topics).register(apis);
-    new ConfigApis(broker, topics, configs).register(apis);
+    GroupConfigs groupConfigs = new GroupConfigs(broker);
+    new ConfigApis(broker, topics, configs, groupConfigs).register(apis);
     new ReplicaApis(broker).register(apis);
     new QuorumApi(broker).register(apis);
     new AclApis(broker, auth.apis()).register(apis);
@@ -100,9 +104,16 @@ public final class KafkaListener implements Extension {
     var transactions = new TransactionCalls(broker.extension(TransactionExtension.class).service());
     new TransactionApis(broker, transactions).register(apis);
     new TransactionAdminApis(transactions, partitions).register(apis);
+    QueueApis queues = broker.extension(QueueExtension.class).apis();
+    var shares = new ShareGroups(broker, queues, groupConfigs::settingsOf, apis);
     groups =
         new KafkaGroups(
-            broker, apis, transactions, broker.config().get(KafkaSettings.INITIAL_REBALANCE_DELAY));
+            broker,
+            apis,
+            transactions,
+            shares,
+            groupConfigs::settingsOf,
+            broker.config().get(KafkaSettings.INITIAL_REBALANCE_DELAY));
     if (broker.tls() != null && auth.authorizer().enabled()) {
       hashing = broker.executors().newPool("kafka-login", 1);
     }

@@ -2,6 +2,7 @@ package io.millrace.kafka;
 
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.config.ConfigKey;
+import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -64,9 +65,11 @@ final class KafkaSettings {
   }
 
   static final List<ConfigKey<?>> WITH_KAFKA_NAMES =
-      Stream.<ConfigKey<?>>concat(
-              Stream.of(AUTO_CREATE_TOPICS, PARTITIONS, REPLICAS, INITIAL_REBALANCE_DELAY),
-              TOPIC_DEFAULTS.keySet().stream())
+      Stream.of(
+              List.of(AUTO_CREATE_TOPICS, PARTITIONS, REPLICAS, INITIAL_REBALANCE_DELAY),
+              GroupConfigs.BROKER_DEFAULTS.values(),
+              TOPIC_DEFAULTS.keySet())
+          .<ConfigKey<?>>flatMap(Collection::stream)
           .toList();
 
   private KafkaSettings() {}

@@ -10,6 +10,7 @@ import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.Uuids;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
+import io.millrace.kafka.protocol.Ids;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.AlterTopicResponse;
@@ -24,7 +25,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.errors.ApiException;
@@ -354,7 +354,7 @@ record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
     MetadataState state = broker.metadata().state();
     return name != null && id.equals(Uuid.ZERO_UUID)
         ? state.topic(name)
-        : state.topic(new UUID(id.getMostSignificantBits(), id.getLeastSignificantBits()));
+        : state.topic(Ids.fromKafka(id));
   }
 
   /** Returns a topic, or throws if the caller lacks the permission or the topic does not exist. */
@@ -368,6 +368,6 @@ record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
   }
 
   static Uuid idOf(TopicEntry topic) {
-    return new Uuid(topic.id().getMostSignificantBits(), topic.id().getLeastSignificantBits());
+    return Ids.toKafka(topic.id());
   }
 }

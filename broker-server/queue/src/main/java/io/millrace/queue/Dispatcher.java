@@ -25,8 +25,6 @@ import io.millrace.protocol.message.Settlement;
 import io.millrace.protocol.queue.PriorityTurns.Turn;
 import io.millrace.queue.QueueIndex.Span;
 import io.millrace.queue.message.Disposition;
-import io.netty.buffer.ByteBuf;
-import io.netty.buffer.Unpooled;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 import java.util.EnumMap;
@@ -91,7 +89,6 @@ final class Dispatcher implements PartitionChooser.Candidate {
   private final QueueThread thread;
   private final QueueLog log;
   private final ChangeBatcher batcher;
-  private final BarrierHold barrier;
 
   /** The waiting polls, by the lowest priority that ends their wait. */
   private final Map<QueuePriority, Set<Poll>> polls = new EnumMap<>(QueuePriority.class);
@@ -100,6 +97,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
   private QueueEngine engine;
 
   private QueueState state;
+  private BarrierHold barrier;
   private Future<?> timer = CompletableFuture.completedFuture(null);
   private PartitionError closeReason;
   private long openHighWatermark;
@@ -303,7 +301,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
     ByteBudget budget = service.responses;
     long wanted = request.getMaxBytes() == 0 ? MAX_RESPONSE_BYTES : request.getMaxBytes();
     long maxBytes = Math.min(wanted, Math.min(MAX_RESPONSE_BYTES, budget.available() / 4));
-    var selection = log.select(peek(turn.priority(), turn.maxRecords()), maxBytes);
+    var selection = select(poll, turn, maxBytes);
     int bytes = selection.bytes();
     if (!budget.tryAcquire(bytes)) {
       poll.fail(
@@ -335,16 +333,24 @@ final class Dispatcher implements PartitionChooser.Candidate {
                             .setPriority(turn.priority())
                             .setSuspect(suspect)
                             .setLeaseMillis(millis);
-                    ByteBuf payload =
-                        Unpooled.wrappedBuffer(selection.batches().toArray(ByteBuffer[]::new));
-                    poll.responder.respond(response.build(), payload, () -> budget.release(bytes));
+                    poll.response.complete(
+                        new Received(
+                            response.build(), selection.batches(), () -> budget.release(bytes)));
                   } else {
                     budget.release(bytes);
-                    poll.responder.fail(failure);
+                    poll.response.completeExceptionally(failure);
                   }
                   return null;
                 }));
     return selection.offsets().size();
+  }
+
+  /** Sorts after applying the byte limit, so that the order does not change which records go. */
+  private QueueLog.Selection select(Poll poll, Turn turn, long maxBytes) {
+    var selection = log.select(peek(turn.priority(), turn.maxRecords()), maxBytes);
+    List<Long> offsets = selection.offsets();
+    List<Long> wanted = poll.ascending ? offsets.stream().sorted().toList() : offsets;
+    return wanted.equals(offsets) ? selection : log.select(wanted, Long.MAX_VALUE);
   }
 
   /** No write spans two Raft groups, so: commit DEAD, copy the records, and then finish them. */
@@ -440,6 +446,13 @@ final class Dispatcher implements PartitionChooser.Candidate {
     long before = state.totals().getPurged();
     engine.truncate(partition.lastStableOffset(), Disposition.PURGED);
     return QueuePurgeResponse.newBuilder().setPurged(state.totals().getPurged() - before).build();
+  }
+
+  QueuePurgeResponse restart(long offset) {
+    engine.restart(
+        Math.max(partition.logStartOffset(), Math.min(offset, partition.lastStableOffset())));
+    barrier = partition.holds().newHold(queue.getName(), queue.getId(), wake);
+    return QueuePurgeResponse.getDefaultInstance();
   }
 
   QueueResolveResponse resolve(long offset, boolean skip) {

@@ -1,7 +1,7 @@
 package io.millrace.queue;
 
 import io.millrace.broker.api.Connection;
-import io.millrace.broker.api.Responder;
+import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.QueuePriority;
@@ -9,6 +9,7 @@ import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.protocol.message.QueueReceiveResponse;
 import io.millrace.protocol.message.ResponseContext;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 
 /**
@@ -21,7 +22,12 @@ final class Poll {
   private static final int MAX_RESPONSE_RECORDS = 10_000;
 
   final QueueReceiveRequest request;
-  final Responder responder;
+
+  /** Whether the leased records must be in offset order, instead of the order of their turns. */
+  final boolean ascending;
+
+  /** Fails with a {@link RequestRejectedException}. */
+  final CompletableFuture<Received> response = new CompletableFuture<>();
 
   private final MetadataService metadata;
   private final List<Dispatcher> dispatchers;
@@ -30,16 +36,16 @@ final class Poll {
 
   Poll(
       QueueReceiveRequest request,
-      Responder responder,
+      boolean ascending,
       MetadataService metadata,
       List<Dispatcher> dispatchers) {
     this.metadata = metadata;
     this.request = request;
-    this.responder = responder;
+    this.ascending = ascending;
     this.dispatchers = dispatchers;
   }
 
-  void start(QueueThread thread, Connection connection) {
+  void start(QueueThread thread, Connection connection, int maxWaitMillis) {
     serveIfReady();
     if (taken) {
       return;
@@ -51,7 +57,7 @@ final class Poll {
       }
     }
     Future<?> timeout =
-        thread.schedule(Math.min(request.getMaxWaitMillis(), MAX_WAIT_MILLIS), this::respondEmpty);
+        thread.schedule(Math.min(maxWaitMillis, MAX_WAIT_MILLIS), this::respondEmpty);
     Runnable removeListener = connection.onClose(() -> thread.execute(this::respondEmpty));
     cancelTriggers =
         () -> {
@@ -92,14 +98,14 @@ final class Poll {
   void fail(ErrorCode code, String message) {
     if (!taken) {
       take();
-      responder.fail(code, message);
+      response.completeExceptionally(new RequestRejectedException(code, message));
     }
   }
 
   void respondEmpty() {
     if (!taken) {
       take();
-      responder.respond(newResponse().build());
+      response.complete(new Received(newResponse().build(), List.of(), () -> {}));
     }
   }
 

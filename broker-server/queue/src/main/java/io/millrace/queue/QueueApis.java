@@ -1,5 +1,6 @@
 package io.millrace.queue;
 
+import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.MetadataApis;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestRejectedException;
@@ -26,11 +27,13 @@ import io.millrace.protocol.message.QueueCreateResponse;
 import io.millrace.protocol.message.QueueDeleteRequest;
 import io.millrace.protocol.message.QueueDeleteResponse;
 import io.millrace.protocol.message.QueueDescribeRequest;
+import io.millrace.protocol.message.QueueDescribeResponse;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueListRequest;
 import io.millrace.protocol.message.QueueListResponse;
 import io.millrace.protocol.message.QueuePriority;
 import io.millrace.protocol.message.QueuePurgeRequest;
+import io.millrace.protocol.message.QueuePurgeResponse;
 import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.protocol.message.QueueResolveRequest;
 import io.millrace.protocol.message.QueueSettleRequest;
@@ -42,26 +45,35 @@ import io.millrace.protocol.message.SettleAction;
 import io.millrace.protocol.message.Settlement;
 import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.TopicSetting;
+import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufUtil;
+import io.netty.buffer.Unpooled;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import java.util.function.Function;
 
 /**
  * Validates the requests of {@code queue.proto}, and passes them to the metadata or to dispatchers.
+ * The public methods are the same operations for other listeners, which must authorize them. They
+ * are thread-safe and do not block.
  *
  * @param caughtUp whether the local metadata has caught up with the leader since startup
  */
 public record QueueApis(
     QueueService service, MetadataApis topics, BooleanSupplier caughtUp, EventLog events) {
 
-  private static final int MAX_CONSUMER_CHARS = 256;
+  public static final int MAX_CONSUMER_CHARS = 256;
+  public static final int MAX_SETTLED_RECORDS = 1_000_000;
+
   private static final int MAX_SETTLEMENTS = 10_000;
-  private static final int MAX_SETTLED_RECORDS = 1_000_000;
+  private static final int RETRY_MILLIS = 100;
 
   public void register(Routes routes) {
     routes.add(ApiKind.QUEUE_CREATE, this::create);
@@ -76,8 +88,20 @@ public record QueueApis(
     routes.add(ApiKind.DEAD_LETTER, this::deadLetter);
   }
 
+  /** Returns the definitions of all queues by name. */
+  public static Map<String, QueueInfo> definitions(MetadataState state) {
+    return Queues.of(state).byName();
+  }
+
   private void create(RequestContext request, Responder responder) {
-    var header = request.header(QueueCreateRequest.parser());
+    responder.respondWhenDone(create(request.header(QueueCreateRequest.parser())));
+  }
+
+  /**
+   * Creates a queue and its dead-letter topic. An error is thrown, fails the future, or is in the
+   * response, depending on the step that finds it.
+   */
+  public CompletableFuture<QueueCreateResponse> create(QueueCreateRequest header) {
     MetadataState state = metadata(header.getContext().getMetadataIndex());
     QueueInfo queue =
         QueueDefinitions.define(state, header.getQueue(), header.getTopic(), header.getSettings());
@@ -85,15 +109,14 @@ public record QueueApis(
     var command = Queues.createCommand(queue);
     // The leader checks again, but by then a rejected queue would have left its dead-letter topic.
     new MetadataLimits(() -> state).reserve(command);
-    responder.respondWhenDone(
-        ensureDeadLetterTopic(state, queue, timeout)
-            .thenCompose(done -> service.metadata.submit(command, timeout))
-            .thenApply(
-                result ->
-                    QueueCreateResponse.newBuilder()
-                        .setContext(MetadataResults.toContext(result))
-                        .setQueue(Queues.created(result))
-                        .build()));
+    return ensureDeadLetterTopic(state, queue, timeout)
+        .thenCompose(done -> service.metadata.submit(command, timeout))
+        .thenApply(
+            result ->
+                QueueCreateResponse.newBuilder()
+                    .setContext(MetadataResults.toContext(result))
+                    .setQueue(Queues.created(result))
+                    .build());
   }
 
   private CompletableFuture<Void> ensureDeadLetterTopic(
@@ -127,18 +150,20 @@ public record QueueApis(
   }
 
   private void delete(RequestContext request, Responder responder) {
-    var header = request.header(QueueDeleteRequest.parser());
+    responder.respondWhenDone(delete(request.header(QueueDeleteRequest.parser())));
+  }
+
+  /** Deletes a queue, and keeps its topics. */
+  public CompletableFuture<QueueDeleteResponse> delete(QueueDeleteRequest header) {
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
-    var command = Queues.deleteCommand(queue);
-    responder.respondWhenDone(
-        service
-            .metadata
-            .submit(command, Deadlines.millisFor(header.getContext()))
-            .thenApply(
-                result ->
-                    QueueDeleteResponse.newBuilder()
-                        .setContext(MetadataResults.toContext(result))
-                        .build()));
+    return service
+        .metadata
+        .submit(Queues.deleteCommand(queue), Deadlines.millisFor(header.getContext()))
+        .thenApply(
+            result ->
+                QueueDeleteResponse.newBuilder()
+                    .setContext(MetadataResults.toContext(result))
+                    .build());
   }
 
   private void list(RequestContext request, Responder responder) {
@@ -184,9 +209,55 @@ public record QueueApis(
                   .distinct()
                   .map(number -> service.dispatcher(queue, number))
                   .toList();
-          new Poll(header, responder, service.metadata, dispatchers)
-              .start(thread, request.connection());
+          var poll = new Poll(header, false, service.metadata, dispatchers);
+          poll.response
+              .thenAccept(received -> respond(responder, received))
+              .exceptionally(
+                  failure -> {
+                    responder.fail(failure.getCause());
+                    return null;
+                  });
+          poll.start(thread, request.connection(), header.getMaxWaitMillis());
         });
+  }
+
+  private static void respond(Responder responder, Received received) {
+    if (received.batches().isEmpty()) {
+      responder.respond(received.header());
+    } else {
+      ByteBuf payload = Unpooled.wrappedBuffer(received.batches().toArray(ByteBuffer[]::new));
+      responder.respond(received.header(), payload, received.release());
+    }
+  }
+
+  /**
+   * Like QUEUE_RECEIVE, for a valid request of another listener. The records are in offset order. A
+   * partition that cannot serve yet is left out, and shortens the wait so that it is soon asked
+   * again.
+   *
+   * @param connection ends the wait when it closes
+   * @return a future that fails with a {@link RequestRejectedException} if leadership ends
+   */
+  public CompletableFuture<Received> receiveAscending(
+      QueueInfo queue, QueueReceiveRequest request, Connection connection) {
+    QueueThread thread = threadOf(queue);
+    return CompletableFuture.completedFuture(request.getPartitionsList())
+        .thenComposeAsync(
+            partitions -> {
+              List<Dispatcher> open = new ArrayList<>();
+              int waitMillis = request.getMaxWaitMillis();
+              for (int partition : partitions) {
+                try {
+                  open.add(service.dispatcher(queue, partition));
+                } catch (RequestRejectedException notOpen) {
+                  waitMillis = Math.min(waitMillis, RETRY_MILLIS);
+                }
+              }
+              var poll = new Poll(request, true, service.metadata, open);
+              poll.start(thread, connection, waitMillis);
+              return poll.response;
+            },
+            thread);
   }
 
   private void settle(RequestContext request, Responder responder) {
@@ -198,20 +269,35 @@ public record QueueApis(
     checkRange("the number of settled records", records, 0, MAX_SETTLED_RECORDS);
     responder.execute(
         threadOf(queue),
-        () -> {
-          var results =
-              header.getSettlementsList().stream().map(each -> settle(queue, each)).toList();
-          responder.respondWhenDone(
-              CompletableFuture.allOf(results.toArray(CompletableFuture<?>[]::new))
-                  .thenApply(done -> results.stream().map(CompletableFuture::join).toList())
-                  .thenApply(
-                      errors -> QueueSettleResponse.newBuilder().addAllResults(errors).build()));
-        });
+        () ->
+            responder.respondWhenDone(
+                settleAll(queue, header.getSettlementsList(), QueueApis::checkDuration)
+                    .thenApply(
+                        errors -> QueueSettleResponse.newBuilder().addAllResults(errors).build())));
   }
 
-  private CompletableFuture<ErrorInfo> settle(QueueInfo queue, Settlement settlement) {
+  /**
+   * Like QUEUE_SETTLE, for well-formed settlements of another listener. They take effect before any
+   * later call. Extending a lease by 0 ms makes it expire.
+   *
+   * @return an error for each settlement, with the code 0 for success
+   */
+  public CompletableFuture<List<ErrorInfo>> settle(QueueInfo queue, List<Settlement> settlements) {
+    return CompletableFuture.completedFuture(settlements)
+        .thenComposeAsync(all -> settleAll(queue, all, any -> {}), threadOf(queue));
+  }
+
+  private CompletableFuture<List<ErrorInfo>> settleAll(
+      QueueInfo queue, List<Settlement> settlements, Consumer<Settlement> check) {
+    var results = settlements.stream().map(each -> settle(queue, each, check)).toList();
+    return CompletableFuture.allOf(results.toArray(CompletableFuture<?>[]::new))
+        .thenApply(done -> results.stream().map(CompletableFuture::join).toList());
+  }
+
+  private CompletableFuture<ErrorInfo> settle(
+      QueueInfo queue, Settlement settlement, Consumer<Settlement> check) {
     return CompletableFuture.completedFuture(settlement)
-        .thenAccept(QueueApis::checkDuration)
+        .thenAccept(check)
         .thenCompose(
             valid ->
                 service
@@ -275,9 +361,13 @@ public record QueueApis(
   }
 
   private void describe(RequestContext request, Responder responder) {
-    var header = request.header(QueueDescribeRequest.parser());
+    responder.respondWhenDone(describe(request.header(QueueDescribeRequest.parser())));
+  }
+
+  /** Describes a queue in a partition that this broker leads. */
+  public CompletableFuture<QueueDescribeResponse> describe(QueueDescribeRequest header) {
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
-    responder.respondWhenDone(call(queue, header.getPartition(), Dispatcher::describe));
+    return call(queue, header.getPartition(), Dispatcher::describe);
   }
 
   private void where(RequestContext request, Responder responder) {
@@ -290,12 +380,22 @@ public record QueueApis(
   }
 
   private void purge(RequestContext request, Responder responder) {
-    var header = request.header(QueuePurgeRequest.parser());
+    responder.respondWhenDone(purge(request.header(QueuePurgeRequest.parser())));
+  }
+
+  /** Purges or restarts a queue in a partition that this broker leads. */
+  public CompletableFuture<QueuePurgeResponse> purge(QueuePurgeRequest header) {
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
-    var response = call(queue, header.getPartition(), Dispatcher::purge);
-    response.thenAccept(
-        done -> audit("Purged " + done.getPurged() + " records", queue, header.getPartition()));
-    responder.respondWhenDone(response);
+    int partition = header.getPartition();
+    if (header.hasRestartOffset()) {
+      long offset = header.getRestartOffset();
+      var response = call(queue, partition, dispatcher -> dispatcher.restart(offset));
+      response.thenRun(() -> audit("Restarted at offset " + offset, queue, partition));
+      return response;
+    }
+    var response = call(queue, partition, Dispatcher::purge);
+    response.thenAccept(done -> audit("Purged " + done.getPurged() + " records", queue, partition));
+    return response;
   }
 
   private void resolve(RequestContext request, Responder responder) {

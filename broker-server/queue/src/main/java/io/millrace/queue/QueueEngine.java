@@ -523,6 +523,13 @@ final class QueueEngine implements AutoCloseable {
     }
   }
 
+  /** Forgets all deliveries, and makes exactly the records from an offset on unfinished. */
+  void restart(long offset) {
+    state.deliveries().keySet().forEach(this::untrack);
+    emit(Change.newBuilder().setRestartOffset(offset));
+    rebuildIndex(offset, 0);
+  }
+
   /** Returns the first records that count as dead. */
   List<Long> failed(int maxCount) {
     return Stream.of(blocking, dead)

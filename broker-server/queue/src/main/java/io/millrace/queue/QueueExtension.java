@@ -23,6 +23,7 @@ public final class QueueExtension implements Extension {
               + " index is on disk. Default: 48 MiB.");
 
   private QueueService queues;
+  private QueueApis apis;
 
   @Override
   public String name() {
@@ -55,9 +56,14 @@ public final class QueueExtension implements Extension {
             broker.network());
     broker.extendPartitions(queues::extend);
     broker.metadataGroup().addListener(queues::metadataChanged);
-    new QueueApis(queues, broker.metadataApis(), broker::isCaughtUp, broker.events())
-        .register(broker.routes());
+    apis = new QueueApis(queues, broker.metadataApis(), broker::isCaughtUp, broker.events());
+    apis.register(broker.routes());
     broker.sampler().addSource(new QueueMetrics(broker.sampler(), broker.meters(), queues)::sample);
+  }
+
+  /** Returns the operations on queues, once this module is installed. */
+  public QueueApis apis() {
+    return apis;
   }
 
   private static void report(EventLog events, String action, Queues queues, Queues except) {

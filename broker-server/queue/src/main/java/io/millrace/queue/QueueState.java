@@ -78,6 +78,7 @@ final class QueueState {
       case FINISHED -> forEachOffset(change, offset -> finish(offset, change.getFinished()));
       case TRUNCATED -> truncate(change.getOffsets(0), change.getTruncated());
       case RESUME_OFFSET -> resumeOffset = change.getResumeOffset();
+      case RESTART_OFFSET -> restart(change.getRestartOffset());
       default -> throw new IllegalStateException("unknown queue change; upgrade this broker");
     }
     if (finished.contains(firstUnfinished)) {
@@ -114,6 +115,15 @@ final class QueueState {
     firstUnfinished = end;
   }
 
+  private void restart(long offset) {
+    finished.removeBelow(Long.MAX_VALUE);
+    deliveries.clear();
+    deliveryBytes = 0;
+    resumeOffset = 0;
+    startOffset = offset;
+    firstUnfinished = offset;
+  }
+
   private void count(Disposition disposition, long records) {
     switch (disposition) {
       case ACKED -> totals.setAcked(totals.getAcked() + records);
@@ -132,7 +142,7 @@ final class QueueState {
     return delivery == null ? 0 : DELIVERY_BYTES + delivery.getSerializedSize();
   }
 
-  /** Returns the offset at which the queue was created or last truncated. */
+  /** Returns the offset at which the queue was created, or last truncated or restarted. */
   long startOffset() {
     return startOffset;
   }

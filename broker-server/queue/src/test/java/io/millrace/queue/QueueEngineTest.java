@@ -215,6 +215,28 @@ class QueueEngineTest {
   }
 
   @Example
+  void restartDeliversFinishedAndLeasedRecordsAsNew() {
+    start(QueueSettings.newBuilder());
+    for (int i = 0; i < 5; i++) {
+      append(null, Map.of());
+    }
+    catchUp();
+    lease(4);
+    var ack = Settlement.newBuilder().setLease(lastLease).setAction(SettleAction.SETTLE_ACK);
+    ack.addOffsetsBuilder().setFirst(0).setEnd(2);
+    ack.addOffsetsBuilder().setFirst(3).setEnd(4);
+    engine.settle(ack.build());
+
+    engine.restart(1);
+    catchUp();
+
+    assertThat(engine.stats(5).getInFlight()).isZero();
+    assertThat(lease(10)).containsExactly(1L, 2L, 3L, 4L);
+    assertThat(engine.describe(2).getAttempts()).isEqualTo(1);
+    assertThat(follower.toImage()).isEqualTo(leader.toImage());
+  }
+
+  @Example
   void manyDelayedRecordsBecomeReadyExactlyWhenDue() {
     start(QueueSettings.newBuilder());
     long[] times = random.longs(40_000, model.now, model.now + 100_000).toArray();

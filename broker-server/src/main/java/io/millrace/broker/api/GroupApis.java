@@ -96,7 +96,8 @@ public record GroupApis(
     checkName(header.getGroup());
     rejectName(GroupNames.validate(header.getGroup()));
     Heartbeat.validate(header);
-    var heartbeat = Heartbeat.of(header, request.connection().remote(), request.scope().user());
+    var heartbeat =
+        Heartbeat.of(header, request.connection().remote(), request.scope().user(), false);
     coordinator.heartbeat(heartbeat, responder::respond);
   }
 

@@ -147,7 +147,7 @@ final class ConsumerGroup {
     return holders;
   }
 
-  private @Nullable MemberEntry memberOrNull(String member) {
+  @Nullable MemberEntry memberOrNull(String member) {
     return entry == null ? null : entry.members().get(member);
   }
 
@@ -267,6 +267,9 @@ final class ConsumerGroup {
     int members = joining.size() + members().size();
     if (adminOperation.isHeld(nowMillis)) {
       effects.add(Effect.fail(handle, ErrorCode.NOT_READY, "a reset or deletion is in progress"));
+    } else if (joining.hasKind(!heartbeat.kafka())) {
+      effects.add(
+          new Effect.Respond(handle, GroupResponses.usedByOtherKind(name, heartbeat.kafka())));
     } else {
       // A static member that restarts replaces its predecessor, so it may join at the limit.
       MemberEntry replaced = entry == null ? null : entry.byInstance(heartbeat.instance());
@@ -372,11 +375,11 @@ final class ConsumerGroup {
   }
 
   private void advance(long nowMillis, List<Effect> effects) {
-
+    boolean kafka = joining.hasKind(true);
+    if (!joining.isEmpty() && !admits(kafka)) {
+      joining.respondToAll(waiting -> GroupResponses.usedByOtherKind(name, kafka), effects);
+    }
     if (entry != null) {
-      if (!joining.isEmpty() && !entry.kafkaMembers().isEmpty()) {
-        joining.respondToAll(waiting -> GroupResponses.usedByKafkaClients(name), effects);
-      }
       Map<GroupPartition, Set<String>> holders = holders(nowMillis);
       for (MemberEntry member : entry.members().values()) {
         MemberSession session = session(member.id());
@@ -391,6 +394,17 @@ final class ConsumerGroup {
     if (dirty && inFlight == null && nowMillis >= notBeforeMillis) {
       propose(nowMillis, effects);
     }
+  }
+
+  /**
+   * Returns whether Kafka clients, or else native ones, may join. They cannot share a group,
+   * because the commits of Kafka clients would fence the claims of the others.
+   */
+  private boolean admits(boolean kafka) {
+    if (entry != null && entry.usesConsumerProtocol()) {
+      return kafka ? adminOperation.request() == null : entry.members().isEmpty();
+    }
+    return !kafka && (entry == null || entry.kafkaMembers().isEmpty());
   }
 
   private void sendAssignment(
@@ -467,6 +481,12 @@ final class ConsumerGroup {
     inFlight = new InFlight(rebalance.minEpoch(), rebalance.removed(), rebalance.next(), request);
     UpdateGroup.Builder update = rebalance.next().toCommand();
     update.setOwner(memory.owner()).setExpectedEpoch(epoch()).setMinEpoch(rebalance.minEpoch());
+    if (entry != null
+        && entry.usesConsumerProtocol()
+        && request == null
+        && !joining.hasKind(false)) {
+      update.setClassic(entry.classic()); // The group remains one of Kafka clients.
+    }
     effects.add(
         new Effect.Propose(name, MetadataCommand.newBuilder().setUpdateGroup(update).build()));
   }

@@ -1,6 +1,7 @@
 package io.millrace.broker.group;
 
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.limit.Quota;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.GroupListing;
@@ -126,6 +127,14 @@ public final class GroupCoordinator {
 
   boolean isHeld(String group, long nowMillis) {
     return sessions.containsKey(group) && sessions.get(group).isHeld(nowMillis);
+  }
+
+  /** Returns the partitions that a member may own, with their claim epochs. */
+  public Map<GroupPartition, Long> mayHold(String group, String member) {
+    ConsumerGroup known = sessions.get(group);
+    return known == null || known.memberOrNull(member) == null
+        ? Map.of()
+        : known.session(member).mayHold();
   }
 
   public List<Effect> describe(View metadata, String group, RequestHandle handle, long nowMillis) {

@@ -32,6 +32,7 @@ final class GroupDescriber {
         GroupDescribeResponse.newBuilder()
             .setGroup(group.name())
             .setPhase(phase(group, nowMillis))
+            .setKafka(entry.usesConsumerProtocol())
             .setEpoch(entry.epoch())
             .setAssignor(entry.assignor());
     for (MemberEntry member : entry.members().values()) {

@@ -31,10 +31,11 @@ final class GroupResponses {
         "Another consumer has joined group " + group + " as instance " + instance);
   }
 
-  static Message usedByKafkaClients(String group) {
+  static Message usedByOtherKind(String group, boolean kafkaJoins) {
     return error(
         ErrorCode.REJECTED,
-        "Group " + group + " has Kafka clients as members. Stop them, or use another group");
+        "Group %s has %s clients as members. Stop them, or use another group"
+            .formatted(group, kafkaJoins ? "other kinds of" : "Kafka"));
   }
 
   static Message overLimit(String group, LimitExceededException cause) {

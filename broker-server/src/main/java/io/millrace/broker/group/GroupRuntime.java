@@ -3,6 +3,7 @@ package io.millrace.broker.group;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
@@ -19,6 +20,7 @@ import io.millrace.protocol.message.GroupListing;
 import io.millrace.protocol.message.LeaderHint;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -112,6 +114,14 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   /** Returns whether a reset or deletion blocks joins. Call it on the coordinator thread only. */
   public boolean isHeld(String name) {
     return coordinator.isHeld(name, nowMillis());
+  }
+
+  /**
+   * Returns the partitions that a member may own, with their claim epochs. Call it on the
+   * coordinator thread only.
+   */
+  public Map<GroupPartition, Long> mayHold(String name, String member) {
+    return coordinator.mayHold(name, member);
   }
 
   public void heartbeat(Heartbeat heartbeat, Consumer<Message> callback) {

@@ -30,6 +30,8 @@ import java.util.UUID;
  * @param rejected the partitions whose claim was rejected, and their fence epochs
  * @param host the sender's address
  * @param user the sender's user name, or empty without a login
+ * @param kafka whether the sender is a Kafka client (KIP-848). It echoes no revision, so {@code
+ *     held} must list everything that it may still own.
  */
 public record Heartbeat(
     String group,
@@ -47,7 +49,8 @@ public record Heartbeat(
     List<MemberNote> notes,
     String clientId,
     String host,
-    String user) {
+    String user,
+    boolean kafka) {
 
   static final int DEFAULT_SESSION_MILLIS = 10_000;
   static final int MIN_SESSION_MILLIS = 500;
@@ -114,7 +117,8 @@ public record Heartbeat(
   }
 
   /** Converts a request that has passed {@link #validate}. */
-  public static Heartbeat of(GroupHeartbeatRequest request, String host, String user) {
+  public static Heartbeat of(
+      GroupHeartbeatRequest request, String host, String user, boolean kafka) {
     int session =
         request.getSessionTimeoutMillis() == 0
             ? DEFAULT_SESSION_MILLIS
@@ -149,7 +153,8 @@ public record Heartbeat(
         firstNotes(request.getNotesList()),
         request.getContext().getClientId(),
         host,
-        user);
+        user,
+        kafka);
   }
 
   private static List<MemberNote> firstNotes(List<MemberNote> notes) {

@@ -63,7 +63,7 @@ final class MemberSession {
     last = heartbeat;
     lastHeartbeatMillis = nowMillis;
     held = heartbeat.held();
-    if (revision != 0 && heartbeat.revision() == revision) {
+    if (heartbeat.kafka() || (revision != 0 && heartbeat.revision() == revision)) {
       offered.clear();
     }
   }

@@ -31,6 +31,11 @@ final class PendingJoins {
     return waiting.size();
   }
 
+  /** Returns whether a Kafka client, or else a native one, is waiting. */
+  boolean hasKind(boolean kafka) {
+    return waiting.values().stream().anyMatch(each -> each.heartbeat.kafka() == kafka);
+  }
+
   /** Returns the heartbeat of a waiting member, or null. */
   @Nullable Heartbeat heartbeatOf(String member) {
     Waiting join = waiting.get(member);

@@ -163,7 +163,9 @@ class GroupCoordinatorTest {
   private Call send(GroupHeartbeatRequest.Builder request) {
     Heartbeat.validate(request.build());
     Call call = new Call();
-    perform(coordinator.heartbeat(view, Heartbeat.of(request.build(), "1.2.3.4", user), call, now));
+    perform(
+        coordinator.heartbeat(
+            view, Heartbeat.of(request.build(), "1.2.3.4", user, false), call, now));
     return call;
   }
 

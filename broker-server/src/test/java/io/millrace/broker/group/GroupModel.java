@@ -180,7 +180,7 @@ final class GroupModel {
 
   void heartbeat(GroupHeartbeatRequest request, RequestHandle handle) {
     Heartbeat.validate(request);
-    perform(coordinator.heartbeat(view, Heartbeat.of(request, "here", ""), handle, now));
+    perform(coordinator.heartbeat(view, Heartbeat.of(request, "here", "", false), handle, now));
   }
 
   int life() {

@@ -126,7 +126,7 @@ class GroupRuntimeTest {
       GroupRuntime to, GroupHeartbeatRequest.Builder request) {
     AtomicReference<Message> reply = new AtomicReference<>();
     to.heartbeat(
-        Heartbeat.of(request.build(), "1.2.3.4", ""),
+        Heartbeat.of(request.build(), "1.2.3.4", "", false),
         given -> assertThat(reply.getAndSet(given)).as("first reply").isNull());
     return reply;
   }

@@ -9,6 +9,7 @@ import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
 import io.millrace.broker.limit.Limit;
+import io.millrace.kafka.protocol.Futures;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.HashMap;

@@ -1,27 +1,39 @@
 package io.millrace.kafka.group;
 
+import io.millrace.auth.Permission;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.Uuids;
+import io.millrace.kafka.protocol.Caller;
+import io.millrace.kafka.protocol.Ids;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.GroupDescribeResponse;
 import io.millrace.protocol.message.GroupPhase;
 import java.util.ArrayList;
+import java.util.Collection;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.UUID;
+import java.util.stream.Collectors;
 import org.apache.kafka.clients.consumer.internals.ConsumerProtocol;
 import org.apache.kafka.common.GroupState;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.message.ConsumerGroupDescribeResponseData;
 import org.apache.kafka.common.message.DescribeGroupsResponseData.DescribedGroup;
 import org.apache.kafka.common.message.DescribeGroupsResponseData.DescribedGroupMember;
 
 /** Describes groups, so that the tools of either protocol show both native and Kafka members. */
 final class GroupDescriptions {
+
+  private static final byte CONSUMER_MEMBER = 1;
 
   private GroupDescriptions() {}
 
@@ -42,10 +54,10 @@ final class GroupDescriptions {
     return result;
   }
 
-  /** Describes native members by their target assignments. */
+  /** Describes the native coordinator's members by their target assignments. */
   static DescribedGroup toKafka(ConsumerGroupEntry group, MetadataState metadata) {
-    var result =
-        new DescribedGroup().setGroupId(group.name()).setGroupState(GroupState.STABLE.toString());
+    GroupState state = group.members().isEmpty() ? GroupState.EMPTY : GroupState.STABLE;
+    var result = new DescribedGroup().setGroupId(group.name()).setGroupState(state.toString());
     result.setProtocolType(ConsumerProtocol.PROTOCOL_TYPE).setProtocolData(group.assignor());
     for (MemberEntry member : group.members().values()) {
       List<TopicPartition> assignment = new ArrayList<>();
@@ -60,6 +72,82 @@ final class GroupDescriptions {
       result.members().add(described.setMemberAssignment(ConsumerPayloads.assignment(assignment)));
     }
     return result;
+  }
+
+  /** Returns the state of a group with {@code group.protocol=consumer}. */
+  static GroupState stateOf(KafkaCoordinator.Group group) {
+    Collection<MemberEntry> members = group.entry().members().values();
+    if (members.isEmpty()) {
+      return GroupState.EMPTY;
+    }
+    return members.stream()
+            .allMatch(each -> group.mayHold(each.id()).keySet().equals(each.target().keySet()))
+        ? GroupState.STABLE
+        : GroupState.RECONCILING;
+  }
+
+  /** Describes such a group, or throws if the caller may not see one of its assigned topics. */
+  static ConsumerGroupDescribeResponseData.DescribedGroup toKafka(
+      KafkaCoordinator.Group group, MetadataState metadata, Caller caller) {
+    ConsumerGroupEntry entry = group.entry();
+    int epoch = MemberEpochs.toWire(entry.epoch());
+    var result =
+        new ConsumerGroupDescribeResponseData.DescribedGroup()
+            .setGroupState(stateOf(group).toString())
+            .setGroupEpoch(epoch)
+            .setAssignmentEpoch(epoch)
+            .setAssignorName(MemberFields.kafkaAssignor(entry.assignor()));
+    for (MemberEntry member : entry.members().values()) {
+      ConsumerMembers.Member known = group.consumers.get(member.id());
+      MemberFields fields = known == null ? MemberFields.of(member) : known.fields;
+      Set<GroupPartition> assigned = new HashSet<>(group.mayHold(member.id()).keySet());
+      assigned.retainAll(member.target().keySet());
+      var described =
+          new ConsumerGroupDescribeResponseData.Member()
+              .setMemberId(member.id())
+              .setMemberType(CONSUMER_MEMBER)
+              .setInstanceId(member.instance().isEmpty() ? null : member.instance())
+              .setRackId(fields.rack())
+              .setMemberEpoch(known == null ? epoch : known.wireEpoch())
+              .setClientId(member.clientId())
+              .setClientHost(fields.host())
+              .setSubscribedTopicNames(fields.topics())
+              .setSubscribedTopicRegex(fields.matches().regex())
+              .setAssignment(assignment(assigned, metadata, caller))
+              .setTargetAssignment(assignment(member.target().keySet(), metadata, caller));
+      result.members().add(described);
+    }
+    return result;
+  }
+
+  private static ConsumerGroupDescribeResponseData.Assignment assignment(
+      Set<GroupPartition> partitions, MetadataState metadata, Caller caller) {
+    var assignment = new ConsumerGroupDescribeResponseData.Assignment();
+    byTopic(partitions)
+        .forEach(
+            (id, indexes) -> {
+              TopicEntry topic = metadata.topic(id);
+              if (topic != null) {
+                caller.require(Permission.TOPIC_DESCRIBE, topic.name());
+                var described =
+                    new ConsumerGroupDescribeResponseData.TopicPartitions()
+                        .setTopicId(Ids.toKafka(id))
+                        .setTopicName(topic.name());
+                assignment.topicPartitions().add(described.setPartitions(indexes));
+              }
+            });
+    return assignment;
+  }
+
+  /** Returns the sorted partition numbers of each topic. */
+  static Map<UUID, List<Integer>> byTopic(Collection<GroupPartition> partitions) {
+    return partitions.stream()
+        .sorted()
+        .collect(
+            Collectors.groupingBy(
+                GroupPartition::topicId,
+                TreeMap::new,
+                Collectors.mapping(GroupPartition::partition, Collectors.toList())));
   }
 
   static GroupDescribeResponse toNative(

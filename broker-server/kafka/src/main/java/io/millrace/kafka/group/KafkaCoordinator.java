@@ -1,5 +1,6 @@
 package io.millrace.kafka.group;
 
+import com.google.protobuf.Message;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
@@ -15,16 +16,22 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.group.GroupCoordinator;
 import io.millrace.broker.group.GroupRuntime;
+import io.millrace.broker.group.Heartbeat;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.GroupNames;
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.BareResponse;
+import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.GroupDescribeResponse;
+import io.millrace.protocol.message.GroupHeartbeatResponse;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -63,9 +70,10 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   private static final long EXPIRY_MILLIS = 600_000;
 
   /** A loaded group. */
-  final class Group implements ClassicGroup.Environment {
+  final class Group implements ClassicGroup.Environment, ConsumerMembers.Environment {
     final ReplicatedGroup replicated;
     final ClassicGroup membership;
+    final ConsumerMembers consumers;
     private final String name;
     private final Quota.Charge memory;
     private long expiryMillis = thread.nowMillis() + EXPIRY_MILLIS;
@@ -73,15 +81,46 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
 
     private Group(String name) {
       this.name = name;
-      memory =
-          nativeGroups.memory().open(entry(name) == null ? Quota.ANONYMOUS : entry(name).owner());
+      memory = nativeGroups.memory().open(entry() == null ? Quota.ANONYMOUS : entry().owner());
       replicated =
           new ReplicatedGroup(
               name,
-              entry(name),
+              entry(),
+              this::sharedEntry,
               new ClusterGroupStorage(services, thread, term, name, memory::owner),
               knownOffsetMemory);
       membership = new ClassicGroup(replicated.image(), this);
+      consumers = new ConsumerMembers(name, this);
+    }
+
+    @Override
+    public ConsumerGroupEntry entry() {
+      return KafkaCoordinator.this.entry(name);
+    }
+
+    /** Returns whether the members use {@code group.protocol=consumer}, or the last ones did. */
+    boolean usesConsumerProtocol() {
+      return entry() != null && entry().usesConsumerProtocol();
+    }
+
+    /**
+     * A classic join or a deletion counts on the entry having no members, so it must not change.
+     */
+    private ConsumerGroupEntry sharedEntry() {
+      return usesConsumerProtocol() && membership.isUnused() && !deleting ? entry() : null;
+    }
+
+    @Override
+    public Map<GroupPartition, Long> mayHold(String member) {
+      return nativeGroups.mayHold(name, member);
+    }
+
+    @Override
+    public CompletableFuture<GroupHeartbeatResponse> send(Heartbeat heartbeat) {
+      CompletableFuture<Message> response = new CompletableFuture<>();
+      nativeGroups.heartbeat(heartbeat, response::complete);
+      postponeExpiry();
+      return response.thenApply(KafkaCoordinator::assignmentIn);
     }
 
     @Override
@@ -156,8 +195,33 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
       expiryMillis = thread.nowMillis() + EXPIRY_MILLIS;
     }
 
+    /**
+     * Throws unless the sender of an OffsetCommit may commit these partitions now.
+     *
+     * @param epoch the generation or the member epoch, or -1 if the sender is not a member
+     */
+    void checkCommit(
+        String id, String instance, int epoch, long connectionId, Set<GroupPartition> partitions) {
+      if (usesConsumerProtocol() && (epoch >= 0 || !entry().members().isEmpty())) {
+        consumers.checkCommit(id, epoch, partitions, Errors.STALE_MEMBER_EPOCH);
+        consumers.checkCommitOrder(id, connectionId);
+      } else {
+        membership.checkCommit(id, instance, epoch, connectionId);
+      }
+    }
+
+    /** The same for a TxnOffsetCommit. Producers from before KIP-447 name no member. */
+    void checkTransactionalCommit(
+        String id, String instance, int epoch, Set<GroupPartition> partitions) {
+      if (!usesConsumerProtocol()) {
+        membership.checkTransactionalCommit(id, instance, epoch);
+      } else if (epoch >= 0 || (!consumers.isEmpty() && (!id.isEmpty() || instance != null))) {
+        consumers.checkCommit(id, epoch, partitions, Errors.ILLEGAL_GENERATION);
+      }
+    }
+
     private boolean isIdle() {
-      return !deleting && membership.isUnused() && replicated.isIdle();
+      return !deleting && membership.isUnused() && consumers.isEmpty() && replicated.isIdle();
     }
   }
 
@@ -243,16 +307,46 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     return state().groups().get(name);
   }
 
-  /** Throws if a name cannot be used for a consumer group. Thread-safe. */
-  void checkName(String name) {
+  /** Returns the native coordinator's response to a heartbeat, or throws Kafka's error for it. */
+  static GroupHeartbeatResponse assignmentIn(Message response) {
+    if (response instanceof GroupHeartbeatResponse assignment) {
+      return assignment;
+    }
+    ErrorInfo error = ((BareResponse) response).getContext().getError();
+    Errors kafka =
+        switch (ErrorCode.of(error.getCode())) {
+          case UNKNOWN_MEMBER -> Errors.UNKNOWN_MEMBER_ID;
+          case MEMBER_FENCED -> Errors.FENCED_INSTANCE_ID;
+          case LIMIT_EXCEEDED -> Errors.GROUP_MAX_SIZE_REACHED;
+          case NOT_LEADER, SHUTTING_DOWN -> Errors.NOT_COORDINATOR;
+          default -> Errors.COORDINATOR_LOAD_IN_PROGRESS; // Retriable.
+        };
+    throw kafka.exception(error.getText());
+  }
+
+  /** Throws if no kind of group can have this name. */
+  static void checkSyntax(String name) {
     String problem = GroupNames.validateFreeForm(name);
     if (problem != null) {
       throw Errors.INVALID_GROUP_ID.exception(problem);
     }
+  }
+
+  /** Throws if a name cannot be used for a consumer group. Thread-safe. */
+  void checkName(String name) {
+    checkName(name, Errors.GROUP_ID_NOT_FOUND);
+  }
+
+  /** Like {@link #checkName(String)}, with the error for the name of a queue. */
+  void checkName(String name, Errors conflict) {
+    checkSyntax(name);
     Optional<MetadataPart.Group> other = state().parts().group(name);
     if (other.isPresent()) {
-      throw Errors.INVALID_GROUP_ID.exception(
-          "%s is a %s. Choose another group.id".formatted(name, other.get().type()));
+      String problem =
+          "Group %s is not a consumer group, but a %s. Use a share consumer, or another group.id"
+              .formatted(name, other.get().type());
+      rejections.recordEvent("queue", problem); // Classic responses have no error message.
+      throw conflict.exception(problem);
     }
   }
 
@@ -297,8 +391,11 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   /** Keeps a group loaded, whatever the quota. */
   private Group acquire(Group group, Errors conflict) {
     String name = group.name;
-    if (group.replicated.hasNativeMembers()) {
-      throw conflict.exception();
+    ConsumerGroupEntry entry = entry(name);
+    if (entry != null && !entry.members().isEmpty() && !entry.usesConsumerProtocol()) {
+      throw conflict.exception(
+          "Group %s has native clients as members. Stop them, or use another group.id"
+              .formatted(name));
     }
     if (group.deleting || nativeGroups.isHeld(name)) {
       throw Errors.COORDINATOR_LOAD_IN_PROGRESS.exception();
@@ -315,7 +412,10 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
    */
   private Group load(String name) {
     ConsumerGroupEntry entry = entry(name);
-    if (groups.containsKey(name) && groups.get(name).replicated.isStale(entry)) {
+    Group cached = groups.get(name);
+    if (cached != null
+        && !cached.replicated.followNativeCoordinator()
+        && cached.replicated.isStale(entry)) {
       unload(name);
     }
     return term != 0 && isStored(name)
@@ -338,7 +438,8 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   private Optional<GroupDescribeResponse> describe(String name) {
     checkTerm();
     return Optional.ofNullable(load(name))
-        .filter(group -> !group.membership.protocolType().isEmpty())
+        .filter(
+            group -> !group.usesConsumerProtocol() && !group.membership.protocolType().isEmpty())
         .map(
             group ->
                 GroupDescriptions.toNative(name, group.membership, state(), thread.nowMillis()));
@@ -365,7 +466,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   /** Deletes a group without members, and its offsets. Joins and commits must wait meanwhile. */
   CompletableFuture<Void> delete(String name, Account caller) {
     Group group = acquire(get(name), Errors.NON_EMPTY_GROUP);
-    if (!group.membership.members().isEmpty()) {
+    if (!group.membership.members().isEmpty() || !group.consumers.isEmpty()) {
       throw Errors.NON_EMPTY_GROUP.exception();
     }
     var stored = readAll(group, caller).thenApply(ReplicatedGroup.Offsets::all);
@@ -435,6 +536,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     for (Group group : groups.values()) {
       scheduleTick();
       group.membership.tick();
+      group.consumers.removeFormerMembers();
       group.recharge();
       if (!expiring && group.isIdle() && thread.nowMillis() >= group.expiryMillis) {
         expire(group);

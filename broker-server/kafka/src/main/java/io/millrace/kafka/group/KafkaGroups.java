@@ -12,11 +12,14 @@ import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
 import io.millrace.broker.config.HostPort;
 import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.GroupSettings;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.kafka.protocol.TransactionCalls;
+import io.millrace.kafka.share.ShareGroups;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
 import java.util.function.Function;
 import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.message.FindCoordinatorRequestData;
@@ -31,7 +34,6 @@ import org.apache.kafka.common.message.LeaveGroupRequestData.MemberIdentity;
 import org.apache.kafka.common.message.LeaveGroupResponseData;
 import org.apache.kafka.common.message.OffsetCommitRequestData;
 import org.apache.kafka.common.message.OffsetDeleteRequestData;
-import org.apache.kafka.common.message.OffsetFetchRequestData;
 import org.apache.kafka.common.message.SyncGroupRequestData;
 import org.apache.kafka.common.message.SyncGroupResponseData;
 import org.apache.kafka.common.protocol.ApiKeys;
@@ -48,20 +50,25 @@ public final class KafkaGroups implements AutoCloseable {
   private static final int FIRST_BATCHED_LEAVE_VERSION = 3;
 
   private final KafkaCoordinator coordinator;
+  private final ExecutorService matcher;
 
   /**
    * Adds the APIs to the table and starts the coordinator.
    *
+   * @param settings returns the configs in effect for a group
    * @param initialDelayMillis how long an empty group waits for further members
    */
   public KafkaGroups(
       BrokerServices services,
       ApiTable apis,
       TransactionCalls transactions,
+      ShareGroups shares,
+      Function<String, GroupSettings> settings,
       int initialDelayMillis) {
     coordinator = new KafkaCoordinator(services, initialDelayMillis);
+    matcher = services.executors().newPool("kafka-patterns", 1);
     var offsets = new OffsetApis(coordinator);
-    var admin = new GroupAdminApis(coordinator, services.identity().id());
+    var admin = new GroupAdminApis(coordinator, shares, services.identity().id());
     apis.add(ApiKeys.FIND_COORDINATOR, 0, 4, this::findCoordinator);
     apis.add(ApiKeys.JOIN_GROUP, 0, 9, this::join);
     apis.add(
@@ -82,13 +89,9 @@ public final class KafkaGroups implements AutoCloseable {
     apis.add(
         ApiKeys.OFFSET_COMMIT,
         2,
-        8,
+        9,
         coordinated(GROUP_READ, OffsetCommitRequestData::groupId, offsets::commit));
-    apis.add(
-        ApiKeys.OFFSET_FETCH,
-        1,
-        7,
-        coordinated(GROUP_DESCRIBE, OffsetFetchRequestData::groupId, offsets::fetch));
+    apis.add(ApiKeys.OFFSET_FETCH, 1, 9, offsets::fetch);
     apis.add(
         ApiKeys.OFFSET_DELETE,
         0,
@@ -96,6 +99,12 @@ public final class KafkaGroups implements AutoCloseable {
         coordinated(GROUP_DELETE, OffsetDeleteRequestData::groupId, offsets::delete));
     apis.add(
         ApiKeys.TXN_OFFSET_COMMIT, 0, 5, new TxnOffsetCommitApi(coordinator, transactions)::commit);
+    apis.add(
+        ApiKeys.CONSUMER_GROUP_HEARTBEAT,
+        0,
+        1,
+        new ConsumerHeartbeatApi(coordinator, settings, matcher)::heartbeat);
+    apis.add(ApiKeys.CONSUMER_GROUP_DESCRIBE, 0, 1, admin::describeConsumerGroups);
     apis.add(ApiKeys.LIST_GROUPS, 0, 5, admin::list);
     apis.add(ApiKeys.DESCRIBE_GROUPS, 0, 6, admin::describe);
     apis.add(ApiKeys.DELETE_GROUPS, 0, 2, admin::delete);
@@ -152,7 +161,7 @@ public final class KafkaGroups implements AutoCloseable {
     byte type = request.data().keyType();
     if (type == FindCoordinatorRequest.CoordinatorType.GROUP.id()) {
       request.caller().require(GROUP_DESCRIBE, key);
-      coordinator.checkName(key);
+      KafkaCoordinator.checkSyntax(key);
     } else if (type == FindCoordinatorRequest.CoordinatorType.TRANSACTION.id()) {
       request.caller().require(Permission.TRANSACTION_DESCRIBE, key);
     } else {
@@ -184,9 +193,12 @@ public final class KafkaGroups implements AutoCloseable {
     }
     return coordinator.submit(
         () -> {
-          var group =
-              coordinator.acquire(
-                  data.groupId(), request.caller().user(), Errors.INCONSISTENT_GROUP_PROTOCOL);
+          Errors conflict = Errors.INCONSISTENT_GROUP_PROTOCOL;
+          coordinator.checkName(data.groupId(), conflict);
+          var group = coordinator.acquire(data.groupId(), request.caller().user(), conflict);
+          if (!group.consumers.isEmpty()) {
+            throw conflict.exception();
+          }
           return group.membership.join(data.protocolType(), member.build(), request.version());
         });
   }
@@ -207,12 +219,16 @@ public final class KafkaGroups implements AutoCloseable {
   private CompletableFuture<LeaveGroupResponseData> leave(
       KafkaRequest<LeaveGroupRequestData> request) {
     LeaveGroupRequestData data = request.data();
-    ClassicGroup group = coordinator.get(data.groupId()).membership;
+    var group = coordinator.get(data.groupId());
     var response = new LeaveGroupResponseData();
     if (request.version() >= FIRST_BATCHED_LEAVE_VERSION) {
-      return group.leave(data.members()).thenApply(response::setMembers);
+      return (group.usesConsumerProtocol()
+              ? group.consumers.remove(data.members())
+              : group.membership.leave(data.members()))
+          .thenApply(response::setMembers);
     }
     return group
+        .membership
         .leave(List.of(new MemberIdentity().setMemberId(data.memberId())))
         .thenApply(results -> response.setErrorCode(results.get(0).errorCode()));
   }
@@ -220,5 +236,6 @@ public final class KafkaGroups implements AutoCloseable {
   @Override
   public void close() {
     coordinator.close();
+    matcher.shutdownNow();
   }
 }

@@ -7,6 +7,7 @@ import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.limit.Limit;
 import io.millrace.kafka.protocol.Caller;
+import io.millrace.kafka.protocol.Futures;
 import io.millrace.kafka.protocol.KafkaRequest;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -37,14 +38,19 @@ import org.apache.kafka.common.message.OffsetDeleteResponseData.OffsetDeleteResp
 import org.apache.kafka.common.message.OffsetDeleteResponseData.OffsetDeleteResponsePartitionCollection;
 import org.apache.kafka.common.message.OffsetDeleteResponseData.OffsetDeleteResponseTopic;
 import org.apache.kafka.common.message.OffsetFetchRequestData;
+import org.apache.kafka.common.message.OffsetFetchRequestData.OffsetFetchRequestGroup;
+import org.apache.kafka.common.message.OffsetFetchRequestData.OffsetFetchRequestTopics;
 import org.apache.kafka.common.message.OffsetFetchResponseData;
-import org.apache.kafka.common.message.OffsetFetchResponseData.OffsetFetchResponsePartition;
-import org.apache.kafka.common.message.OffsetFetchResponseData.OffsetFetchResponseTopic;
+import org.apache.kafka.common.message.OffsetFetchResponseData.OffsetFetchResponseGroup;
+import org.apache.kafka.common.message.OffsetFetchResponseData.OffsetFetchResponsePartitions;
+import org.apache.kafka.common.message.OffsetFetchResponseData.OffsetFetchResponseTopics;
 import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.requests.OffsetFetchRequest;
+import org.apache.kafka.common.requests.OffsetFetchResponse;
 
 /**
- * Handles OffsetCommit, OffsetFetch and OffsetDelete on the coordinator thread. The caller is
- * already authorized for the group, but not for the topics.
+ * Handles OffsetCommit, OffsetFetch and OffsetDelete. A commit or a deletion arrives on the
+ * coordinator thread, with the caller authorized for the group but not for the topics.
  */
 record OffsetApis(KafkaCoordinator coordinator) {
 
@@ -108,11 +114,12 @@ record OffsetApis(KafkaCoordinator coordinator) {
     }
     var group =
         coordinator.acquire(data.groupId(), request.caller().user(), Errors.UNKNOWN_MEMBER_ID);
-    group.membership.checkCommit(
+    group.checkCommit(
         data.memberId(),
         data.groupInstanceId(),
         data.generationIdOrMemberEpoch(),
-        request.connection().id());
+        request.connection().id(),
+        writes.offsets.keySet());
     group.reserveOffsets(writes.offsets.keySet());
     return group.replicated;
   }
@@ -156,12 +163,55 @@ record OffsetApis(KafkaCoordinator coordinator) {
         : Errors.NONE;
   }
 
+  /**
+   * Reads one group at a time, because each read can take the user's whole budget. Reading changes
+   * nothing, so a member's epoch is not checked.
+   */
   CompletableFuture<OffsetFetchResponseData> fetch(KafkaRequest<OffsetFetchRequestData> request) {
+    short version = request.version();
+    if (version < OffsetFetchRequest.BATCH_MIN_VERSION) {
+      return fetchGroup(request, onlyGroup(request.data()))
+          .thenApply(group -> new OffsetFetchResponse.Builder(group).build(version).data());
+    }
+    Set<String> seen = new HashSet<>();
+    return Futures.oneAtATime(
+            request.data().groups().stream().filter(group -> seen.add(group.groupId())).toList(),
+            group ->
+                Futures.orError(
+                        () -> fetchGroup(request, group),
+                        error -> new OffsetFetchResponseGroup().setErrorCode(error.error().code()))
+                    .thenApply(result -> result.setGroupId(group.groupId())))
+        .thenApply(new OffsetFetchResponseData()::setGroups);
+  }
+
+  /** Converts a request from before version 8, which names one group. */
+  private static OffsetFetchRequestGroup onlyGroup(OffsetFetchRequestData data) {
+    var group = new OffsetFetchRequestGroup().setGroupId(data.groupId());
+    if (data.topics() == null) {
+      return group.setTopics(null);
+    }
+    for (var topic : data.topics()) {
+      var converted = new OffsetFetchRequestTopics().setName(topic.name());
+      group.topics().add(converted.setPartitionIndexes(topic.partitionIndexes()));
+    }
+    return group;
+  }
+
+  private CompletableFuture<OffsetFetchResponseGroup> fetchGroup(
+      KafkaRequest<OffsetFetchRequestData> request, OffsetFetchRequestGroup group) {
+    request.caller().require(Permission.GROUP_DESCRIBE, group.groupId());
+    return coordinator.submit(() -> read(request, group.groupId(), group.topics()));
+  }
+
+  /** Reads the offsets of the given topics, or of all if that is null. */
+  private CompletableFuture<OffsetFetchResponseGroup> read(
+      KafkaRequest<OffsetFetchRequestData> request,
+      String name,
+      List<OffsetFetchRequestTopics> topics) {
     Caller caller = request.caller();
     Account reader = request.connection().account();
-    String name = request.data().groupId();
     var group = coordinator.get(name);
-    if (request.data().topics() == null) {
+    if (topics == null) {
       return coordinator
           .readAll(group, reader)
           .thenApply(
@@ -173,7 +223,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
     }
     Map<String, Set<Integer>> requested = new LinkedHashMap<>();
     Set<GroupPartition> partitions = new HashSet<>();
-    for (var topic : request.data().topics()) {
+    for (var topic : topics) {
       requested
           .computeIfAbsent(topic.name(), absent -> new LinkedHashSet<>())
           .addAll(topic.partitionIndexes());
@@ -221,19 +271,19 @@ record OffsetApis(KafkaCoordinator coordinator) {
     return byTopic;
   }
 
-  private OffsetFetchResponseData fetchResponse(
+  private OffsetFetchResponseGroup fetchResponse(
       KafkaRequest<OffsetFetchRequestData> request,
       Map<String, Set<Integer>> partitions,
       ReplicatedGroup.Offsets read) {
     Caller caller = request.caller();
-    var response = new OffsetFetchResponseData();
+    var response = new OffsetFetchResponseGroup();
     for (var topic : partitions.entrySet()) {
-      var results = new OffsetFetchResponseTopic().setName(topic.getKey());
+      var results = new OffsetFetchResponseTopics().setName(topic.getKey());
       response.topics().add(results);
       boolean allowed = caller.authorize(Permission.TOPIC_DESCRIBE, topic.getKey());
       for (int index : topic.getValue()) {
         var result =
-            new OffsetFetchResponsePartition()
+            new OffsetFetchResponsePartitions()
                 .setPartitionIndex(index)
                 .setCommittedOffset(NO_OFFSET);
         results.partitions().add(result);
@@ -268,6 +318,13 @@ record OffsetApis(KafkaCoordinator coordinator) {
       group.membership.topics(member).orElseThrow(Errors.NON_EMPTY_GROUP::exception).stream()
           .filter(topic -> coordinator.state().topic(topic) != null)
           .forEach(subscribed::add);
+    }
+    if (group.usesConsumerProtocol()) {
+      group
+          .entry()
+          .members()
+          .values()
+          .forEach(each -> subscribed.addAll(each.subscription().topics()));
     }
     request.caller().audit("delete offsets of group " + request.data().groupId());
     var response = new OffsetDeleteResponseData();

@@ -10,6 +10,7 @@ import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
+import io.millrace.kafka.protocol.Futures;
 import io.millrace.protocol.message.OffsetFetchResult;
 import java.util.ArrayDeque;
 import java.util.Collection;
@@ -22,6 +23,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import org.apache.kafka.common.protocol.Errors;
 
@@ -40,8 +42,9 @@ import org.apache.kafka.common.protocol.Errors;
  *       outcome.
  * </ul>
  *
- * <p>If a metadata entry fails, the object closes and the group must be loaded again. Not
- * thread-safe.
+ * <p>If a metadata entry fails, the object closes and the group must be loaded again. The exception
+ * is a group with {@code group.protocol=consumer}, whose entry the native coordinator writes too:
+ * see {@link #followNativeCoordinator}. Not thread-safe.
  */
 final class ReplicatedGroup {
 
@@ -79,7 +82,9 @@ final class ReplicatedGroup {
   private final GroupStorage storage;
 
   /** The next metadata entry. Its expected epoch is the current group epoch. */
-  private final UpdateGroup.Builder update;
+  private UpdateGroup.Builder update;
+
+  private final Supplier<ConsumerGroupEntry> sharedEntry;
 
   private final Map<GroupPartition, Deque<Write>> waiting = new HashMap<>();
   private final Map<GroupPartition, Write> inFlight = new HashMap<>();
@@ -94,9 +99,20 @@ final class ReplicatedGroup {
   private boolean needsNewEpoch = true;
   private boolean closed;
 
-  /** Starts from the committed entry, which is null for a new group. */
-  ReplicatedGroup(String name, ConsumerGroupEntry entry, GroupStorage storage, ByteBudget memory) {
+  /**
+   * Starts from the committed entry, which is null for a new group.
+   *
+   * @param sharedEntry returns the committed entry while the native coordinator keeps the members
+   *     of Kafka clients in it, and otherwise null
+   */
+  ReplicatedGroup(
+      String name,
+      ConsumerGroupEntry entry,
+      Supplier<ConsumerGroupEntry> sharedEntry,
+      GroupStorage storage,
+      ByteBudget memory) {
     this.storage = storage;
+    this.sharedEntry = sharedEntry;
     known = new KnownOffsets(entry, memory);
     update = entry == null ? UpdateGroup.newBuilder().setGroup(name) : entry.toCommand();
     update.setExpectedEpoch(entry == null ? 0 : entry.epoch());
@@ -108,6 +124,30 @@ final class ReplicatedGroup {
 
   ClassicGroupImage image() {
     return update.getClassic();
+  }
+
+  /**
+   * Continues from a newer entry in which the native coordinator has changed only the members.
+   * Loading the group again instead would fail the commits that wait, in every rebalance.
+   *
+   * @return whether there was such an entry
+   */
+  boolean followNativeCoordinator() {
+    ConsumerGroupEntry entry = sharedEntry.get();
+    if (closed
+        || appending
+        || !image().getConsumerProtocol()
+        || entry == null
+        || entry.epoch() <= epoch()) {
+      return false;
+    }
+    update =
+        entry
+            .toCommand()
+            .setExpectedEpoch(entry.epoch())
+            .setMinEpoch(update.getMinEpoch())
+            .setClassic(image());
+    return true;
   }
 
   /** Stores the membership. Images that wait for an earlier entry collapse into the last one. */
@@ -270,24 +310,22 @@ final class ReplicatedGroup {
     long minEpoch = Math.max(update.getMinEpoch(), epoch() + 1);
     var command = MetadataCommand.newBuilder().setUpdateGroup(update.setMinEpoch(minEpoch)).build();
     FatalErrorHandler.watch(
-        storage
-            .append(command)
-            .thenAccept(
-                index -> {
-                  unlisted.removeAll(listed);
-                  appended(index, minEpoch, stored);
-                }));
+        storage.append(command).thenAccept(index -> appended(index, minEpoch, listed, stored)));
   }
 
   /**
    * Continues after a metadata entry. An index of 0 means that it failed or its outcome is unknown.
    */
-  private void appended(long index, long minEpoch, CompletableFuture<Void> stored) {
+  private void appended(
+      long index, long minEpoch, Set<GroupPartition> listed, CompletableFuture<Void> stored) {
     appending = false;
-    if (index == 0 || closed) {
+    if (index == 0 && followNativeCoordinator()) {
+      Futures.forward(store(image()), stored);
+    } else if (index == 0 || closed) {
       close();
       stored.completeExceptionally(Errors.NOT_COORDINATOR.exception());
     } else {
+      unlisted.removeAll(listed);
       update.setExpectedEpoch(Math.max(index, minEpoch));
       needsNewEpoch = false;
       stored.complete(null);
@@ -340,11 +378,6 @@ final class ReplicatedGroup {
       case INVALID_TRANSACTION_STATE -> Errors.INVALID_TXN_STATE;
       default -> Errors.COORDINATOR_LOAD_IN_PROGRESS; // Retriable.
     };
-  }
-
-  /** A group with native members must only be read. */
-  boolean hasNativeMembers() {
-    return update.getMembersCount() > 0;
   }
 
   private long epoch() {

@@ -2,6 +2,7 @@ package io.millrace.kafka.group;
 
 import io.millrace.auth.Permission;
 import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.kafka.protocol.Futures;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.kafka.protocol.TransactionCalls;
 import io.millrace.protocol.message.TransactionRef;
@@ -14,6 +15,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Collectors;
 import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
 import org.apache.kafka.common.message.TxnOffsetCommitRequestData.TxnOffsetCommitRequestPartition;
 import org.apache.kafka.common.message.TxnOffsetCommitResponseData;
@@ -70,7 +72,8 @@ record TxnOffsetCommitApi(KafkaCoordinator groups, TransactionCalls transactions
     return addPartitions(request, sender, items)
         .thenCompose(transaction -> groups.submit(() -> stage(request, transaction, items)))
         .thenCompose(
-            results -> groups.submit(() -> checkAgain(request)).thenApply(current -> results))
+            results ->
+                groups.submit(() -> checkAgain(request, items)).thenApply(current -> results))
         .handle(
             (results, failure) -> {
               for (Item item : items) {
@@ -138,26 +141,31 @@ record TxnOffsetCommitApi(KafkaCoordinator groups, TransactionCalls transactions
       List<Item> items) {
     Map<GroupPartition, Optional<CommittedOffset>> offsets = new HashMap<>();
     items.forEach(item -> offsets.put(item.partition, Optional.of(item.offsetIn(transaction))));
-    KafkaCoordinator.Group group = admit(request);
+    KafkaCoordinator.Group group = admit(request, items);
     group.reserveOffsets(offsets.keySet());
     return group.replicated.write(offsets);
   }
 
   /** A deposed coordinator would not know about a rebalance, so the majority must agree. */
-  private CompletableFuture<Void> checkAgain(KafkaRequest<TxnOffsetCommitRequestData> request) {
-    admit(request);
+  private CompletableFuture<Void> checkAgain(
+      KafkaRequest<TxnOffsetCommitRequestData> request, List<Item> items) {
+    admit(request, items);
     return groups.confirm();
   }
 
-  private KafkaCoordinator.Group admit(KafkaRequest<TxnOffsetCommitRequestData> request) {
+  private KafkaCoordinator.Group admit(
+      KafkaRequest<TxnOffsetCommitRequestData> request, List<Item> items) {
     TxnOffsetCommitRequestData data = request.data();
     groups.checkName(data.groupId());
     if (data.generationId() >= 0 && groups.entry(data.groupId()) == null) {
       throw Errors.ILLEGAL_GENERATION.exception();
     }
     var group = groups.acquire(data.groupId(), request.caller().user(), Errors.UNKNOWN_MEMBER_ID);
-    group.membership.checkTransactionalCommit(
-        data.memberId(), data.groupInstanceId(), data.generationId());
+    group.checkTransactionalCommit(
+        data.memberId(),
+        data.groupInstanceId(),
+        data.generationId(),
+        items.stream().map(Item::partition).collect(Collectors.toSet()));
     return group;
   }
 }

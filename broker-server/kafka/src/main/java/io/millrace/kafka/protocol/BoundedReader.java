@@ -2,6 +2,7 @@ package io.millrace.kafka.protocol;
 
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import java.nio.ByteBuffer;
+import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.errors.InvalidRequestException;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ByteBufferAccessor;
@@ -28,15 +29,19 @@ final class BoundedReader extends ByteBufferAccessor {
   /** All nested tables together may cost as much as one table of the maximum size. */
   private static final long MAX_NESTED_COST = resizeCost(MAX_TABLE_SIZE);
 
-  /**
-   * The maximum lengths of a request's first array, usually its topics, and of all later ones.
-   *
-   * @param nestedTables whether the later arrays may become hash tables
-   */
-  record ArrayLimits(int first, int later, boolean nestedTables) {
+  /** Which of a request's later arrays may become hash tables. */
+  enum Tables {
+    NONE,
+    ALL,
+    /** Only the partitions of a topic, which follow its id. */
+    AFTER_TOPIC_ID
+  }
+
+  /** The maximum lengths of a request's first array, usually its topics, and of all later ones. */
+  record ArrayLimits(int first, int later, Tables nestedTables) {
 
     /** For a request that is decoded only to be rejected. */
-    static final ArrayLimits UNSUPPORTED = new ArrayLimits(100, 100, true);
+    static final ArrayLimits UNSUPPORTED = new ArrayLimits(100, 100, Tables.ALL);
 
     static ArrayLimits of(ApiKeys api) {
       return switch (api) {
@@ -48,10 +53,14 @@ final class BoundedReader extends ByteBufferAccessor {
             DESCRIBE_GROUPS,
             OFFSET_COMMIT,
             TXN_OFFSET_COMMIT,
-            OFFSET_FETCH ->
-            new ArrayLimits(10_000, 10_000, false);
+            OFFSET_FETCH,
+            CONSUMER_GROUP_HEARTBEAT,
+            CONSUMER_GROUP_DESCRIBE,
+            SHARE_GROUP_HEARTBEAT,
+            SHARE_GROUP_DESCRIBE ->
+            new ArrayLimits(10_000, 10_000, Tables.NONE);
         case FIND_COORDINATOR, SYNC_GROUP, LEAVE_GROUP, CREATE_ACLS ->
-            new ArrayLimits(1_000, 100, false);
+            new ArrayLimits(1_000, 100, Tables.NONE);
         // These list the partitions of each topic.
         case PRODUCE,
             OFFSET_FOR_LEADER_EPOCH,
@@ -60,14 +69,19 @@ final class BoundedReader extends ByteBufferAccessor {
             ADD_PARTITIONS_TO_TXN,
             DESCRIBE_PRODUCERS,
             DESCRIBE_LOG_DIRS,
+            DESCRIBE_SHARE_GROUP_OFFSETS,
+            ALTER_SHARE_GROUP_OFFSETS,
             ELECT_LEADERS,
             ALTER_PARTITION_REASSIGNMENTS,
             LIST_PARTITION_REASSIGNMENTS ->
-            new ArrayLimits(MAX_TABLE_SIZE, TopicSettingsRules.MAX_PARTITIONS, false);
+            new ArrayLimits(MAX_TABLE_SIZE, TopicSettingsRules.MAX_PARTITIONS, Tables.NONE);
         // A replica assignment has one element for each partition.
         case CREATE_TOPICS, CREATE_PARTITIONS ->
-            new ArrayLimits(MAX_TABLE_SIZE, MAX_TABLE_SIZE, true);
-        default -> new ArrayLimits(MAX_TABLE_SIZE, 100, true);
+            new ArrayLimits(MAX_TABLE_SIZE, MAX_TABLE_SIZE, Tables.ALL);
+        // An acknowledgement can have a type for each record of a poll.
+        case SHARE_FETCH, SHARE_ACKNOWLEDGE ->
+            new ArrayLimits(MAX_TABLE_SIZE, 100_000, Tables.AFTER_TOPIC_ID);
+        default -> new ArrayLimits(MAX_TABLE_SIZE, 100, Tables.ALL);
       };
     }
   }
@@ -75,6 +89,7 @@ final class BoundedReader extends ByteBufferAccessor {
   private final ArrayLimits limits;
   private int remainingCalls;
   private int lastLength;
+  private boolean followsTopicId;
   private long heapBytes;
   private long nestedCost;
 
@@ -98,7 +113,11 @@ final class BoundedReader extends ByteBufferAccessor {
           "An array has %d elements, the limit is %d. Split the request"
               .formatted(lastLength, limit));
     }
-    if (array > 1 && limits.nestedTables) {
+    boolean isTable =
+        limits.nestedTables == Tables.ALL
+            || (limits.nestedTables == Tables.AFTER_TOPIC_ID && followsTopicId);
+    followsTopicId = false;
+    if (array > 1 && isTable) {
       nestedCost += resizeCost(lastLength);
       if (nestedCost > MAX_NESTED_COST) {
         throw new InvalidRequestException("Too many nested arrays are long. Split the request");
@@ -109,6 +128,18 @@ final class BoundedReader extends ByteBufferAccessor {
 
   private static long resizeCost(long elements) {
     return elements * elements * elements;
+  }
+
+  @Override
+  public Uuid readUuid() {
+    followsTopicId = true;
+    return super.readUuid();
+  }
+
+  @Override
+  public byte readByte() {
+    charge(Integer.BYTES); // In a list, each is a reference.
+    return super.readByte();
   }
 
   @Override

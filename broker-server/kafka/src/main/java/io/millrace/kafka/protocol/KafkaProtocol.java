@@ -53,7 +53,7 @@ public final class KafkaProtocol implements OrderedProtocol {
   private static final Set<ApiKeys> PIPELINED =
       Set.of(ApiKeys.PRODUCE, ApiKeys.OFFSET_COMMIT, ApiKeys.HEARTBEAT);
 
-  /** The last release of Kafka whose default protocols are all served here. */
+  /** Later releases imply requests that are not served here, such as those for Streams groups. */
   private static final short KAFKA_3_9_METADATA_VERSION = 21;
 
   private final ApiTable apis;
@@ -171,6 +171,8 @@ public final class KafkaProtocol implements OrderedProtocol {
   private static ApiVersionsResponseData withFeatures(ApiVersionsResponseData response) {
     addFeature(response, "metadata.version", KAFKA_3_9_METADATA_VERSION);
     addFeature(response, "transaction.version", (short) 2);
+    addFeature(response, "group.version", (short) 1);
+    addFeature(response, "share.version", (short) 1);
     return response.setFinalizedFeaturesEpoch(0);
   }
 
@@ -227,7 +229,8 @@ public final class KafkaProtocol implements OrderedProtocol {
 
   private static Response encode(
       RequestHeader header, AbstractRequest request, ApiMessage body, Runnable releaseRequest) {
-    Runnable releaseBody = body instanceof ZeroCopyFetchResponse fetch ? fetch::release : () -> {};
+    Runnable releaseBody =
+        body instanceof BudgetedResponse budgeted ? budgeted.release() : () -> {};
     Response response =
         isOneWay(request) ? Response.NONE : ResponseEncoder.encode(header, body, releaseBody);
     Runnable release =

@@ -7,7 +7,7 @@ import org.apache.kafka.common.record.internal.BaseRecords;
 import org.apache.kafka.common.record.internal.RecordsSend;
 
 /** A Fetch response whose batches stay in the segment files until they are sent. */
-public final class ZeroCopyFetchResponse extends FetchResponseData {
+public final class ZeroCopyFetchResponse extends FetchResponseData implements BudgetedResponse {
 
   /** The batches of one partition. */
   public record Batches(FetchSlice slice) implements BaseRecords {
@@ -35,7 +35,8 @@ public final class ZeroCopyFetchResponse extends FetchResponseData {
     return fetched.slices().stream().mapToInt(FetchSlice::bytes).sum();
   }
 
-  void release() {
-    fetched.release();
+  @Override
+  public Runnable release() {
+    return fetched::release;
   }
 }

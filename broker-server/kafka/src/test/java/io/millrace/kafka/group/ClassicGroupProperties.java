@@ -10,6 +10,7 @@ import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
 import io.millrace.broker.cluster.metadata.message.ClassicProtocolImage;
 import io.millrace.broker.limit.Limit;
 import io.millrace.kafka.group.GroupSimulation.Client;
+import io.millrace.kafka.protocol.Futures;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;

@@ -137,6 +137,28 @@ class ReplicatedGroupProperties {
       return send(() -> epoch == (entry == null ? 0 : entry.epoch()), false);
     }
 
+    ReplicatedGroup load() {
+      return new ReplicatedGroup(
+          "g",
+          entry,
+          () -> entry != null && entry.usesConsumerProtocol() ? entry : null,
+          this,
+          new ByteBudget(1 << 20));
+    }
+
+    /** Writes the entry as the native coordinator does when a Kafka client joins or leaves. */
+    void rebalance() {
+      if (entry != null && entry.usesConsumerProtocol()) {
+        apply(
+            entry
+                .toCommand()
+                .setExpectedEpoch(entry.epoch())
+                .setMinEpoch(entry.epoch() + 1)
+                .setClassic(entry.classic())
+                .build());
+      }
+    }
+
     long offset() {
       return table.get("g").processed().offset();
     }
@@ -144,20 +166,24 @@ class ReplicatedGroupProperties {
 
   /** Commit number n writes offset n, so a reordering shows as an offset that is too low. */
   @Property(tries = 300)
-  void acknowledgedCommitIsNeverOverwrittenByAnEarlierOne(@ForAll long seed) {
+  void acknowledgedCommitIsNeverOverwrittenByAnEarlierOne(
+      @ForAll long seed, @ForAll boolean consumerProtocol) {
     Random random = new Random(seed);
     Cluster cluster = new Cluster(random);
     cluster.commit(0, random.nextBoolean() ? 0 : 1_000_000);
-    ReplicatedGroup group = new ReplicatedGroup("g", null, cluster, new ByteBudget(1 << 20));
+    ReplicatedGroup group = cluster.load();
     TreeSet<Long> acknowledged = new TreeSet<>(Set.of(0L));
     List<CompletableFuture<?>> requests = new ArrayList<>();
+    var image = ClassicGroupImage.newBuilder().setConsumerProtocol(consumerProtocol).build();
     for (long step = 1; step < 500; step++) {
-      if (group.isStale(cluster.entry) || random.nextInt(50) == 0) {
+      if ((!group.followNativeCoordinator() && group.isStale(cluster.entry))
+          || random.nextInt(50) == 0) {
         group.close();
-        group = new ReplicatedGroup("g", cluster.entry, cluster, new ByteBudget(1 << 20));
+        group = cluster.load();
       }
       switch (random.nextInt(12)) {
-        case 0 -> requests.add(group.store(ClassicGroupImage.getDefaultInstance()));
+        case 0 -> requests.add(group.store(image));
+        case 5 -> cluster.rebalance();
         case 1, 2, 3, 4 -> requests.add(commit(group, step, acknowledged));
         default -> cluster.deliver();
       }
@@ -172,7 +198,7 @@ class ReplicatedGroupProperties {
   void readSeesEveryEarlierCommitOrFails(@ForAll long seed) {
     Cluster cluster = new Cluster(new Random(seed));
     cluster.commit(0, 0);
-    ReplicatedGroup group = new ReplicatedGroup("g", null, cluster, new ByteBudget(1 << 20));
+    ReplicatedGroup group = cluster.load();
     TreeSet<Long> acknowledged = new TreeSet<>(Set.of(0L));
     for (long offset = 1; offset <= 4; offset++) {
       commit(group, offset, acknowledged);

@@ -14,6 +14,7 @@ import java.lang.reflect.Proxy;
 import java.nio.ByteBuffer;
 import java.util.Collections;
 import java.util.EnumSet;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import net.jqwik.api.Example;
@@ -29,6 +30,11 @@ import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsPartiti
 import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsTopic;
 import org.apache.kafka.common.message.MetadataRequestData;
 import org.apache.kafka.common.message.MetadataRequestData.MetadataRequestTopic;
+import org.apache.kafka.common.message.ShareAcknowledgeRequestData;
+import org.apache.kafka.common.message.ShareAcknowledgeRequestData.AcknowledgePartition;
+import org.apache.kafka.common.message.ShareAcknowledgeRequestData.AcknowledgePartitionCollection;
+import org.apache.kafka.common.message.ShareAcknowledgeRequestData.AcknowledgeTopic;
+import org.apache.kafka.common.message.ShareAcknowledgeRequestData.AcknowledgementBatch;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ApiMessage;
 import org.apache.kafka.common.protocol.ByteBufferAccessor;
@@ -90,6 +96,27 @@ class KafkaProtocolTest {
     }
     frame.put(encode(request)).flip();
     assertThat(assertBounded().response()).isCompletedExceptionally();
+  }
+
+  @Example
+  void shareAcknowledgementsMayBeLongButTheirPartitionTablesMayNot() {
+    var batch = new AcknowledgementBatch().setAcknowledgeTypes(Collections.nCopies(5000, (byte) 1));
+    var partition = new AcknowledgePartition().setAcknowledgementBatches(List.of(batch));
+    assertThat(protocol.handle(CONNECTION, encode(acknowledging(List.of(partition)))).response())
+        .isNotDone();
+
+    var colliding =
+        Stream.generate(AcknowledgePartition::new).limit(BoundedReader.MAX_TABLE_SIZE + 1);
+    assertThat(protocol.handle(CONNECTION, encode(acknowledging(colliding.toList()))).response())
+        .isCompletedExceptionally();
+  }
+
+  private static ShareAcknowledgeRequestData acknowledging(List<AcknowledgePartition> partitions) {
+    var table = new AcknowledgePartitionCollection(2 * partitions.size());
+    partitions.forEach(table::add);
+    var request = new ShareAcknowledgeRequestData();
+    request.topics().add(new AcknowledgeTopic().setPartitions(table));
+    return request;
   }
 
   /** Zeros decode as empty elements, so a large count in front of them is valid. */

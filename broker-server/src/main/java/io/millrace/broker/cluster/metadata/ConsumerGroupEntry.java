@@ -41,7 +41,14 @@ public record ConsumerGroupEntry(
     subscriptions = List.copyOf(subscriptions);
   }
 
-  /** Returns the ids of the members that are Kafka clients. */
+  /**
+   * Returns whether the {@link #members} are Kafka clients, or were the last to leave (KIP-848).
+   */
+  public boolean usesConsumerProtocol() {
+    return classic != null && classic.getConsumerProtocol();
+  }
+
+  /** Returns the ids of the members that use Kafka's classic protocol. */
   public List<String> kafkaMembers() {
     return classic == null
         ? List.of()

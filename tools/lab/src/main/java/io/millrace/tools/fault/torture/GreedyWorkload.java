@@ -101,6 +101,9 @@ final class GreedyWorkload implements TortureWorkload {
           Map.entry("kafka HEARTBEAT", "kafka JOIN_GROUP"),
           Map.entry("kafka LEAVE_GROUP", "kafka JOIN_GROUP"),
           Map.entry("kafka DESCRIBE_GROUPS", "kafka JOIN_GROUP"),
+          Map.entry("kafka CONSUMER_GROUP_DESCRIBE", "kafka CONSUMER_GROUP_HEARTBEAT"),
+          Map.entry("kafka SHARE_GROUP_DESCRIBE", "kafka SHARE_GROUP_HEARTBEAT"),
+          Map.entry("kafka DESCRIBE_SHARE_GROUP_OFFSETS", "kafka SHARE_GROUP_HEARTBEAT"),
           Map.entry("kafka DELETE_GROUPS", "kafka OFFSET_COMMIT"),
           Map.entry("kafka OFFSET_DELETE", "kafka OFFSET_COMMIT"));
 

@@ -29,7 +29,10 @@ final class KafkaTransactionClient implements TransactionClient {
   private final Map<String, Object> connection;
   private final int version;
   private final String id;
-  private final String groupOrNull;
+
+  /** The settings for joining a group, or null for a reader that is assigned its partitions. */
+  private final Map<String, Object> memberOrNull;
+
   private KafkaConsumer<String, String> consumer;
   private ConsumerRecords<String, String> polled = ConsumerRecords.empty();
 
@@ -37,27 +40,25 @@ final class KafkaTransactionClient implements TransactionClient {
   private KafkaProducer<String, String> idle;
 
   KafkaTransactionClient(
-      Map<String, Object> connection, int version, String id, String groupOrNull) {
+      Map<String, Object> connection, int version, String id, Map<String, Object> memberOrNull) {
     this.connection = connection;
     this.version = version;
     this.id = id;
-    this.groupOrNull = groupOrNull;
+    this.memberOrNull = memberOrNull;
     openConsumer();
   }
 
   private void openConsumer() {
     var config = new HashMap<>(connection);
-    config.put("group.id", groupOrNull);
+    config.putAll(Objects.requireNonNullElse(memberOrNull, Map.of()));
     config.put("isolation.level", "read_committed");
     config.put("auto.offset.reset", "earliest");
     config.put("enable.auto.commit", false);
     config.put("request.timeout.ms", 5000);
-    config.put("session.timeout.ms", (int) SESSION_TIMEOUT.toMillis());
-    config.put("heartbeat.interval.ms", 500);
     // A member that stalls in a transaction loses its partitions, and commits as a zombie.
     config.put("max.poll.interval.ms", (int) SESSION_TIMEOUT.toMillis());
     consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
-    if (groupOrNull == null) {
+    if (memberOrNull == null) {
       consumer.assign(
           TransactionWorkload.PARTITIONS.stream()
               .map(
@@ -104,7 +105,8 @@ final class KafkaTransactionClient implements TransactionClient {
     try {
       polled = consumer.poll(POLL_TIMEOUT);
     } catch (GroupMaxSizeReachedException e) {
-      return List.of(); // The greedy client has filled the memory. The next poll joins again.
+      rejoin(); // The greedy client has filled the memory for groups.
+      return List.of();
     }
     var items = new ArrayList<Item>();
     for (var record : polled) {

@@ -2,6 +2,7 @@ package io.millrace.tools.fault.torture;
 
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.common.Outcome;
+import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.Threads;
 import io.millrace.tools.cli.Throttler;
@@ -19,27 +20,31 @@ import java.util.Map;
 import java.util.Random;
 import java.util.concurrent.Future;
 import java.util.stream.IntStream;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.AlterConfigOp;
+import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.consumer.CloseOptions;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.GroupProtocol;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.GroupMaxSizeReachedException;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
  * Apache Kafka's Java client on its own topic: two idempotent producers, and a consumer group whose
- * members join and leave. At the end, a native reader compares the log with the acks and with the
- * records that the group saw.
+ * members join and leave under one of its two group protocols. At the end, a native reader compares
+ * the log with the acks and with the records that the group saw.
  */
 final class KafkaWorkload implements TortureWorkload {
 
-  private static final String TOPIC = "torture-kafka";
   private static final int PARTITIONS = 3;
   private static final int KEYS = 100;
   private static final int MAX_MEMBERS = 3;
@@ -47,10 +52,17 @@ final class KafkaWorkload implements TortureWorkload {
   /** Short, because the members share a thread and each must poll in time. */
   private static final Duration COMMIT_TIMEOUT = Duration.ofSeconds(1);
 
+  private static final Duration SESSION_TIMEOUT = Duration.ofSeconds(6);
+  private static final int HEARTBEAT_MILLIS = 500;
+
+  /** The name of the topic and of the group. */
+  private final String name;
+
   private final Context context;
   private final Checker checker;
   private final Map<String, Object> connection;
-  private final LoadRecords records = LoadRecords.ofSize(TOPIC, 100);
+  private final Map<String, Object> memberSettings;
+  private final LoadRecords records;
   private final LoadVerifier verifier = new LoadVerifier();
   private final ReadBack reader;
   private final List<KafkaProducer<byte[], byte[]>> producers;
@@ -62,13 +74,16 @@ final class KafkaWorkload implements TortureWorkload {
 
   private volatile boolean stopped;
 
-  KafkaWorkload(Context context, List<String> addresses, Login loginOrNull)
+  KafkaWorkload(Context context, Map<String, Object> connection, GroupProtocol protocol)
       throws InterruptedException {
     this.context = context;
     this.checker = context.checker();
-    this.connection = connection(addresses, loginOrNull);
+    this.connection = connection;
+    name = "torture-kafka-" + Formats.of(protocol);
+    records = LoadRecords.ofSize(name, 100);
+    memberSettings = memberSettings(context, connection, name, protocol, SESSION_TIMEOUT);
     var spec =
-        TopicSpec.builder(TOPIC)
+        TopicSpec.builder(name)
             .partitions(PARTITIONS)
             .replicas(3)
             .segmentBytes(RecordWorkload.SEGMENT_BYTES);
@@ -84,6 +99,41 @@ final class KafkaWorkload implements TortureWorkload {
     settings.put("bootstrap.servers", addresses);
     if (loginOrNull != null) {
       settings.putAll(loginOrNull.kafkaSettings());
+    }
+    return settings;
+  }
+
+  /**
+   * Returns the settings for a group's members. Under the consumer protocol their timeouts are
+   * configs of the group, so this sets those.
+   */
+  static Map<String, Object> memberSettings(
+      Context context,
+      Map<String, Object> connection,
+      String group,
+      GroupProtocol protocol,
+      Duration sessionTimeout)
+      throws InterruptedException {
+    Map<String, Object> timeouts =
+        Map.of(
+            "session.timeout.ms",
+            (int) sessionTimeout.toMillis(),
+            "heartbeat.interval.ms",
+            HEARTBEAT_MILLIS);
+    var settings =
+        new HashMap<String, Object>(Map.of("group.id", group, "group.protocol", protocol.name()));
+    if (protocol == GroupProtocol.CLASSIC) {
+      settings.putAll(timeouts);
+      return settings;
+    }
+    Collection<AlterConfigOp> changes =
+        timeouts.entrySet().stream()
+            .map(each -> new ConfigEntry("consumer." + each.getKey(), each.getValue().toString()))
+            .map(config -> new AlterConfigOp(config, AlterConfigOp.OpType.SET))
+            .toList();
+    var request = Map.of(new ConfigResource(ConfigResource.Type.GROUP, group), changes);
+    try (Admin admin = Admin.create(connection)) {
+      context.retry("configure-group", group, () -> admin.incrementalAlterConfigs(request).all());
     }
     return settings;
   }
@@ -111,7 +161,7 @@ final class KafkaWorkload implements TortureWorkload {
   }
 
   private Void sendAll() throws InterruptedException {
-    var throttler = new Throttler(context.rate() / 2);
+    var throttler = new Throttler(context.rate() / 4);
     for (int key = 0; !stopped; key = (key + 1) % KEYS) {
       send(producers.get(key % producers.size()), key, verifier.send(key));
       throttler.await();
@@ -124,7 +174,7 @@ final class KafkaWorkload implements TortureWorkload {
     var record = records.record(key, number);
     long invoked = System.nanoTime();
     producer.send(
-        new ProducerRecord<>(TOPIC, record.key(), record.value()),
+        new ProducerRecord<>(name, record.key(), record.value()),
         (ack, error) -> {
           context.history().completed("kafka-produce", String.valueOf(ack), invoked, error);
           if (error == null) {
@@ -185,37 +235,30 @@ final class KafkaWorkload implements TortureWorkload {
     reader.close();
   }
 
-  private static io.millrace.common.TopicPartition partition(int number) {
-    return new io.millrace.common.TopicPartition(TOPIC, number);
+  private io.millrace.common.TopicPartition partition(int number) {
+    return new io.millrace.common.TopicPartition(name, number);
   }
 
   private final class Member implements ConsumerRebalanceListener {
-    private final KafkaConsumer<byte[], byte[]> consumer;
+    private KafkaConsumer<byte[], byte[]> consumer;
 
     /** The lowest offset that this member may receive next from each partition. */
     private final long[] next = new long[PARTITIONS];
 
     Member() {
-      Map<String, Object> config =
-          Map.of(
-              "group.id",
-              TOPIC,
-              "auto.offset.reset",
-              "earliest",
-              "enable.auto.commit",
-              false,
-              "request.timeout.ms",
-              5000,
-              "session.timeout.ms",
-              6000,
-              "heartbeat.interval.ms",
-              500,
-              "max.poll.interval.ms",
-              10_000);
+      join();
+    }
+
+    private void join() {
+      var config = new HashMap<>(memberSettings);
+      config.put("auto.offset.reset", "earliest");
+      config.put("enable.auto.commit", false);
+      config.put("request.timeout.ms", 5000);
+      config.put("max.poll.interval.ms", 10_000);
       consumer =
           new KafkaConsumer<>(
               connected(config), new ByteArrayDeserializer(), new ByteArrayDeserializer());
-      consumer.subscribe(List.of(TOPIC), this);
+      consumer.subscribe(List.of(name), this);
     }
 
     void consume() {
@@ -226,8 +269,10 @@ final class KafkaWorkload implements TortureWorkload {
           commit(polled.nextOffsets());
         }
       } catch (GroupMaxSizeReachedException e) {
-        // The greedy client has filled the memory for groups. The next poll joins again.
+        // The greedy client has filled the memory for groups, which is fatal for a consumer.
         context.history().completed("kafka-join", "", System.nanoTime(), e);
+        close(Duration.ZERO);
+        join();
       } catch (KafkaException e) {
         checker.report(Violation.UNREADABLE, "a Kafka consumer failed: " + e);
       }

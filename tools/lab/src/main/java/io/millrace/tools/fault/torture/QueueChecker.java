@@ -126,6 +126,15 @@ final class QueueChecker {
     }
   }
 
+  /**
+   * Withdraws what the confirmations of a lease have proven. A share consumer names a record only
+   * by its offset. If it receives the record again, they may have been for that later lease.
+   */
+  synchronized void retractProof(Lease lease) {
+    lease.provenUntil = -NEVER;
+    lease.promisedUntil = -NEVER;
+  }
+
   /** Registers that the worker crashed because of another job, while it had this one. */
   synchronized void killedByAnother(Lease lease, int attempt, double time) {
     lease.killed = time;

@@ -17,12 +17,14 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.RecordScanner;
+import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.fault.Violation;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -31,9 +33,10 @@ import java.util.UUID;
 import java.util.function.Supplier;
 
 /**
- * An ordered and an unordered queue on one topic, each with competing {@link QueueWorker}s. Some
- * records are delayed. A record's value is the time in the history at which it is due, and a byte
- * that says whether the job kills the worker that takes it.
+ * An ordered and an unordered queue on one topic, each with competing {@link QueueWorker}s and, if
+ * the brokers serve Kafka clients, a {@link ShareWorker}. Some records are delayed. A record's
+ * value is the time in the history at which it is due, and a byte that says whether the job kills
+ * the worker that takes it.
  */
 final class QueueWorkload implements TortureWorkload {
 
@@ -53,9 +56,16 @@ final class QueueWorkload implements TortureWorkload {
   private final Producer<byte[], byte[]> producer;
   private final Map<QueueSpec, QueueChecker> checkers = new LinkedHashMap<>();
   private final List<QueueWorker> workers = new ArrayList<>();
+  private final List<ShareWorker> shareWorkers = new ArrayList<>();
 
-  /** Each worker gets a client of its own from {@code connect}, as a separate process would. */
-  QueueWorkload(Context context, Supplier<MillraceClient> connect) throws InterruptedException {
+  /**
+   * Creates the queues and their workers.
+   *
+   * @param connect gives each worker a client of its own, as a separate process would have
+   * @param kafkaOrNull the settings with which a Kafka client connects
+   */
+  QueueWorkload(Context context, Supplier<MillraceClient> connect, Map<String, Object> kafkaOrNull)
+      throws InterruptedException {
     this.connect = connect;
     this.context = context;
     this.history = context.history();
@@ -71,6 +81,11 @@ final class QueueWorkload implements TortureWorkload {
             .producer(ProducerConfig.builder().requestTimeout(Duration.ofSeconds(2)).build());
     start(QueueSpec.builder("unordered", TOPIC));
     start(QueueSpec.builder("ordered", TOPIC).ordered(true));
+    if (kafkaOrNull != null) {
+      checkers.forEach(
+          (queue, checker) ->
+              shareWorkers.add(new ShareWorker(context, kafkaOrNull, queue, checker)));
+    }
   }
 
   private void start(QueueSpec.Builder builder) throws InterruptedException {
@@ -142,9 +157,17 @@ final class QueueWorkload implements TortureWorkload {
       context.checker().latest(partition, known, ends.get(partition.partition()));
     }
     long records = ends.stream().mapToLong(end -> end).sum();
+    shareWorkers.forEach(ShareWorker::drain);
+    Map<QueueSpec, QueueAdmin.Counts> drained = new HashMap<>();
+    for (QueueSpec queue : checkers.keySet()) {
+      drained.put(queue, drain(queue.name()));
+    }
+    for (ShareWorker worker : shareWorkers) {
+      Calls.await(worker.stop(), Torture.RECOVERY_TIMEOUT);
+    }
     for (var entry : checkers.entrySet()) {
       QueueSpec queue = entry.getKey();
-      QueueAdmin.Counts counts = drain(queue.name());
+      QueueAdmin.Counts counts = drained.get(queue);
       context
           .checker()
           .check(
@@ -157,6 +180,11 @@ final class QueueWorkload implements TortureWorkload {
       readDeadLetters(queue, entry.getValue());
       entry.getValue().verify(ends);
     }
+  }
+
+  @Override
+  public void close() {
+    shareWorkers.forEach(ShareWorker::stop);
   }
 
   /** Works until the queue is empty. A backlog may take any time, as long as it keeps shrinking. */

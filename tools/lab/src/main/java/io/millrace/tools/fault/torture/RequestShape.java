@@ -66,12 +66,15 @@ final class RequestShape {
   }
 
   private static final Set<String> TOPIC_FIELDS =
-      words("name topic topics topic_names resource_name patterns excluded segments_of");
+      words(
+          "name topic topics topic_name topic_names subscribed_topic_names resource_name patterns"
+              + " excluded segments_of");
   private static final Set<String> GROUP_FIELDS =
-      words("group group_id groups groups_names key coordinator_keys");
+      words("group group_id group_ids groups groups_names key coordinator_keys");
   private static final Set<String> OTHER_NAMES = words("member consumer user header protocol_type");
   private static final Set<String> OPTIONAL_LISTS =
-      words("processed configs forgotten_topics_data filters held rejected notes scram");
+      words(
+          "processed configs forgotten_topics_data filters held rejected notes scram topic_partitions");
 
   /** The values that a request takes from the response to its prerequisite. */
   private static final Set<String> ECHOED = words("member_id generation_id producer_id first end");
@@ -87,6 +90,7 @@ final class RequestShape {
   private long serial;
   private boolean ownsTopic;
   private boolean ownsQueue;
+  private boolean choosesMemberId;
   private int index;
   private int bytes;
   private int broker;
@@ -113,6 +117,7 @@ final class RequestShape {
   void startRequest(String type) {
     ownsTopic |= type.contains("CREATE_TOPIC");
     ownsQueue |= type.contains("QUEUE_CREATE");
+    choosesMemberId = type.contains("_GROUP_HEARTBEAT") || type.contains("SHARE_");
     fields.clear();
     bytes = 0;
   }
@@ -194,6 +199,8 @@ final class RequestShape {
       text = ownsTopic || distinct ? fresh : TOPIC;
     } else if (GROUP_FIELDS.contains(name)) {
       text = flag("one group") && !distinct ? PREFIX + Math.abs(seed) : fresh;
+    } else if (name.equals("member_id") && choosesMemberId) {
+      text = fresh;
     } else if (name.equals("queue")) {
       text = ownsQueue ? fresh : QUEUE;
     } else {

@@ -26,6 +26,7 @@ import java.util.Set;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import org.apache.kafka.clients.consumer.GroupProtocol;
 
 /** One run of all workloads under a fault schedule. It ends early at the first violation. */
 public final class Torture {
@@ -121,13 +122,18 @@ public final class Torture {
     List<String> addresses = throughProxy(cluster.addresses());
     List<String> kafka = throughProxy(cluster.kafkaAddresses());
     List<TortureWorkload.Factory> factories = new ArrayList<>(WORKLOADS);
+    Login login = cluster.adminOrNull();
+    var kafkaOrNull = kafka.isEmpty() ? null : KafkaWorkload.connection(kafka, login);
     factories.add(
-        context -> new QueueWorkload(context, () -> connect(addresses, cluster.adminOrNull())));
-    if (!kafka.isEmpty()) {
-      factories.add(context -> new KafkaWorkload(context, kafka, cluster.adminOrNull()));
+        context -> new QueueWorkload(context, () -> connect(addresses, login), kafkaOrNull));
+    if (kafkaOrNull != null) {
+      factories.add(context -> new KafkaWorkload(context, kafkaOrNull, GroupProtocol.CLASSIC));
+      factories.add(context -> new KafkaWorkload(context, kafkaOrNull, GroupProtocol.CONSUMER));
     }
     if (setup.transactions()) {
-      factories.add(context -> new TransactionWorkload(context, kafka, cluster.adminOrNull()));
+      GroupProtocol protocol =
+          setup.seed() % 2 == 0 ? GroupProtocol.CLASSIC : GroupProtocol.CONSUMER;
+      factories.add(context -> new TransactionWorkload(context, kafkaOrNull, protocol));
     }
     for (TortureWorkload.Factory factory : factories) {
       workloads.add(factory.create(newContext(addresses)));
@@ -138,8 +144,7 @@ public final class Torture {
     if (setup.greedy()) {
       // It may fill the limits that all clients share, so it starts last and cleans up first.
       var context = newContext(cluster.addresses());
-      var greedy =
-          new GreedyWorkload(context, cluster, login -> connect(cluster.addresses(), login));
+      var greedy = new GreedyWorkload(context, cluster, user -> connect(cluster.addresses(), user));
       workloads.add(0, greedy);
       start(greedy);
     }

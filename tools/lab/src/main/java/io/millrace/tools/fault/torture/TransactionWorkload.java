@@ -23,6 +23,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
+import org.apache.kafka.clients.consumer.GroupProtocol;
 
 /**
  * Transactions on two topics. Each client library has two writers, and a group of two copiers; see
@@ -64,7 +65,13 @@ final class TransactionWorkload implements TortureWorkload {
   /** The positions of the final reader. */
   private final Map<TopicPartition, Long> positions = new HashMap<>();
 
-  TransactionWorkload(Context context, List<String> kafkaAddresses, Login loginOrNull)
+  /**
+   * Creates the topics and the clients.
+   *
+   * @param kafkaOrNull the settings with which a Kafka client connects
+   * @param protocol the group protocol of the Kafka copiers
+   */
+  TransactionWorkload(Context context, Map<String, Object> kafkaOrNull, GroupProtocol protocol)
       throws InterruptedException {
     this.context = context;
     this.admin = context.client().admin();
@@ -75,18 +82,29 @@ final class TransactionWorkload implements TortureWorkload {
     }
     PARTITIONS.forEach(partition -> positions.put(partition, 0L));
     add("native", (number, id, group) -> new NativeTransactionClient(context.client(), id, group));
-    if (!kafkaAddresses.isEmpty()) {
-      Map<String, Object> connection = KafkaWorkload.connection(kafkaAddresses, loginOrNull);
+    if (kafkaOrNull != null) {
+      Map<String, Object> member =
+          KafkaWorkload.memberSettings(
+              context,
+              kafkaOrNull,
+              copierGroup("kafka"),
+              protocol,
+              TransactionClient.SESSION_TIMEOUT);
       add(
           "kafka",
-          (number, id, group) -> new KafkaTransactionClient(connection, number, id, group));
+          (number, id, group) ->
+              new KafkaTransactionClient(kafkaOrNull, number, id, group == null ? null : member));
     }
     idle.addAll(writers);
     idle.addAll(copiers);
   }
 
+  private static String copierGroup(String libraryName) {
+    return PREFIX + libraryName + "-copier";
+  }
+
   private void add(String libraryName, Library library) {
-    String group = PREFIX + libraryName + "-copier";
+    String group = copierGroup(libraryName);
     checker.addCopier(group);
     for (int number = 1; number <= 2; number++) {
       String writer = PREFIX + libraryName + "-writer-" + number;

@@ -1,0 +1,162 @@
+package io.millrace.kafka;
+
+import io.millrace.broker.BrokerServices;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.config.ConfigKey;
+import io.millrace.broker.state.GroupNames;
+import io.millrace.kafka.protocol.GroupSettings;
+import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.QueueSettings;
+import io.millrace.queue.QueueApis;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import org.apache.kafka.common.config.ConfigDef;
+import org.apache.kafka.common.config.ConfigDef.Importance;
+import org.apache.kafka.common.config.ConfigDef.Range;
+import org.apache.kafka.common.config.ConfigDef.Type;
+import org.apache.kafka.common.errors.InvalidRequestException;
+import org.apache.kafka.common.requests.DescribeConfigsResponse.ConfigSource;
+
+/**
+ * The configs of groups. As in Kafka, they apply only to share groups and to groups with {@code
+ * group.protocol=consumer}, and can be set before the group exists. Thread-safe.
+ */
+record GroupConfigs(BrokerServices broker) {
+
+  private static final String CONSUMER_SESSION = "consumer.session.timeout.ms";
+  private static final String CONSUMER_HEARTBEAT = "consumer.heartbeat.interval.ms";
+  private static final String SHARE_SESSION = "share.session.timeout.ms";
+  private static final String SHARE_HEARTBEAT = "share.heartbeat.interval.ms";
+  private static final String LOCK_DURATION = "share.record.lock.duration.ms";
+  private static final String DELIVERY_LIMIT = "share.delivery.count.limit";
+  private static final String OFFSET_RESET = "share.auto.offset.reset";
+
+  private static final int MIN_SESSION_MILLIS = 500;
+  private static final int HOUR_MILLIS = 3_600_000;
+  private static final int HEARTBEATS_PER_SESSION = 3;
+
+  private static final ConfigDef DEFINITIONS = new ConfigDef();
+
+  /** The broker settings that supply the defaults, by the name of their group config. */
+  static final Map<String, ConfigKey<Integer>> BROKER_DEFAULTS = new LinkedHashMap<>();
+
+  static {
+    define(
+        CONSUMER_SESSION,
+        45_000,
+        MIN_SESSION_MILLIS,
+        HOUR_MILLIS,
+        "The session timeout of a member with group.protocol=consumer");
+    define(CONSUMER_HEARTBEAT, 5_000, 1, HOUR_MILLIS, "The heartbeat interval of such a member");
+    define(
+        SHARE_SESSION,
+        45_000,
+        MIN_SESSION_MILLIS,
+        HOUR_MILLIS,
+        "The session timeout of a share consumer");
+    define(SHARE_HEARTBEAT, 5_000, 1, HOUR_MILLIS, "The heartbeat interval of a share consumer");
+    define(LOCK_DURATION, 30_000, 100, 12 * HOUR_MILLIS, "The lease of a share group's queue");
+    define(DELIVERY_LIMIT, 5, 1, Short.MAX_VALUE, "The attempts of a share group's queue");
+    DEFINITIONS.define(
+        OFFSET_RESET,
+        Type.STRING,
+        "latest",
+        ConfigDef.CaseInsensitiveValidString.in("earliest", "latest"),
+        Importance.MEDIUM,
+        "Where a new share group starts.");
+    Configs.defineStored(
+        DEFINITIONS,
+        "share.isolation.level",
+        Type.STRING,
+        "read_committed",
+        ConfigDef.ValidString.in("read_committed", "read_uncommitted"));
+    Configs.defineStored(
+        DEFINITIONS, "share.partition.max.record.locks", Type.INT, 2_000, Range.atLeast(1));
+    for (String kind : List.of("consumer", "share")) {
+      Configs.defineStored(
+          DEFINITIONS, kind + ".assignment.interval.ms", Type.INT, 0, Range.atLeast(0));
+    }
+  }
+
+  private static final Configs.Layer DEFAULTS =
+      new Configs.Layer(ConfigSource.DEFAULT_CONFIG, Configs.defaults(DEFINITIONS));
+
+  private static void define(String name, int fallback, int min, int max, String meaning) {
+    DEFINITIONS.define(
+        name, Type.INT, fallback, Range.between(min, max), Importance.MEDIUM, meaning + ".");
+    String doc =
+        "%s, unless its group sets %s; %s to %s. Default: %s."
+            .formatted(meaning, name, min, max, fallback);
+    BROKER_DEFAULTS.put(
+        name,
+        new ConfigKey<>("group." + name, ConfigKey.integer(min, max), config -> fallback, doc));
+  }
+
+  /** Returns the configs of a group. A queue's own settings replace the broker's defaults. */
+  Configs of(String name) {
+    String problem = GroupNames.validateFreeForm(name);
+    if (problem != null) {
+      throw new InvalidRequestException(problem);
+    }
+    Map<String, String> inherited = new HashMap<>();
+    BROKER_DEFAULTS.forEach(
+        (config, setting) -> {
+          if (broker.config().isSet(setting)) {
+            inherited.put(config, broker.config().get(setting).toString());
+          }
+        });
+    MetadataState state = broker.metadata().state();
+    QueueInfo queue = QueueApis.definitions(state).get(name);
+    if (queue != null) {
+      inherited.put(LOCK_DURATION, String.valueOf(queue.getSettings().getLeaseMillis()));
+      inherited.put(DELIVERY_LIMIT, String.valueOf(queue.getSettings().getMaxAttempts()));
+    }
+    return new Configs(
+        DEFINITIONS,
+        List.of(
+            new Configs.Layer(
+                ConfigSource.GROUP_CONFIG, DynamicConfigs.of(state).valuesOf(true, name)),
+            new Configs.Layer(ConfigSource.STATIC_BROKER_CONFIG, inherited),
+            DEFAULTS));
+  }
+
+  /** Throws if a change would be stored without taking effect. */
+  void checkChanges(String name, Map<String, String> changes) {
+    QueueInfo queue = QueueApis.definitions(broker.metadata().state()).get(name);
+    String limit = changes.get(DELIVERY_LIMIT);
+    if (queue != null
+        && limit != null
+        && Integer.parseInt(limit) != queue.getSettings().getMaxAttempts()) {
+      throw Configs.invalid(
+          DELIVERY_LIMIT,
+          limit,
+          "queue %s was created with %s attempts. Set it before the first consumer joins"
+              .formatted(name, queue.getSettings().getMaxAttempts()));
+    }
+  }
+
+  /** Returns the values in effect. Kafka redelivers a released record without a backoff. */
+  GroupSettings settingsOf(String name) {
+    Configs configs = of(name);
+    return new GroupSettings(
+        timeouts(configs, CONSUMER_SESSION, CONSUMER_HEARTBEAT),
+        timeouts(configs, SHARE_SESSION, SHARE_HEARTBEAT),
+        QueueSettings.newBuilder()
+            .setLeaseMillis(Integer.parseInt(configs.get(LOCK_DURATION)))
+            .setMaxAttempts(Integer.parseInt(configs.get(DELIVERY_LIMIT)))
+            .setStartAtLatest(configs.get(OFFSET_RESET).equalsIgnoreCase("latest"))
+            .setInitialBackoffMillis(0)
+            .setMaxBackoffMillis(0)
+            .build());
+  }
+
+  /** Shortens the interval if necessary, so that a session survives one lost heartbeat. */
+  private static GroupSettings.Timeouts timeouts(Configs configs, String session, String interval) {
+    int sessionMillis = Integer.parseInt(configs.get(session));
+    return new GroupSettings.Timeouts(
+        sessionMillis,
+        Math.min(Integer.parseInt(configs.get(interval)), sessionMillis / HEARTBEATS_PER_SESSION));
+  }
+}

@@ -1,0 +1,403 @@
+package io.millrace.kafka.group;
+
+import static java.util.concurrent.CompletableFuture.completedFuture;
+import static java.util.concurrent.CompletableFuture.failedFuture;
+import static org.apache.kafka.common.requests.ConsumerGroupHeartbeatRequest.JOIN_GROUP_MEMBER_EPOCH;
+import static org.apache.kafka.common.requests.ConsumerGroupHeartbeatRequest.LEAVE_GROUP_STATIC_MEMBER_EPOCH;
+
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.common.Uuids;
+import io.millrace.broker.group.Heartbeat;
+import io.millrace.broker.limit.Quota;
+import io.millrace.common.MillraceException;
+import io.millrace.kafka.protocol.Futures;
+import io.millrace.kafka.protocol.GroupSettings;
+import io.millrace.kafka.protocol.Ids;
+import io.millrace.protocol.message.AssignedPartition;
+import io.millrace.protocol.message.GroupHeartbeatRequest;
+import io.millrace.protocol.message.GroupHeartbeatResponse;
+import io.millrace.protocol.message.HeartbeatKind;
+import io.millrace.protocol.message.HeldPartition;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import org.apache.kafka.common.message.ConsumerGroupHeartbeatRequestData;
+import org.apache.kafka.common.message.ConsumerGroupHeartbeatResponseData;
+import org.apache.kafka.common.message.ConsumerGroupHeartbeatResponseData.Assignment;
+import org.apache.kafka.common.message.LeaveGroupRequestData.MemberIdentity;
+import org.apache.kafka.common.message.LeaveGroupResponseData.MemberResponse;
+import org.apache.kafka.common.protocol.Errors;
+
+/**
+ * The members of one group that use {@code group.protocol=consumer} (KIP-848). The native
+ * coordinator keeps their sessions, computes their assignments and withholds a partition until its
+ * owner has released it. This class translates their heartbeats, and fences their commits.
+ *
+ * <p>A member's epoch advances to the group's only once it has released all revoked partitions. A
+ * commit with an older epoch is accepted only for partitions that the member has owned ever since
+ * (KIP-1251). Without that rule, a delayed commit would move the next owner's offset back:
+ *
+ * <pre>
+ * anna, epoch 7    is told to give up p; her epoch stays 7
+ * anna             commits offset 10 of p; the request is delayed, and she repeats it
+ * anna             reports that she has released p, and gets epoch 9
+ * bert, epoch 9    gets p, and commits offset 50
+ *                  the delayed commit arrives with epoch 7, and anna does not own p: rejected
+ * </pre>
+ *
+ * <p>Nothing here is stored. A client repeats all of its fields after it has lost its coordinator.
+ * Confined to the coordinator thread.
+ */
+final class ConsumerMembers {
+
+  /**
+   * A member learns only from a heartbeat that a partition has become free. The interval is not
+   * shorter, because librdkafka also uses it as the timeout of the request.
+   */
+  private static final int REBALANCE_HEARTBEAT_MILLIS = 1000;
+
+  private static final long NEVER = Long.MAX_VALUE;
+
+  /** The native coordinator and the metadata, as one group sees them. */
+  interface Environment {
+    long nowMillis();
+
+    /** Returns the committed state of the group, or null. */
+    ConsumerGroupEntry entry();
+
+    /** Returns the partitions that a member may own, and the epoch at which it got each. */
+    Map<GroupPartition, Long> mayHold(String member);
+
+    /** Sends a heartbeat. The future completes on this thread, or fails with Kafka's error. */
+    CompletableFuture<GroupHeartbeatResponse> send(Heartbeat heartbeat);
+  }
+
+  /** What the native session does not know about a member. */
+  static final class Member {
+    /** Null until its first heartbeat at this coordinator has succeeded. */
+    MemberFields fields;
+
+    /** The epoch of the last response, or 0 before the first one. */
+    private long epoch;
+
+    /** The epoch of the last request. The member still has it if the response was lost. */
+    private long requestEpoch;
+
+    private long revocationDeadlineMillis = NEVER;
+    private long commitConnectionId;
+
+    /** Whether this static member has stopped, and keeps its partitions for its successor. */
+    private boolean departed;
+
+    /** The number of its heartbeats that wait for the native coordinator. */
+    private int waiting;
+
+    int wireEpoch() {
+      return departed ? LEAVE_GROUP_STATIC_MEMBER_EPOCH : MemberEpochs.toWire(epoch);
+    }
+  }
+
+  private final Environment environment;
+  private final String group;
+  private final Map<String, Member> members = new HashMap<>();
+
+  ConsumerMembers(String group, Environment environment) {
+    this.group = group;
+    this.environment = environment;
+  }
+
+  /** Returns what is known about a member, or null if it has sent no heartbeat to this broker. */
+  Member get(String id) {
+    Member member = members.get(id);
+    return member == null || member.fields == null ? null : member;
+  }
+
+  /**
+   * Handles a heartbeat that joins, stays, or announces the restart of a static member.
+   *
+   * @param fields the member's fields, with those of this request applied
+   * @param topics the subscribed names, and those that match the regular expression
+   */
+  CompletableFuture<ConsumerGroupHeartbeatResponseData> heartbeat(
+      ConsumerGroupHeartbeatRequestData request,
+      MemberFields fields,
+      List<String> topics,
+      GroupSettings.Timeouts timeouts) {
+    String id = request.memberId();
+    boolean joins = request.memberEpoch() == JOIN_GROUP_MEMBER_EPOCH;
+    boolean departs = request.memberEpoch() == LEAVE_GROUP_STATIC_MEMBER_EPOCH;
+    if (joins) {
+      checkInstanceIsReleased(id, fields.instance());
+    }
+    long epoch = joins || departs ? 0 : checkEpoch(id, request.memberEpoch());
+    var heartbeat =
+        GroupHeartbeatRequest.newBuilder()
+            .setKind(joins ? HeartbeatKind.HEARTBEAT_JOIN : HeartbeatKind.HEARTBEAT_STAY)
+            .setInstance(fields.instance())
+            .setAssignor(fields.nativeAssignor())
+            .setSessionTimeoutMillis(timeouts.sessionMillis())
+            .addAllTopics(topics)
+            .addAllHeld(departs ? List.of() : held(id, request.topicPartitions()));
+    heartbeat.getContextBuilder().setClientId(fields.clientId());
+    CompletableFuture<GroupHeartbeatResponse> sent =
+        send(id, heartbeat, fields.host(), fields.user());
+    Member member = members.computeIfAbsent(id, absent -> new Member());
+    member.waiting++;
+    return sent.whenComplete((response, failure) -> endWait(id, member))
+        .thenCompose(
+            response -> {
+              member.fields = fields;
+              member.departed = departs;
+              member.requestEpoch = epoch;
+              return respond(request, member, response, isStored(id, topics), timeouts);
+            });
+  }
+
+  /** The native coordinator responds to a new subscription at once, and rebalances afterwards. */
+  private boolean isStored(String id, List<String> topics) {
+    return committed(id) != null && committed(id).subscription().topics().equals(topics);
+  }
+
+  private void endWait(String id, Member member) {
+    if (--member.waiting == 0 && committed(id) == null) {
+      members.remove(id, member);
+    }
+  }
+
+  /**
+   * Kafka lets a static member restart only after it has stopped, or its session has expired. If
+   * this coordinator has not heard from it, the new one replaces it and fences its commits.
+   */
+  private void checkInstanceIsReleased(String id, String instance) {
+    MemberEntry owner = environment.entry().byInstance(instance);
+    Member known = owner == null || owner.id().equals(id) ? null : get(owner.id());
+    if (known != null && !known.departed) {
+      throw Errors.UNRELEASED_INSTANCE_ID.exception(
+          "Member %s of group %s is running as instance %s. Stop it, or use another group.instance.id"
+              .formatted(owner.id(), group, instance));
+    }
+  }
+
+  /** Rejects a delayed heartbeat, whose list of partitions could release one that is in use. */
+  private long checkEpoch(String id, int wireEpoch) {
+    long epoch = MemberEpochs.fromWire(wireEpoch, environment.entry().epoch());
+    Member known = get(id);
+    if (epoch == 0 || (known != null && epoch != known.epoch && epoch != known.requestEpoch)) {
+      throw Errors.FENCED_MEMBER_EPOCH.exception(
+          "Member %s does not have epoch %s. Give up all partitions and rejoin"
+              .formatted(id, wireEpoch));
+    }
+    return epoch;
+  }
+
+  /** Without a list, the member may own whatever it has been offered. */
+  private List<HeldPartition> held(
+      String id, List<ConsumerGroupHeartbeatRequestData.TopicPartitions> reported) {
+    Map<GroupPartition, Long> held = new HashMap<>(environment.mayHold(id));
+    if (reported != null) {
+      // Just after a failover, the native coordinator may not have restored its sessions yet.
+      if (committed(id) != null) {
+        committed(id).target().forEach(held::putIfAbsent);
+        committed(id).releasing().forEach(held::putIfAbsent);
+      }
+      Set<GroupPartition> owned = new HashSet<>();
+      for (var topic : reported) {
+        UUID topicId = Ids.fromKafka(topic.topicId());
+        topic.partitions().forEach(index -> owned.add(new GroupPartition(topicId, index)));
+      }
+      held.keySet().retainAll(owned);
+    }
+    return held.entrySet().stream()
+        .map(
+            each ->
+                HeldPartition.newBuilder()
+                    .setTopicId(Uuids.toBytes(each.getKey().topicId()))
+                    .setPartition(each.getKey().partition())
+                    .setClaimEpoch(each.getValue())
+                    .build())
+        .toList();
+  }
+
+  private CompletableFuture<GroupHeartbeatResponse> send(
+      String id, GroupHeartbeatRequest.Builder heartbeat, String host, String user) {
+    GroupHeartbeatRequest request = heartbeat.setGroup(group).setMember(id).build();
+    try {
+      Heartbeat.validate(request);
+    } catch (MillraceException e) {
+      throw Errors.INVALID_REQUEST.exception(e.getMessage());
+    }
+    return environment.send(Heartbeat.of(request, host, user, true));
+  }
+
+  private CompletableFuture<ConsumerGroupHeartbeatResponseData> respond(
+      ConsumerGroupHeartbeatRequestData request,
+      Member member,
+      GroupHeartbeatResponse assignment,
+      boolean subscriptionIsStored,
+      GroupSettings.Timeouts timeouts) {
+    String id = request.memberId();
+    Set<GroupPartition> revoked = new HashSet<>(environment.mayHold(id).keySet());
+    assignment.getAssignedList().forEach(each -> revoked.remove(partitionOf(each)));
+    assignment.getPendingList().forEach(each -> revoked.remove(partitionOf(each)));
+    long now = environment.nowMillis();
+    member.revocationDeadlineMillis =
+        revoked.isEmpty()
+            ? NEVER
+            : Math.min(member.revocationDeadlineMillis, now + member.fields.rebalanceMillis());
+    if (now > member.revocationDeadlineMillis) {
+      return fence(id, member);
+    }
+    long epoch = revoked.isEmpty() ? assignment.getEpoch() : member.requestEpoch;
+    member.epoch = epoch;
+    boolean settled =
+        subscriptionIsStored && revoked.isEmpty() && assignment.getPendingCount() == 0;
+    var response =
+        new ConsumerGroupHeartbeatResponseData()
+            .setMemberId(id)
+            .setMemberEpoch(member.wireEpoch())
+            .setHeartbeatIntervalMs(
+                Math.min(
+                    timeouts.heartbeatMillis(),
+                    settled ? Integer.MAX_VALUE : REBALANCE_HEARTBEAT_MILLIS));
+    // Kafka omits an unchanged assignment, but the response that changed it may have been lost.
+    if (!member.departed) {
+      response.setAssignment(toKafka(assignment.getAssignedList(), epoch));
+    }
+    return completedFuture(response);
+  }
+
+  private CompletableFuture<ConsumerGroupHeartbeatResponseData> fence(String id, Member member) {
+    String problem =
+        "Member %s has not released its revoked partitions within %s ms, and was removed"
+            .formatted(id, member.fields.rebalanceMillis());
+    return remove(id)
+        .thenCompose(done -> failedFuture(Errors.FENCED_MEMBER_EPOCH.exception(problem)));
+  }
+
+  /**
+   * Leaves out the partitions that are newer than the member's epoch. It gets them once it has
+   * released the revoked ones, together with an epoch that lets it commit them.
+   */
+  private static Assignment toKafka(List<AssignedPartition> assigned, long epoch) {
+    var assignment = new Assignment();
+    GroupDescriptions.byTopic(
+            assigned.stream()
+                .filter(each -> each.getClaimEpoch() <= epoch)
+                .map(ConsumerMembers::partitionOf)
+                .toList())
+        .forEach(
+            (topicId, indexes) ->
+                assignment
+                    .topicPartitions()
+                    .add(
+                        new ConsumerGroupHeartbeatResponseData.TopicPartitions()
+                            .setTopicId(Ids.toKafka(topicId))
+                            .setPartitions(indexes)));
+    return assignment;
+  }
+
+  private static GroupPartition partitionOf(AssignedPartition assigned) {
+    return new GroupPartition(Uuids.of(assigned.getTopicId()), assigned.getPartition());
+  }
+
+  /** Removes a member. The future completes once that is stored. */
+  CompletableFuture<?> remove(String id) {
+    var leave = GroupHeartbeatRequest.newBuilder().setKind(HeartbeatKind.HEARTBEAT_LEAVE);
+    return send(id, leave, "", Quota.ANONYMOUS);
+  }
+
+  /** Removes members for a tool, which names a static member by its instance id only. */
+  CompletableFuture<List<MemberResponse>> remove(List<MemberIdentity> leaving) {
+    return Futures.all(leaving.stream().map(this::remove).toList());
+  }
+
+  private CompletableFuture<MemberResponse> remove(MemberIdentity identity) {
+    String instance = identity.groupInstanceId();
+    MemberEntry named = instance == null ? null : environment.entry().byInstance(instance);
+    String id = identity.memberId().isEmpty() && named != null ? named.id() : identity.memberId();
+    var result = new MemberResponse().setMemberId(identity.memberId()).setGroupInstanceId(instance);
+    return Futures.orError(
+        () -> remove(require(id, instance).id()).thenApply(done -> result),
+        error -> result.setErrorCode(error.error().code()));
+  }
+
+  /** Returns a committed member, or throws. A static member is looked up by its instance id. */
+  MemberEntry require(String id, String instance) {
+    ConsumerGroupEntry entry = environment.entry();
+    MemberEntry member =
+        entry == null || !entry.usesConsumerProtocol()
+            ? null
+            : instance == null ? entry.members().get(id) : entry.byInstance(instance);
+    if (member == null) {
+      throw Errors.UNKNOWN_MEMBER_ID.exception(
+          "Member %s of group %s has expired or was removed. Rejoin".formatted(id, group));
+    }
+    if (!member.id().equals(id)) {
+      throw Errors.FENCED_INSTANCE_ID.exception(
+          "Another consumer has joined group %s as instance %s".formatted(group, instance));
+    }
+    return member;
+  }
+
+  /**
+   * Throws unless a member may commit these partitions. As in Kafka, one that is up to date may
+   * commit any.
+   *
+   * @param stale the error for an old epoch
+   */
+  void checkCommit(String id, int wireEpoch, Collection<GroupPartition> partitions, Errors stale) {
+    MemberEntry stored = require(id, null);
+    long epoch = MemberEpochs.fromWire(wireEpoch, environment.entry().epoch());
+    Member known = get(id);
+    if (epoch == 0 || (known != null && known.departed)) {
+      throw stale.exception();
+    }
+    if (known != null && epoch == known.epoch && known.revocationDeadlineMillis == NEVER) {
+      return;
+    }
+    // Only its first heartbeat tells a new coordinator whether the member has released these.
+    if (known == null && partitions.stream().anyMatch(stored.releasing()::containsKey)) {
+      throw Errors.COORDINATOR_LOAD_IN_PROGRESS.exception();
+    }
+    Map<GroupPartition, Long> ownedSince =
+        known == null ? stored.target() : environment.mayHold(id);
+    if (partitions.stream().anyMatch(each -> ownedSince.getOrDefault(each, NEVER) > epoch)) {
+      throw stale.exception();
+    }
+  }
+
+  /** A client reconnects after a timeout, but its old connection may still hold older commits. */
+  void checkCommitOrder(String id, long connectionId) {
+    Member member = members.computeIfAbsent(id, absent -> new Member());
+    if (connectionId < member.commitConnectionId) {
+      throw Errors.COORDINATOR_NOT_AVAILABLE.exception();
+    }
+    member.commitConnectionId = connectionId;
+  }
+
+  /** Forgets the members that the native coordinator has removed. */
+  void removeFormerMembers() {
+    members
+        .entrySet()
+        .removeIf(each -> each.getValue().waiting == 0 && committed(each.getKey()) == null);
+  }
+
+  private MemberEntry committed(String id) {
+    ConsumerGroupEntry entry = environment.entry();
+    return entry == null ? null : entry.members().get(id);
+  }
+
+  /** Returns whether the group has no such members, and none is joining. */
+  boolean isEmpty() {
+    ConsumerGroupEntry entry = environment.entry();
+    return (entry == null || !entry.usesConsumerProtocol() || entry.members().isEmpty())
+        && members.values().stream().allMatch(member -> member.waiting == 0);
+  }
+}

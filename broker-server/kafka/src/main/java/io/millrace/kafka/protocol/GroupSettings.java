@@ -1,0 +1,16 @@
+package io.millrace.kafka.protocol;
+
+import io.millrace.protocol.message.QueueSettings;
+
+/**
+ * The configs in effect for one group whose members are assigned partitions by the broker.
+ *
+ * @param consumer for members with {@code group.protocol=consumer}
+ * @param share for share consumers
+ * @param queue the settings for the queue of a new share group, and the lease for an existing one
+ */
+public record GroupSettings(Timeouts consumer, Timeouts share, QueueSettings queue) {
+
+  /** How long a member may be silent, and how often it is told to send a heartbeat. */
+  public record Timeouts(int sessionMillis, int heartbeatMillis) {}
+}

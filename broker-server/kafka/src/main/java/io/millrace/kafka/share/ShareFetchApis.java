@@ -1,0 +1,409 @@
+package io.millrace.kafka.share;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.concurrent.CompletableFuture.completedFuture;
+import static java.util.concurrent.CompletableFuture.failedFuture;
+import static org.apache.kafka.common.requests.ShareRequestMetadata.FINAL_EPOCH;
+import static org.apache.kafka.common.requests.ShareRequestMetadata.INITIAL_EPOCH;
+
+import io.millrace.auth.Permission;
+import io.millrace.broker.BrokerServices;
+import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.Uuids;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.state.GroupNames;
+import io.millrace.common.ErrorCode;
+import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.BudgetedResponse;
+import io.millrace.kafka.protocol.Futures;
+import io.millrace.kafka.protocol.GroupSettings;
+import io.millrace.kafka.protocol.Ids;
+import io.millrace.kafka.protocol.KafkaRequest;
+import io.millrace.protocol.message.AcquiredRange;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.QueueReceiveRequest;
+import io.millrace.protocol.message.QueueReceiveResponse;
+import io.millrace.protocol.message.SettleAction;
+import io.millrace.protocol.message.Settlement;
+import io.millrace.queue.QueueApis;
+import io.millrace.queue.Received;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.Iterator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import java.util.stream.IntStream;
+import org.apache.kafka.common.TopicIdPartition;
+import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.errors.ApiException;
+import org.apache.kafka.common.message.ShareAcknowledgeRequestData;
+import org.apache.kafka.common.message.ShareAcknowledgeResponseData;
+import org.apache.kafka.common.message.ShareAcknowledgeResponseData.ShareAcknowledgeTopicResponse;
+import org.apache.kafka.common.message.ShareAcknowledgeResponseData.ShareAcknowledgeTopicResponseCollection;
+import org.apache.kafka.common.message.ShareFetchRequestData;
+import org.apache.kafka.common.message.ShareFetchResponseData;
+import org.apache.kafka.common.message.ShareFetchResponseData.AcquiredRecords;
+import org.apache.kafka.common.message.ShareFetchResponseData.PartitionData;
+import org.apache.kafka.common.message.ShareFetchResponseData.ShareFetchableTopicResponse;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.record.internal.MemoryRecords;
+import org.apache.kafka.common.requests.ApiError;
+
+/**
+ * Handles ShareFetch and ShareAcknowledge on the leaders of a queue's partitions.
+ *
+ * <p>Kafka locks a record for a member, and a queue leases it under an id that the worker chooses.
+ * So all records of a member are leased under one id, which is derived from its member id. Nothing
+ * has to map offsets to leases, and a lease outlives the session, the connection and the leader.
+ *
+ * <p>Unlike Kafka, we do not release a member's records when its connection breaks. It may well be
+ * working on them, and an ordered queue would start the same job in a second process. Thread-safe.
+ */
+final class ShareFetchApis {
+
+  /** The longest wait if a partition has an error, which the client must hear of soon. */
+  private static final int ERROR_WAIT_MILLIS = 100;
+
+  private static final int NO_LEADER = -1;
+
+  private static final Received NOTHING =
+      new Received(QueueReceiveResponse.getDefaultInstance(), List.of(), () -> {});
+
+  /**
+   * The sender of a request.
+   *
+   * @param queue null if this broker does not know it
+   */
+  private record Worker(
+      KafkaRequest<?> request, ShareSessions.Key key, QueueInfo queue, long leaseMillis) {
+
+    /** A name-based UUID has version bits in its first half, so this is never 0. */
+    long lease() {
+      return UUID.nameUUIDFromBytes(key.member().getBytes(UTF_8)).getMostSignificantBits();
+    }
+  }
+
+  private static final class FetchResponse extends ShareFetchResponseData
+      implements BudgetedResponse {
+
+    private final Runnable release;
+
+    FetchResponse(Runnable release) {
+      this.release = release;
+    }
+
+    @Override
+    public Runnable release() {
+      return release;
+    }
+  }
+
+  private final BrokerServices broker;
+  private final QueueCalls queues;
+  private final Function<String, GroupSettings> settings;
+  private final ShareSessions sessions = new ShareSessions();
+
+  ShareFetchApis(QueueCalls queues, Function<String, GroupSettings> settings) {
+    this.broker = queues.broker();
+    this.queues = queues;
+    this.settings = settings;
+  }
+
+  void register(ApiTable apis) {
+    apis.add(ApiKeys.SHARE_FETCH, 1, 2, this::fetch);
+    apis.add(ApiKeys.SHARE_ACKNOWLEDGE, 1, 2, this::acknowledge);
+  }
+
+  private Worker identify(KafkaRequest<?> request, String group, String member) {
+    if (group == null || member == null) {
+      throw Errors.INVALID_REQUEST.exception("The request needs a GroupId and a MemberId");
+    }
+    request.caller().require(Permission.GROUP_READ, group);
+    Ids.check("MemberId", member, GroupNames.MAX_CHARS);
+    return new Worker(
+        request,
+        new ShareSessions.Key(group, member),
+        queues.find(group),
+        settings.apply(group).queue().getLeaseMillis());
+  }
+
+  private CompletableFuture<ShareFetchResponseData> fetch(
+      KafkaRequest<ShareFetchRequestData> request) {
+    ShareFetchRequestData data = request.data();
+    Worker worker = identify(request, data.groupId(), data.memberId());
+    List<Acknowledgements> acknowledgements = Acknowledgements.in(data);
+    int epoch = data.shareSessionEpoch();
+    if (epoch == INITIAL_EPOCH) {
+      if (!acknowledgements.isEmpty()) {
+        throw Errors.INVALID_REQUEST.exception("A new session has nothing to acknowledge");
+      }
+      sessions.open(worker.key, request.connection());
+    }
+    sessions.advance(worker.key, epoch);
+    Map<Uuid, List<Integer>> partitions =
+        epoch == FINAL_EPOCH ? Map.of() : sessions.update(worker.key, data);
+
+    // The queue's thread runs these in order, so they usually share one entry in the log.
+    CompletableFuture<List<ApiError>> settled = settle(worker, acknowledgements, epoch);
+    Map<TopicIdPartition, PartitionData> results = new LinkedHashMap<>();
+    List<Integer> led = ledPartitions(worker, partitions, results);
+    boolean wantsRecords = epoch != FINAL_EPOCH && data.maxRecords() > 0 && !data.isRenewAck();
+    CompletableFuture<Received> received =
+        wantsRecords ? receive(worker, data, led, !results.isEmpty()) : completedFuture(NOTHING);
+    return settled
+        .thenCombine(
+            received,
+            (errors, records) -> {
+              for (int i = 0; i < errors.size(); i++) {
+                Acknowledgements of = acknowledgements.get(i);
+                resultOf(results, of.topicId(), of.partition())
+                    .setAcknowledgeErrorCode(errors.get(i).error().code())
+                    .setAcknowledgeErrorMessage(errors.get(i).message());
+              }
+              return toResponse(worker, records, results);
+            })
+        .whenComplete(
+            (response, failure) -> {
+              if (failure != null) {
+                received.thenAccept(records -> records.release().run());
+              }
+            });
+  }
+
+  /** Returns the partitions that can be fetched here, and adds an error for each of the others. */
+  private List<Integer> ledPartitions(
+      Worker worker,
+      Map<Uuid, List<Integer>> partitions,
+      Map<TopicIdPartition, PartitionData> results) {
+    List<Integer> led = new ArrayList<>();
+    partitions.forEach(
+        (topicId, indexes) -> {
+          for (int index : indexes) {
+            try {
+              checkPartition(worker, topicId, index);
+              led.add(index);
+            } catch (ApiException e) {
+              resultOf(results, topicId, index)
+                  .setErrorCode(Errors.forException(e).code())
+                  .setErrorMessage(e.getMessage());
+            }
+          }
+        });
+    return led;
+  }
+
+  /** Throws unless the partition belongs to the queue, is led here, and the user may consume it. */
+  private void checkPartition(Worker worker, Uuid topicId, int index) {
+    TopicEntry topic = broker.metadata().state().topic(Ids.fromKafka(topicId));
+    if (topic == null) {
+      throw Errors.UNKNOWN_TOPIC_ID.exception();
+    }
+    QueueCalls.requireConsumer(worker.request.caller(), worker.key.group(), topic.name());
+    if (topic.partition(index) == null) {
+      throw Errors.UNKNOWN_TOPIC_OR_PARTITION.exception();
+    }
+    // The coordinator has just created the queue, or will respond to the next heartbeat with why
+    // not.
+    if (worker.queue == null || !Uuids.of(worker.queue.getTopicId()).equals(topic.id())) {
+      throw Errors.NOT_LEADER_OR_FOLLOWER.exception(
+          "This broker knows no such queue on this topic");
+    }
+    if (!leads(topic.id(), index)) {
+      throw Errors.NOT_LEADER_OR_FOLLOWER.exception();
+    }
+  }
+
+  private boolean leads(UUID topicId, int index) {
+    Partition partition = broker.partitions().find(topicId, index);
+    return partition != null && partition.leaderTerm() != 0;
+  }
+
+  /**
+   * Leases records from one of the partitions. If the queue fails the poll, the response is empty
+   * and delayed, because the client would repeat it at once. The next fetch reports a new leader.
+   */
+  private CompletableFuture<Received> receive(
+      Worker worker, ShareFetchRequestData data, List<Integer> partitions, boolean hasErrors) {
+    int waitMillis = Math.max(0, data.maxWaitMs());
+    int shortWaitMillis = Math.min(waitMillis, ERROR_WAIT_MILLIS);
+    if (partitions.isEmpty()) {
+      return queues.pause(shortWaitMillis).thenApply(done -> NOTHING);
+    }
+    String clientId = worker.request.clientId();
+    var request =
+        QueueReceiveRequest.newBuilder()
+            .addAllPartitions(partitions)
+            .setConsumer(
+                clientId.substring(0, Math.min(clientId.length(), QueueApis.MAX_CONSUMER_CHARS)))
+            .setLease(worker.lease())
+            .setLeaseMillis(worker.leaseMillis)
+            .setMaxRecords(data.maxRecords())
+            .setMaxBytes(Math.max(1, data.maxBytes()))
+            .setMaxWaitMillis(hasErrors ? shortWaitMillis : waitMillis);
+    return queues
+        .queues()
+        .receiveAscending(worker.queue, request.build(), worker.request.connection())
+        .exceptionallyCompose(
+            failure ->
+                failure.getCause() instanceof RequestRejectedException
+                    ? queues.pause(shortWaitMillis).thenApply(done -> NOTHING)
+                    : failedFuture(failure));
+  }
+
+  private static PartitionData resultOf(
+      Map<TopicIdPartition, PartitionData> results, Uuid topicId, int index) {
+    return results.computeIfAbsent(
+        new TopicIdPartition(topicId, index, null),
+        absent -> {
+          var result = new PartitionData().setPartitionIndex(index).setRecords(MemoryRecords.EMPTY);
+          result.currentLeader().setLeaderId(NO_LEADER).setLeaderEpoch(NO_LEADER);
+          return result;
+        });
+  }
+
+  private static ShareFetchResponseData toResponse(
+      Worker worker, Received received, Map<TopicIdPartition, PartitionData> results) {
+    if (!received.batches().isEmpty()) {
+      Uuid topicId = Ids.toKafka(Uuids.of(worker.queue.getTopicId()));
+      addRecords(resultOf(results, topicId, received.header().getPartition()), received);
+    }
+    var response = new FetchResponse(received.release());
+    results.forEach(
+        (partition, result) -> {
+          if (response.responses().find(partition.topicId()) == null) {
+            response
+                .responses()
+                .add(new ShareFetchableTopicResponse().setTopicId(partition.topicId()));
+          }
+          response.responses().find(partition.topicId()).partitions().add(result);
+        });
+    return response.setAcquisitionLockTimeoutMs((int) worker.leaseMillis);
+  }
+
+  private static void addRecords(PartitionData result, Received received) {
+    var records =
+        ByteBuffer.allocate(received.batches().stream().mapToInt(ByteBuffer::remaining).sum());
+    received.batches().forEach(records::put);
+    result.setRecords(MemoryRecords.readableRecords(records.flip()));
+    for (AcquiredRange acquired : received.header().getAcquiredList()) {
+      var range =
+          new AcquiredRecords()
+              .setFirstOffset(acquired.getRange().getFirst())
+              .setLastOffset(acquired.getRange().getEnd() - 1)
+              .setDeliveryCount((short) Math.min(acquired.getDeliveryCount(), Short.MAX_VALUE));
+      result.acquiredRecords().add(range);
+    }
+  }
+
+  private CompletableFuture<ShareAcknowledgeResponseData> acknowledge(
+      KafkaRequest<ShareAcknowledgeRequestData> request) {
+    ShareAcknowledgeRequestData data = request.data();
+    Worker worker = identify(request, data.groupId(), data.memberId());
+    if (data.shareSessionEpoch() == INITIAL_EPOCH) {
+      throw Errors.INVALID_SHARE_SESSION_EPOCH.exception();
+    }
+    sessions.advance(worker.key, data.shareSessionEpoch());
+    List<Acknowledgements> acknowledgements = Acknowledgements.in(data);
+    return settle(worker, acknowledgements, data.shareSessionEpoch())
+        .thenApply(errors -> toResponse(worker, data, errors.iterator()));
+  }
+
+  /** The errors are in the order of the request's partitions. */
+  private static ShareAcknowledgeResponseData toResponse(
+      Worker worker, ShareAcknowledgeRequestData request, Iterator<ApiError> errors) {
+    var response = new ShareAcknowledgeResponseData();
+    // Avoid a resize, which takes cubic time if keys collide.
+    response.setResponses(new ShareAcknowledgeTopicResponseCollection(request.topics().size() + 1));
+    for (var topic : request.topics()) {
+      var results = new ShareAcknowledgeTopicResponse().setTopicId(topic.topicId());
+      response.responses().add(results);
+      for (var partition : topic.partitions()) {
+        ApiError error = errors.next();
+        var result =
+            new ShareAcknowledgeResponseData.PartitionData()
+                .setPartitionIndex(partition.partitionIndex())
+                .setErrorCode(error.error().code())
+                .setErrorMessage(error.message());
+        result.currentLeader().setLeaderId(NO_LEADER).setLeaderEpoch(NO_LEADER);
+        results.partitions().add(result);
+      }
+    }
+    return response.setAcquisitionLockTimeoutMs((int) worker.leaseMillis);
+  }
+
+  /** Applies the acknowledgements, and returns an error for each once they are committed. */
+  private CompletableFuture<List<ApiError>> settle(
+      Worker worker, List<Acknowledgements> all, int sessionEpoch) {
+    if (all.stream().mapToDouble(Acknowledgements::count).sum() > QueueApis.MAX_SETTLED_RECORDS) {
+      throw Errors.INVALID_REQUEST.exception(
+          "A request may acknowledge %s records".formatted(QueueApis.MAX_SETTLED_RECORDS));
+    }
+    var errors =
+        Futures.all(
+            all.stream()
+                .map(each -> Futures.orError(() -> settle(worker, each), error -> error))
+                .toList());
+    return sessionEpoch == FINAL_EPOCH
+        ? errors.thenCombine(endLeases(worker), (result, ended) -> result)
+        : errors;
+  }
+
+  private CompletableFuture<ApiError> settle(Worker worker, Acknowledgements acknowledgements) {
+    checkPartition(worker, acknowledgements.topicId(), acknowledgements.partition());
+    return queues
+        .queues()
+        .settle(worker.queue, acknowledgements.toSettlements(worker.lease(), worker.leaseMillis))
+        .thenApply(
+            errors ->
+                errors.stream()
+                    .filter(error -> error.getCode() != 0)
+                    .findFirst()
+                    .map(ShareFetchApis::toKafka)
+                    .orElse(ApiError.NONE));
+  }
+
+  private static ApiError toKafka(ErrorInfo error) {
+    Errors kafka =
+        switch (ErrorCode.of(error.getCode())) {
+          case LEASE_LOST -> Errors.INVALID_RECORD_STATE;
+          case NOT_LEADER, UNKNOWN_PARTITION, UNKNOWN_QUEUE -> Errors.NOT_LEADER_OR_FOLLOWER;
+          default -> Errors.REQUEST_TIMED_OUT;
+        };
+    return new ApiError(kafka, error.getText());
+  }
+
+  /**
+   * Returns the records of a member that closes its session, as if their leases had expired. It may
+   * be closing because one of them threw an exception, so that must not go uncounted. But a retry
+   * would use up the attempts of all the good records that were fetched with it.
+   *
+   * <p>The errors are of no use to a client that is closing. Its leases then run out instead.
+   */
+  private CompletableFuture<?> endLeases(Worker worker) {
+    TopicEntry topic =
+        worker.queue == null ? null : broker.metadata().state().topic(worker.queue.getTopic());
+    if (topic == null || !worker.request.caller().allows(Permission.TOPIC_READ, topic.name())) {
+      return completedFuture(null);
+    }
+    List<Settlement> expiries =
+        IntStream.range(0, topic.settings().getPartitions())
+            .filter(index -> leads(topic.id(), index))
+            .mapToObj(
+                index ->
+                    Settlement.newBuilder()
+                        .setPartition(index)
+                        .setLease(worker.lease())
+                        .setAction(SettleAction.SETTLE_EXTEND)
+                        .setMillis(0)
+                        .build())
+            .toList();
+    return queues.queues().settle(worker.queue, expiries);
+  }
+}

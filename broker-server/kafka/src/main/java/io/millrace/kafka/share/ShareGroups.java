@@ -1,0 +1,405 @@
+package io.millrace.kafka.share;
+
+import static java.util.concurrent.CompletableFuture.completedFuture;
+import static org.apache.kafka.common.requests.ShareGroupHeartbeatRequest.JOIN_GROUP_MEMBER_EPOCH;
+import static org.apache.kafka.common.requests.ShareGroupHeartbeatRequest.LEAVE_GROUP_MEMBER_EPOCH;
+
+import io.millrace.auth.Permission;
+import io.millrace.broker.BrokerServices;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.LimitExceededException;
+import io.millrace.broker.limit.Quota;
+import io.millrace.broker.state.GroupNames;
+import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.Caller;
+import io.millrace.kafka.protocol.Futures;
+import io.millrace.kafka.protocol.GroupSettings;
+import io.millrace.kafka.protocol.Ids;
+import io.millrace.kafka.protocol.KafkaRequest;
+import io.millrace.protocol.message.QueueInfo;
+import io.millrace.queue.QueueApis;
+import java.util.HashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.TreeMap;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import java.util.stream.IntStream;
+import org.apache.kafka.common.GroupState;
+import org.apache.kafka.common.errors.ApiException;
+import org.apache.kafka.common.internals.Topic;
+import org.apache.kafka.common.message.ShareGroupDescribeRequestData;
+import org.apache.kafka.common.message.ShareGroupDescribeResponseData;
+import org.apache.kafka.common.message.ShareGroupDescribeResponseData.DescribedGroup;
+import org.apache.kafka.common.message.ShareGroupHeartbeatRequestData;
+import org.apache.kafka.common.message.ShareGroupHeartbeatResponseData;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.resource.ResourceType;
+
+/**
+ * Registers the share group APIs, and keeps the members of all share groups while this broker is
+ * the coordinator.
+ *
+ * <p>Every member is assigned all partitions, and their leaders decide who gets a record. So no
+ * guarantee depends on the membership, and it is kept only in memory. It tells tools who is
+ * consuming, and keeps them from resetting or deleting a group that is in use. A new coordinator
+ * learns the members from their next heartbeats. Thread-safe.
+ */
+public final class ShareGroups {
+
+  /** The heap usage of a member and of its group, with the longest ids and names. */
+  private static final long MEMBER_BYTES = 4096;
+
+  private static final long EXPIRY_CHECK_MILLIS = 1000;
+
+  /**
+   * A member as of its last heartbeat.
+   *
+   * @param topics the subscription, which has at most one topic
+   * @param assigned the topic whose partitions it was given, or null
+   */
+  private record Member(
+      String rack,
+      String clientId,
+      String host,
+      int epoch,
+      List<String> topics,
+      Assigned assigned,
+      long expiryMillis,
+      Quota.Charge memory) {}
+
+  private record Assigned(UUID topicId, String topic, int partitionCount) {
+
+    List<Integer> partitions() {
+      return IntStream.range(0, partitionCount).boxed().toList();
+    }
+  }
+
+  private final BrokerServices broker;
+  private final QueueCalls queues;
+  private final Function<String, GroupSettings> settings;
+
+  /** The members by group and id. A group without members has no entry. */
+  private final Map<String, Map<String, Member>> groups = new HashMap<>();
+
+  private boolean expiryScheduled;
+  private long term;
+  private long termStartMillis;
+
+  /**
+   * Adds the APIs to the table.
+   *
+   * @param settings returns the configs in effect for a group
+   */
+  public ShareGroups(
+      BrokerServices broker,
+      QueueApis queueApis,
+      Function<String, GroupSettings> settings,
+      ApiTable apis) {
+    this.broker = broker;
+    this.queues = new QueueCalls(broker, queueApis);
+    this.settings = settings;
+    apis.add(ApiKeys.SHARE_GROUP_HEARTBEAT, 1, 1, this::heartbeat);
+    apis.add(ApiKeys.SHARE_GROUP_DESCRIBE, 1, 1, this::describeAll);
+    new ShareOffsetApis(this, queues, settings).register(apis);
+    new ShareFetchApis(queues, settings).register(apis);
+    broker.metadataGroup().addListener(this::noteTerm);
+  }
+
+  private synchronized void noteTerm() {
+    if (term != broker.metadataGroup().readyTerm()) {
+      term = broker.metadataGroup().readyTerm();
+      termStartMillis = broker.scheduler().nowMillis();
+    }
+  }
+
+  /** Throws unless the user has a permission on the group, and this broker is the coordinator. */
+  void admit(Caller caller, Permission permission, String group) {
+    caller.require(permission, group);
+    if (!broker.metadataGroup().isReady()) {
+      throw Errors.NOT_COORDINATOR.exception();
+    }
+    if (broker.metadata().state().groups().containsKey(group)) {
+      throw Errors.GROUP_ID_NOT_FOUND.exception(
+          "Group %s is not a share group, but a consumer group. Use another group.id, or delete it"
+              .formatted(group));
+    }
+  }
+
+  private CompletableFuture<ShareGroupHeartbeatResponseData> heartbeat(
+      KafkaRequest<ShareGroupHeartbeatRequestData> request) {
+    return Futures.orError(
+        () -> handleHeartbeat(request),
+        error ->
+            new ShareGroupHeartbeatResponseData()
+                .setErrorCode(error.error().code())
+                .setErrorMessage(error.message()));
+  }
+
+  private CompletableFuture<ShareGroupHeartbeatResponseData> handleHeartbeat(
+      KafkaRequest<ShareGroupHeartbeatRequestData> request) {
+    ShareGroupHeartbeatRequestData data = request.data();
+    String group = data.groupId();
+    admit(request.caller(), Permission.GROUP_READ, group);
+    validate(data);
+    if (data.memberEpoch() == LEAVE_GROUP_MEMBER_EPOCH) {
+      remove(group, data.memberId());
+      return completedFuture(
+          new ShareGroupHeartbeatResponseData()
+              .setMemberId(data.memberId())
+              .setMemberEpoch(LEAVE_GROUP_MEMBER_EPOCH));
+    }
+    List<String> topics = subscription(data);
+    GroupSettings configs = settings.apply(group);
+    CompletableFuture<Void> created = completedFuture(null);
+    for (String topic : topics) {
+      QueueCalls.requireConsumer(request.caller(), group, topic);
+      if (broker.metadata().state().topic(topic) != null) {
+        created = queues.ensureExists(request.caller(), group, topic, configs.queue());
+      }
+    }
+    return created.thenApply(done -> assign(request, topics, configs.share()));
+  }
+
+  private static void validate(ShareGroupHeartbeatRequestData data) {
+    Ids.check("GroupId", data.groupId(), Integer.MAX_VALUE);
+    Ids.check("MemberId", data.memberId(), GroupNames.MAX_CHARS);
+    Ids.check("RackId", data.rackId(), GroupNames.MAX_CHARS);
+    String invalidName = GroupNames.validate(data.groupId());
+    if (invalidName != null) {
+      throw Errors.INVALID_GROUP_ID.exception(invalidName + ", because a share group is a queue");
+    }
+    if (data.memberEpoch() < LEAVE_GROUP_MEMBER_EPOCH) {
+      throw Errors.INVALID_REQUEST.exception("MemberEpoch is invalid.");
+    }
+    if (data.memberEpoch() == JOIN_GROUP_MEMBER_EPOCH
+        && (data.subscribedTopicNames() == null || data.subscribedTopicNames().isEmpty())) {
+      throw Errors.INVALID_REQUEST.exception("SubscribedTopicNames must be set in first request.");
+    }
+  }
+
+  /** A client repeats its subscription after it has lost its coordinator, so it need not rejoin. */
+  private synchronized List<String> subscription(ShareGroupHeartbeatRequestData data) {
+    if (data.subscribedTopicNames() == null) {
+      Member known = membersOf(data.groupId()).get(data.memberId());
+      if (known == null) {
+        throw Errors.UNKNOWN_MEMBER_ID.exception();
+      }
+      return known.topics;
+    }
+    List<String> topics = data.subscribedTopicNames().stream().distinct().toList();
+    if (topics.size() > 1) {
+      throw Errors.INVALID_REQUEST.exception(
+          "Share group %s subscribes to %s topics, but it is a queue, which has one. Use a consumer and a group.id for each topic"
+              .formatted(data.groupId(), topics.size()));
+    }
+    return topics.stream().filter(Topic::isValid).toList();
+  }
+
+  private synchronized ShareGroupHeartbeatResponseData assign(
+      KafkaRequest<ShareGroupHeartbeatRequestData> request,
+      List<String> topics,
+      GroupSettings.Timeouts timeouts) {
+    ShareGroupHeartbeatRequestData data = request.data();
+    Member before = membersOf(data.groupId()).get(data.memberId());
+    Assigned assigned = topics.isEmpty() ? null : partitionsOf(data.groupId(), topics.get(0));
+    boolean changed = before == null || !Objects.equals(before.assigned, assigned);
+    int epoch = Math.max(1, changed ? data.memberEpoch() + 1 : before.epoch);
+    var member =
+        new Member(
+            data.rackId() == null && before != null ? before.rack : data.rackId(),
+            request.clientId(),
+            request.connection().remote(),
+            epoch,
+            topics,
+            assigned,
+            broker.scheduler().nowMillis() + timeouts.sessionMillis(),
+            reserve(request, before));
+    groups.computeIfAbsent(data.groupId(), absent -> new TreeMap<>()).put(data.memberId(), member);
+    scheduleExpiry();
+    var response =
+        new ShareGroupHeartbeatResponseData()
+            .setMemberId(data.memberId())
+            .setMemberEpoch(epoch)
+            .setHeartbeatIntervalMs(timeouts.heartbeatMillis());
+    // Kafka omits an unchanged assignment, but the response that changed it may have been lost.
+    response.setAssignment(new ShareGroupHeartbeatResponseData.Assignment());
+    if (assigned != null) {
+      var partitions =
+          new ShareGroupHeartbeatResponseData.TopicPartitions()
+              .setTopicId(Ids.toKafka(assigned.topicId))
+              .setPartitions(assigned.partitions());
+      response.assignment().topicPartitions().add(partitions);
+    }
+    return response;
+  }
+
+  /** Returns null while the topic does not exist. The member then waits for it, as in Kafka. */
+  private Assigned partitionsOf(String group, String name) {
+    QueueInfo queue = queues.find(group);
+    if (queue != null && !queue.getTopic().equals(name)) {
+      throw QueueCalls.otherTopic(queue, name);
+    }
+    TopicEntry topic = broker.metadata().state().topic(name);
+    return queue == null || topic == null
+        ? null
+        : new Assigned(topic.id(), name, topic.settings().getPartitions());
+  }
+
+  /** Charges a member to the memory of all groups. */
+  private Quota.Charge reserve(
+      KafkaRequest<ShareGroupHeartbeatRequestData> request, Member before) {
+    String group = request.data().groupId();
+    try {
+      Limit.CLIENT_ID_CHARS.check(request.clientId().length());
+      if (before != null) {
+        return before.memory;
+      }
+      Limit.GROUP_MEMBERS.check(membersOf(group).size() + 1);
+      Quota.Charge memory = broker.groups().coordinator().memory().open(request.caller().user());
+      memory.resize(MEMBER_BYTES);
+      return memory;
+    } catch (LimitExceededException e) {
+      throw Errors.GROUP_MAX_SIZE_REACHED.exception("Group " + group + ": " + e.text());
+    }
+  }
+
+  private Map<String, Member> membersOf(String group) {
+    return groups.getOrDefault(group, Map.of());
+  }
+
+  private synchronized void remove(String group, String id) {
+    if (membersOf(group).containsKey(id)) {
+      groups.get(group).remove(id).memory.set(0);
+      if (groups.get(group).isEmpty()) {
+        groups.remove(group);
+      }
+    }
+  }
+
+  private void scheduleExpiry() {
+    if (!expiryScheduled && !groups.isEmpty()) {
+      expiryScheduled = true;
+      broker.scheduler().schedule(EXPIRY_CHECK_MILLIS, this::expire);
+    }
+  }
+
+  /** Removes the silent members, or all of them if this broker is no longer the coordinator. */
+  private synchronized void expire() {
+    long now = broker.metadataGroup().isReady() ? broker.scheduler().nowMillis() : Long.MAX_VALUE;
+    for (String group : List.copyOf(groups.keySet())) {
+      for (String id : List.copyOf(groups.get(group).keySet())) {
+        if (now >= groups.get(group).get(id).expiryMillis) {
+          remove(group, id);
+        }
+      }
+    }
+    expiryScheduled = false;
+    scheduleExpiry();
+  }
+
+  /** Returns the state of each share group: every queue, and those that wait for their topic. */
+  public synchronized Map<String, GroupState> list() {
+    Map<String, GroupState> states = new TreeMap<>();
+    QueueApis.definitions(broker.metadata().state())
+        .keySet()
+        .forEach(name -> states.put(name, GroupState.EMPTY));
+    groups.keySet().forEach(name -> states.put(name, GroupState.STABLE));
+    return states;
+  }
+
+  /** Returns whether a name is that of a queue, or of a share group that waits for its topic. */
+  public synchronized boolean exists(String group) {
+    return queues.find(group) != null || groups.containsKey(group);
+  }
+
+  /**
+   * Throws NON_EMPTY_GROUP if the group has share consumers. Native workers are not members.
+   *
+   * <p>A new coordinator first waits for the members' heartbeats. If it deleted a queue that is in
+   * use, they would create it again at the end of the topic, and skip all of its jobs.
+   */
+  synchronized void requireEmpty(String group) {
+    if (groups.containsKey(group)) {
+      throw Errors.NON_EMPTY_GROUP.exception(
+          "Share group %s has %s members. Stop them first"
+              .formatted(group, membersOf(group).size()));
+    }
+    noteTerm();
+    long waitMillis = 2L * settings.apply(group).share().heartbeatMillis();
+    if (queues.find(group) != null
+        && broker.scheduler().nowMillis() < termStartMillis + waitMillis) {
+      throw Errors.COORDINATOR_LOAD_IN_PROGRESS.exception();
+    }
+  }
+
+  /** Deletes the queue of a group without members. Its topic and its dead letters stay. */
+  public CompletableFuture<Void> delete(Caller caller, String group) {
+    admit(caller, Permission.GROUP_DELETE, group);
+    requireEmpty(group);
+    return queues.delete(caller, group);
+  }
+
+  private CompletableFuture<ShareGroupDescribeResponseData> describeAll(
+      KafkaRequest<ShareGroupDescribeRequestData> request) {
+    var response = new ShareGroupDescribeResponseData();
+    for (String name : new LinkedHashSet<>(request.data().groupIds())) {
+      DescribedGroup group = new DescribedGroup();
+      try {
+        group = describe(request.caller(), name);
+        if (request.data().includeAuthorizedOperations()) {
+          group.setAuthorizedOperations(
+              request.caller().authorizedOperations(ResourceType.GROUP, name));
+        }
+      } catch (ApiException e) {
+        group.setErrorCode(Errors.forException(e).code()).setErrorMessage(e.getMessage());
+      }
+      response.groups().add(group.setGroupId(name));
+    }
+    return completedFuture(response);
+  }
+
+  private synchronized DescribedGroup describe(Caller caller, String name) {
+    admit(caller, Permission.GROUP_DESCRIBE, name);
+    if (!exists(name)) {
+      throw Errors.GROUP_ID_NOT_FOUND.exception("Group " + name + " not found.");
+    }
+    Map<String, Member> members = membersOf(name);
+    int epoch = members.values().stream().mapToInt(Member::epoch).max().orElse(0);
+    var group =
+        new DescribedGroup()
+            .setGroupState((members.isEmpty() ? GroupState.EMPTY : GroupState.STABLE).toString())
+            .setGroupEpoch(epoch)
+            .setAssignmentEpoch(epoch)
+            .setAssignorName("simple");
+    members.forEach((id, member) -> group.members().add(describe(caller, id, member)));
+    return group;
+  }
+
+  private static ShareGroupDescribeResponseData.Member describe(
+      Caller caller, String id, Member member) {
+    var described =
+        new ShareGroupDescribeResponseData.Member()
+            .setMemberId(id)
+            .setRackId(member.rack)
+            .setMemberEpoch(member.epoch)
+            .setClientId(member.clientId)
+            .setClientHost(member.host)
+            .setSubscribedTopicNames(member.topics);
+    if (member.assigned != null) {
+      caller.require(Permission.TOPIC_DESCRIBE, member.assigned.topic);
+      var partitions =
+          new ShareGroupDescribeResponseData.TopicPartitions()
+              .setTopicId(Ids.toKafka(member.assigned.topicId))
+              .setTopicName(member.assigned.topic)
+              .setPartitions(member.assigned.partitions());
+      described.assignment().topicPartitions().add(partitions);
+    }
+    return described;
+  }
+}

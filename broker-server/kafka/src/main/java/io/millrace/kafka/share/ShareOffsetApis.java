@@ -1,0 +1,265 @@
+package io.millrace.kafka.share;
+
+import static java.util.concurrent.CompletableFuture.completedFuture;
+
+import io.millrace.auth.Permission;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.Caller;
+import io.millrace.kafka.protocol.Futures;
+import io.millrace.kafka.protocol.GroupSettings;
+import io.millrace.kafka.protocol.Ids;
+import io.millrace.kafka.protocol.KafkaRequest;
+import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.QueuePartitionStats;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import java.util.stream.IntStream;
+import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.message.AlterShareGroupOffsetsRequestData;
+import org.apache.kafka.common.message.AlterShareGroupOffsetsRequestData.AlterShareGroupOffsetsRequestPartition;
+import org.apache.kafka.common.message.AlterShareGroupOffsetsRequestData.AlterShareGroupOffsetsRequestTopic;
+import org.apache.kafka.common.message.AlterShareGroupOffsetsResponseData;
+import org.apache.kafka.common.message.AlterShareGroupOffsetsResponseData.AlterShareGroupOffsetsResponsePartition;
+import org.apache.kafka.common.message.AlterShareGroupOffsetsResponseData.AlterShareGroupOffsetsResponseTopic;
+import org.apache.kafka.common.message.AlterShareGroupOffsetsResponseData.AlterShareGroupOffsetsResponseTopicCollection;
+import org.apache.kafka.common.message.DeleteShareGroupOffsetsRequestData;
+import org.apache.kafka.common.message.DeleteShareGroupOffsetsResponseData;
+import org.apache.kafka.common.message.DeleteShareGroupOffsetsResponseData.DeleteShareGroupOffsetsResponseTopic;
+import org.apache.kafka.common.message.DescribeShareGroupOffsetsRequestData;
+import org.apache.kafka.common.message.DescribeShareGroupOffsetsRequestData.DescribeShareGroupOffsetsRequestGroup;
+import org.apache.kafka.common.message.DescribeShareGroupOffsetsRequestData.DescribeShareGroupOffsetsRequestTopic;
+import org.apache.kafka.common.message.DescribeShareGroupOffsetsResponseData;
+import org.apache.kafka.common.message.DescribeShareGroupOffsetsResponseData.DescribeShareGroupOffsetsResponseGroup;
+import org.apache.kafka.common.message.DescribeShareGroupOffsetsResponseData.DescribeShareGroupOffsetsResponsePartition;
+import org.apache.kafka.common.message.DescribeShareGroupOffsetsResponseData.DescribeShareGroupOffsetsResponseTopic;
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.Errors;
+
+/**
+ * Lets Kafka's tools describe, reset and delete the progress of a share group. A partition's start
+ * offset is its first unfinished record, and its lag is the number of unfinished records.
+ */
+record ShareOffsetApis(
+    ShareGroups groups, QueueCalls queues, Function<String, GroupSettings> settings) {
+
+  private static final int UNKNOWN = -1;
+
+  void register(ApiTable apis) {
+    apis.add(ApiKeys.DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, this::describe);
+    apis.add(ApiKeys.ALTER_SHARE_GROUP_OFFSETS, 0, 0, this::alter);
+    apis.add(ApiKeys.DELETE_SHARE_GROUP_OFFSETS, 0, 0, this::delete);
+  }
+
+  private TopicEntry topic(String name) {
+    return queues.broker().metadata().state().topic(name);
+  }
+
+  private Uuid idOf(String name) {
+    TopicEntry topic = topic(name);
+    return topic == null ? Uuid.ZERO_UUID : Ids.toKafka(topic.id());
+  }
+
+  /** Describes one group at a time, because each asks the leaders of all its partitions. */
+  private CompletableFuture<DescribeShareGroupOffsetsResponseData> describe(
+      KafkaRequest<DescribeShareGroupOffsetsRequestData> request) {
+    Set<String> seen = new HashSet<>();
+    return Futures.oneAtATime(
+            request.data().groups().stream().filter(group -> seen.add(group.groupId())).toList(),
+            group ->
+                Futures.orError(
+                        () -> describeGroup(request.caller(), group),
+                        error ->
+                            new DescribeShareGroupOffsetsResponseGroup()
+                                .setErrorCode(error.error().code())
+                                .setErrorMessage(error.message()))
+                    .thenApply(result -> result.setGroupId(group.groupId())))
+        .thenApply(new DescribeShareGroupOffsetsResponseData()::setGroups);
+  }
+
+  private CompletableFuture<DescribeShareGroupOffsetsResponseGroup> describeGroup(
+      Caller caller, DescribeShareGroupOffsetsRequestGroup group) {
+    groups.admit(caller, Permission.GROUP_DESCRIBE, group.groupId());
+    QueueInfo queue = queues.find(group.groupId());
+    return Futures.oneAtATime(
+            group.topics() == null ? allPartitions(caller, queue) : group.topics(),
+            topic ->
+                Futures.all(
+                        topic.partitions().stream()
+                            .distinct()
+                            .map(
+                                index -> describePartition(caller, queue, topic.topicName(), index))
+                            .toList())
+                    .thenApply(
+                        new DescribeShareGroupOffsetsResponseTopic()
+                                .setTopicName(topic.topicName())
+                                .setTopicId(visibleIdOf(caller, topic.topicName()))
+                            ::setPartitions))
+        .thenApply(new DescribeShareGroupOffsetsResponseGroup()::setTopics);
+  }
+
+  private Uuid visibleIdOf(Caller caller, String topic) {
+    return caller.allows(Permission.TOPIC_DESCRIBE, topic) ? idOf(topic) : Uuid.ZERO_UUID;
+  }
+
+  private List<DescribeShareGroupOffsetsRequestTopic> allPartitions(
+      Caller caller, QueueInfo queue) {
+    TopicEntry topic = queue == null ? null : topic(queue.getTopic());
+    if (topic == null || !caller.allows(Permission.TOPIC_DESCRIBE, topic.name())) {
+      return List.of();
+    }
+    return List.of(
+        new DescribeShareGroupOffsetsRequestTopic()
+            .setTopicName(topic.name())
+            .setPartitions(IntStream.range(0, topic.settings().getPartitions()).boxed().toList()));
+  }
+
+  private CompletableFuture<DescribeShareGroupOffsetsResponsePartition> describePartition(
+      Caller caller, QueueInfo queue, String topic, int index) {
+    var result =
+        new DescribeShareGroupOffsetsResponsePartition()
+            .setPartitionIndex(index)
+            .setStartOffset(UNKNOWN)
+            .setLeaderEpoch(UNKNOWN);
+    return Futures.orError(
+        () -> {
+          caller.require(Permission.TOPIC_DESCRIBE, topic);
+          if (queue == null || !queue.getTopic().equals(topic) || !exists(topic, index)) {
+            return completedFuture(result);
+          }
+          return queues
+              .describe(queue, index)
+              .thenApply(
+                  stats ->
+                      result.setStartOffset(stats.getFirstUnfinishedOffset()).setLag(lagOf(stats)));
+        },
+        error -> result.setErrorCode(error.error().code()).setErrorMessage(error.message()));
+  }
+
+  private boolean exists(String name, int index) {
+    TopicEntry topic = topic(name);
+    return topic != null && topic.partition(index) != null;
+  }
+
+  private static long lagOf(QueuePartitionStats stats) {
+    return stats.getReady()
+        + stats.getInFlight()
+        + stats.getDelayed()
+        + stats.getBlocked()
+        + stats.getDead()
+        + stats.getUnindexed();
+  }
+
+  private CompletableFuture<AlterShareGroupOffsetsResponseData> alter(
+      KafkaRequest<AlterShareGroupOffsetsRequestData> request) {
+    String group = request.data().groupId();
+    var response = new AlterShareGroupOffsetsResponseData();
+    return Futures.orError(
+        () -> {
+          groups.admit(request.caller(), Permission.GROUP_READ, group);
+          groups.requireEmpty(group);
+          request.caller().audit("reset share group " + group);
+          return Futures.oneAtATime(
+                  request.data().topics(), topic -> alterTopic(request.caller(), group, topic))
+              .thenApply(
+                  topics ->
+                      response.setResponses(
+                          new AlterShareGroupOffsetsResponseTopicCollection(topics.iterator())));
+        },
+        error -> response.setErrorCode(error.error().code()).setErrorMessage(error.message()));
+  }
+
+  /** As in Kafka, resetting a group that does not exist creates it. */
+  private CompletableFuture<AlterShareGroupOffsetsResponseTopic> alterTopic(
+      Caller caller, String group, AlterShareGroupOffsetsRequestTopic topic) {
+    String name = topic.topicName();
+    CompletableFuture<Void> created =
+        completedFuture(name)
+            .thenCompose(
+                same -> {
+                  QueueCalls.requireConsumer(caller, group, name);
+                  if (topic(name) == null) {
+                    throw Errors.UNKNOWN_TOPIC_OR_PARTITION.exception();
+                  }
+                  return queues.ensureExists(caller, group, name, settings.apply(group).queue());
+                });
+    var results =
+        topic.partitions().stream()
+            .map(
+                partition -> {
+                  var result =
+                      new AlterShareGroupOffsetsResponsePartition()
+                          .setPartitionIndex(partition.partitionIndex());
+                  return Futures.orError(
+                      () ->
+                          created
+                              .thenCompose(done -> restart(group, name, partition))
+                              .thenApply(done -> result),
+                      error ->
+                          result
+                              .setErrorCode(error.error().code())
+                              .setErrorMessage(error.message()));
+                })
+            .toList();
+    return Futures.all(results)
+        .thenApply(
+            new AlterShareGroupOffsetsResponseTopic()
+                    .setTopicName(name)
+                    .setTopicId(visibleIdOf(caller, name))
+                ::setPartitions);
+  }
+
+  private CompletableFuture<?> restart(
+      String group, String topic, AlterShareGroupOffsetsRequestPartition partition) {
+    QueueInfo queue = queues.find(group);
+    if (queue == null || !exists(topic, partition.partitionIndex())) {
+      throw Errors.UNKNOWN_TOPIC_OR_PARTITION.exception();
+    }
+    if (!queue.getTopic().equals(topic)) {
+      throw QueueCalls.otherTopic(queue, topic);
+    }
+    return queues.restart(queue, partition.partitionIndex(), partition.startOffset());
+  }
+
+  /** A queue has one topic, so deleting the offsets of that topic deletes the queue. */
+  private CompletableFuture<DeleteShareGroupOffsetsResponseData> delete(
+      KafkaRequest<DeleteShareGroupOffsetsRequestData> request) {
+    String group = request.data().groupId();
+    var response = new DeleteShareGroupOffsetsResponseData();
+    return Futures.orError(
+        () -> {
+          groups.admit(request.caller(), Permission.GROUP_DELETE, group);
+          groups.requireEmpty(group);
+          QueueInfo queue = queues.find(group);
+          if (queue == null) {
+            throw Errors.GROUP_ID_NOT_FOUND.exception("Group " + group + " not found.");
+          }
+          return Futures.oneAtATime(
+                  request.data().topics(),
+                  topic -> deleteTopic(request.caller(), queue, topic.topicName()))
+              .thenApply(response::setResponses);
+        },
+        error -> response.setErrorCode(error.error().code()).setErrorMessage(error.message()));
+  }
+
+  private CompletableFuture<DeleteShareGroupOffsetsResponseTopic> deleteTopic(
+      Caller caller, QueueInfo queue, String topic) {
+    var result =
+        new DeleteShareGroupOffsetsResponseTopic()
+            .setTopicName(topic)
+            .setTopicId(visibleIdOf(caller, topic));
+    return Futures.orError(
+        () -> {
+          caller.require(Permission.TOPIC_READ, topic);
+          if (!queue.getTopic().equals(topic)) {
+            throw Errors.UNKNOWN_TOPIC_OR_PARTITION.exception(
+                "There is no offset information to delete.");
+          }
+          return queues.delete(caller, queue.getName()).thenApply(done -> result);
+        },
+        error -> result.setErrorCode(error.error().code()).setErrorMessage(error.message()));
+  }
+}
