@@ -21,13 +21,15 @@ public class SpringWorker {
   }
 
   @Bean
-  static ShareKafkaListenerContainerFactory<String, String> kafkaListenerContainerFactory() {
+  static ShareKafkaListenerContainerFactory<String, String> shareFactory() {
     Map<String, Object> config = Map.of("bootstrap.servers", System.getenv("BOOTSTRAP"));
     return new ShareKafkaListenerContainerFactory<>(
         new DefaultShareConsumerFactory<>(config, StringDeserializer::new, StringDeserializer::new));
   }
 
-  @KafkaListener(topics = "${NAME}", groupId = "${NAME}", concurrency = "2")
+  // Unless the factory is named, Spring builds an ordinary listener, and rejects every record.
+  @KafkaListener(
+      topics = "${NAME}", groupId = "${NAME}", concurrency = "2", containerFactory = "shareFactory")
   public void receive(ConsumerRecord<String, String> record) {
     System.out.println(record.key() + ":" + record.value());
     RECEIVED.release();
