@@ -228,7 +228,7 @@ final class KafkaMessages {
             List.of(new OffsetCommitRequestTopic().setName(topic).setPartitions(List.of(item))));
   }
 
-  static ApiMessage commit(String group, String topic, int partition, long offset) {
+  static OffsetCommitRequestData commit(String group, String topic, int partition, long offset) {
     return commit(
         group,
         topic,

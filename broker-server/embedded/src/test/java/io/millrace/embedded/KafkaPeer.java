@@ -19,6 +19,7 @@ import org.apache.kafka.common.message.ApiVersionsResponseData;
 import org.apache.kafka.common.message.CreateTopicsResponseData;
 import org.apache.kafka.common.message.FetchResponseData;
 import org.apache.kafka.common.message.FindCoordinatorRequestData;
+import org.apache.kafka.common.message.OffsetFetchRequestData;
 import org.apache.kafka.common.message.ProduceResponseData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ApiMessage;
@@ -29,6 +30,7 @@ import org.apache.kafka.common.record.internal.Records;
 import org.apache.kafka.common.requests.AbstractResponse;
 import org.apache.kafka.common.requests.DescribeConfigsResponse.ConfigSource;
 import org.apache.kafka.common.requests.FetchResponse;
+import org.apache.kafka.common.requests.OffsetFetchRequest;
 
 /**
  * One broker, Kafka or Millrace, that answers single requests in a form that can be compared. It
@@ -111,7 +113,11 @@ final class KafkaPeer implements AutoCloseable {
     return describe("", (JsonNode) json) + records;
   }
 
+  /** Returns the newest version that can express the request. */
   private short versionOf(ApiMessage request) {
+    if (request instanceof OffsetFetchRequestData fetch && fetch.groups().isEmpty()) {
+      return OffsetFetchRequest.BATCH_MIN_VERSION - 1;
+    }
     return versions.apiKeys().find(request.apiKey()).maxVersion();
   }
 

@@ -37,6 +37,7 @@ import org.apache.kafka.common.message.CreateTopicsRequestData.CreatableTopic;
 import org.apache.kafka.common.message.DeleteGroupsRequestData;
 import org.apache.kafka.common.message.DescribeGroupsRequestData;
 import org.apache.kafka.common.message.OffsetCommitRequestData.OffsetCommitRequestPartition;
+import org.apache.kafka.common.message.OffsetFetchRequestData.OffsetFetchRequestTopics;
 import org.apache.kafka.common.protocol.ApiMessage;
 
 /**
@@ -304,14 +305,19 @@ final class KafkaScript {
       case 2 -> deleteOffset(group, topic, partition);
       case 3 ->
           commit(group, topic, offset).setMemberId("stranger").setGenerationIdOrMemberEpoch(1);
-      case 4 -> fetchOffsets(group, null);
+      case 4 -> pick(fetchOffsets(group, null), KafkaRule.fetchOffsets(group, null));
       case 5 -> {
         var request = commit(group, dataTopics().get(0), new OffsetCommitRequestPartition());
         var large =
             commit(group, dataTopics().get(1), offset.setCommittedMetadata("x".repeat(4097)));
         yield request.setTopics(List.of(request.topics().get(0), large.topics().get(0)));
       }
-      case 6, 7 -> fetchOffsets(group, topic, partition);
+      case 6 -> fetchOffsets(group, topic, partition);
+      case 7 -> {
+        var topics = new OffsetFetchRequestTopics().setName(topic);
+        yield KafkaRule.fetchOffsets(
+            group, List.of(topics.setPartitionIndexes(List.of(partition))));
+      }
       default -> commit(group, topic, offset);
     };
   }

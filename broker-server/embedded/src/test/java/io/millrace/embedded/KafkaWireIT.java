@@ -340,6 +340,15 @@ class KafkaWireIT {
     return member;
   }
 
+  @ParameterizedTest
+  @CsvSource({"8, ILLEGAL_GENERATION", "9, GROUP_ID_NOT_FOUND"})
+  void memberOfAMissingGroupCannotCommit(int version, Errors expected) throws Exception {
+    client.admin().createTopic(TopicSpec.of(topic, 1, 1)).get();
+    send(KafkaMessages.commit(topic, topic, 0, 0).setGenerationIdOrMemberEpoch(1), version);
+    var response = (OffsetCommitResponseData) receive();
+    assertThat(response.topics().get(0).partitions().get(0).errorCode()).isEqualTo(expected.code());
+  }
+
   private Errors commit(JoinGroupResponseData member) throws IOException {
     var request =
         new OffsetCommitRequestData()

@@ -59,6 +59,9 @@ record OffsetApis(KafkaCoordinator coordinator) {
   /** From this version, clients retry an error in one partition of OffsetFetch (KIP-447). */
   private static final int FIRST_VERSION_WITH_UNSTABLE = 7;
 
+  /** From this version, OffsetCommit has an error code of its own for a missing group (KIP-848). */
+  private static final int FIRST_VERSION_WITH_MEMBER_EPOCHS = 9;
+
   /** The valid entries of a request, and the setters for their error codes in the response. */
   private static final class Writes {
     private final Map<GroupPartition, Optional<CommittedOffset>> offsets = new HashMap<>();
@@ -110,7 +113,9 @@ record OffsetApis(KafkaCoordinator coordinator) {
     OffsetCommitRequestData data = request.data();
     coordinator.checkName(data.groupId());
     if (data.generationIdOrMemberEpoch() >= 0 && coordinator.entry(data.groupId()) == null) {
-      throw Errors.ILLEGAL_GENERATION.exception();
+      throw request.version() < FIRST_VERSION_WITH_MEMBER_EPOCHS
+          ? Errors.ILLEGAL_GENERATION.exception()
+          : Errors.GROUP_ID_NOT_FOUND.exception();
     }
     var group =
         coordinator.acquire(data.groupId(), request.caller().user(), Errors.UNKNOWN_MEMBER_ID);
