@@ -208,9 +208,14 @@ running_counts() { records "$1" "$2" | awk -F: '{ print $1 ":" ++count[$1] }'; }
 
 scenario_streams_exactly_once() { exactly_once running_counts kafka RunningCount; has_aborted_results; }
 scenario_spring_exactly_once() { exactly_once records spring SpringCopier; has_aborted_results; }
-scenario_spring_exactly_once_consumer_protocol() { PROTOCOL=consumer scenario_spring_exactly_once; }
 scenario_flink_incrementing() { exactly_once records flink FlinkJob INCREMENTING; }
 scenario_flink_pooling() { exactly_once records flink FlinkJob POOLING; }
+
+# Each crash stalls the group for one session timeout, which is 45 s by default.
+scenario_spring_exactly_once_consumer_protocol() {
+  configs --alter --group "$NAME" --add-config consumer.session.timeout.ms=10000
+  PROTOCOL=consumer scenario_spring_exactly_once
+}
 
 transactions() { tool TransactionsCommand "$@"; }
 has_transaction() { transactions list | contains "^$NAME[ \t].*$1"; }

@@ -44,6 +44,7 @@ import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueListRequest;
 import io.millrace.protocol.message.QueuePurgeRequest;
 import io.millrace.protocol.message.QueueReceiveRequest;
+import io.millrace.protocol.message.QueueResetRequest;
 import io.millrace.protocol.message.QueueResolveRequest;
 import io.millrace.protocol.message.QueueSettleRequest;
 import io.millrace.protocol.message.QueueWhereRequest;
@@ -129,6 +130,7 @@ public record RequestRules(
       case QUEUE_CREATE -> rule(QueueCreateRequest.parser(), RequestRules::createQueue);
       case QUEUE_DELETE -> needs(GROUP_ADMIN, QueueDeleteRequest.parser(), r -> r.getQueue());
       case QUEUE_PURGE -> needs(GROUP_ADMIN, QueuePurgeRequest.parser(), r -> r.getQueue());
+      case QUEUE_RESET -> needs(GROUP_ADMIN, QueueResetRequest.parser(), r -> r.getQueue());
       case QUEUE_LIST ->
           rule(QueueListRequest.parser(), (c, r) -> c.requireIfNamed(GROUP_DESCRIBE, r.getQueue()));
       case QUEUE_DESCRIBE ->

@@ -72,6 +72,7 @@ class AuthorizationIT {
       QUEUE_DESCRIBE | READ GROUP q | queue: 'q'
       QUEUE_WHERE | READ GROUP q | queue: 'q'
       QUEUE_PURGE | ADMIN GROUP q | queue: 'q'
+      QUEUE_RESET | ADMIN GROUP q | queue: 'q'
       TRANSACTION_INIT | WRITE TRANSACTION x | transaction { id: 'x' } timeout_millis: 1000
       TRANSACTION_END | WRITE TRANSACTION x | transaction { id: 'x' }
       TRANSACTION_ABORT | ADMIN TRANSACTION none | id: 'none'

@@ -59,6 +59,7 @@ import org.apache.kafka.common.message.ShareFetchRequestData.FetchPartition;
 import org.apache.kafka.common.message.ShareFetchRequestData.FetchTopic;
 import org.apache.kafka.common.message.ShareFetchResponseData;
 import org.apache.kafka.common.message.ShareFetchResponseData.AcquiredRecords;
+import org.apache.kafka.common.message.ShareGroupHeartbeatRequestData;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.record.TimestampType;
 import org.apache.kafka.common.record.internal.MemoryRecords;
@@ -133,13 +134,12 @@ class KafkaShareGroupsIT {
   }
 
   @Test
-  void groupConfigsShapeTheNewQueueAndAMemberWaitsForItsTopic() throws Exception {
+  void groupConfigsShapeTheNewQueue() throws Exception {
     configure("share.auto.offset.reset", "earliest");
     configure("share.delivery.count.limit", "2");
-    var consumer = consumer(EXPLICIT);
-    pollUntil(consumer, () -> listed().containsKey(name));
     createTopic(1, Map.of());
     send("poison");
+    var consumer = consumer(EXPLICIT);
 
     for (int count = 1; count <= 2; count++) {
       var record = take(consumer, 1).get(0);
@@ -149,6 +149,80 @@ class KafkaShareGroupsIT {
     pollUntil(consumer, () -> describeQueue().counts().deadLettered() == 1);
     assertThatThrownBy(() -> configure("share.delivery.count.limit", "3"))
         .hasMessageContaining("was created with 2 attempts");
+  }
+
+  @Test
+  void memberThatIsOlderThanItsTopicStartsAtTheBeginning() throws Exception {
+    createQueue(1, builder -> {});
+    try (var socket = new KafkaSocket(cluster, describe().coordinator().id())) {
+      assertThat(heartbeat(socket, 0)).isEqualTo(Errors.NONE);
+      client.admin().deleteTopic(name).get();
+      client.admin().createTopic(TopicSpec.of(name, 1, 3)).get();
+      send("sent between two heartbeats");
+      assertThat(heartbeat(socket, 1)).isEqualTo(Errors.NONE);
+    }
+    assertThat(valuesOf(take(consumer(Map.of()), 1)))
+        .containsExactly("sent between two heartbeats");
+  }
+
+  private Errors heartbeat(KafkaSocket socket, int epoch) throws IOException {
+    var request =
+        new ShareGroupHeartbeatRequestData()
+            .setGroupId(name)
+            .setMemberId("member")
+            .setMemberEpoch(epoch)
+            .setSubscribedTopicNames(List.of(name));
+    return socket.call(request, 1).errorCounts().keySet().iterator().next();
+  }
+
+  @Test
+  void memberWaitsForItsTopic() throws Exception {
+    var consumer = consumer(Map.of());
+    pollUntil(consumer, () -> listed().containsKey(name));
+    createTopic(1, Map.of());
+    send("first");
+    assertThat(valuesOf(take(consumer, 1))).containsExactly("first");
+  }
+
+  @Test
+  void deletingTheQueueFailsItsConsumersAndTheyDoNotCreateItAgain() throws Exception {
+    createQueue(1, builder -> builder.ordered(true));
+    send("job");
+    var consumer = consumer(Map.of());
+    take(consumer, 1);
+
+    client.admin().queues().delete(name).get();
+
+    assertThatThrownBy(() -> pollUntil(consumer, () -> false))
+        .isInstanceOf(GroupIdNotFoundException.class)
+        .hasMessageContaining("was deleted while this consumer was using it");
+    assertThat(listed()).doesNotContainKey(name);
+  }
+
+  @Test
+  void groupConfigsReportTheSettingsOfANativeQueue() throws Exception {
+    createQueue(1, builder -> builder.maxAttempts(7));
+    var group = new ConfigResource(ConfigResource.Type.GROUP, name);
+    KafkaSocket.eventually()
+        .untilAsserted(
+            () -> {
+              var configs = admin.describeConfigs(List.of(group)).all().get().get(group);
+              assertThat(configs.get("share.auto.offset.reset").value()).isEqualTo("earliest");
+              assertThat(configs.get("share.delivery.count.limit").value()).isEqualTo("7");
+            });
+  }
+
+  @Test
+  void groupCanForbidRenewals() throws Exception {
+    configure("share.renew.acknowledge.enable", "false");
+    createQueue(1, builder -> {});
+    send("slow");
+    var consumer = consumer(EXPLICIT);
+    consumer.acknowledge(take(consumer, 1).get(0), AcknowledgeType.RENEW);
+    assertThat(consumer.commitSync().values())
+        .singleElement()
+        .satisfies(
+            error -> assertThat(error).containsInstanceOf(InvalidRecordStateException.class));
   }
 
   @Test
@@ -320,6 +394,8 @@ class KafkaShareGroupsIT {
     int leader = cluster.leaderOf(name, 0);
     await().until(() -> describeQueue().counts().ready() == 6);
     try (var socket = new KafkaSocket(cluster, leader)) {
+      var withoutBytes = socket.call(fetch(topicId, 0, 4).setMaxBytes(0), 2);
+      assertThat(((ShareFetchResponseData) withoutBytes.data()).responses()).isEmpty();
       assertThat(acquired(socket, fetch(topicId, 0, 4))).containsExactly(0L, 1L, 2L, 3L);
       acquired(socket, fetch(topicId, 1, 0, batch(3, 3, AcknowledgeType.RELEASE.id)));
       acquired(socket, fetch(topicId, 2, 0, batch(1, 1, (byte) 0)));

@@ -32,6 +32,7 @@ record GroupConfigs(BrokerServices broker) {
   private static final String LOCK_DURATION = "share.record.lock.duration.ms";
   private static final String DELIVERY_LIMIT = "share.delivery.count.limit";
   private static final String OFFSET_RESET = "share.auto.offset.reset";
+  private static final String RENEWAL = "share.renew.acknowledge.enable";
 
   private static final int MIN_SESSION_MILLIS = 500;
   private static final int HOUR_MILLIS = 3_600_000;
@@ -66,6 +67,10 @@ record GroupConfigs(BrokerServices broker) {
         ConfigDef.CaseInsensitiveValidString.in("earliest", "latest"),
         Importance.MEDIUM,
         "Where a new share group starts.");
+    DEFINITIONS.define(
+        RENEWAL, Type.BOOLEAN, true, Importance.LOW, "Whether share consumers may renew a lease.");
+    Configs.defineStored(
+        DEFINITIONS, "errors.deadletterqueue.copy.record.enable", Type.BOOLEAN, true, null);
     Configs.defineStored(
         DEFINITIONS,
         "share.isolation.level",
@@ -77,6 +82,8 @@ record GroupConfigs(BrokerServices broker) {
     for (String kind : List.of("consumer", "share")) {
       Configs.defineStored(
           DEFINITIONS, kind + ".assignment.interval.ms", Type.INT, 0, Range.atLeast(0));
+      Configs.defineStored(
+          DEFINITIONS, kind + ".assignor.offload.enable", Type.BOOLEAN, true, null);
     }
   }
 
@@ -109,17 +116,23 @@ record GroupConfigs(BrokerServices broker) {
         });
     MetadataState state = broker.metadata().state();
     QueueInfo queue = QueueApis.definitions(state).get(name);
-    if (queue != null) {
-      inherited.put(LOCK_DURATION, String.valueOf(queue.getSettings().getLeaseMillis()));
-      inherited.put(DELIVERY_LIMIT, String.valueOf(queue.getSettings().getMaxAttempts()));
-    }
     return new Configs(
         DEFINITIONS,
         List.of(
             new Configs.Layer(
                 ConfigSource.GROUP_CONFIG, DynamicConfigs.of(state).valuesOf(true, name)),
+            new Configs.Layer(
+                ConfigSource.GROUP_CONFIG,
+                queue == null ? Map.of() : configsOf(queue.getSettings())),
             new Configs.Layer(ConfigSource.STATIC_BROKER_CONFIG, inherited),
             DEFAULTS));
+  }
+
+  private static Map<String, String> configsOf(QueueSettings queue) {
+    return Map.of(
+        LOCK_DURATION, String.valueOf(queue.getLeaseMillis()),
+        DELIVERY_LIMIT, String.valueOf(queue.getMaxAttempts()),
+        OFFSET_RESET, queue.getStartAtLatest() ? "latest" : "earliest");
   }
 
   /** Throws if a change would be stored without taking effect. */
@@ -149,7 +162,8 @@ record GroupConfigs(BrokerServices broker) {
             .setStartAtLatest(configs.get(OFFSET_RESET).equalsIgnoreCase("latest"))
             .setInitialBackoffMillis(0)
             .setMaxBackoffMillis(0)
-            .build());
+            .build(),
+        Boolean.parseBoolean(configs.get(RENEWAL)));
   }
 
   /** Shortens the interval if necessary, so that a session survives one lost heartbeat. */

@@ -10,6 +10,7 @@ import io.millrace.broker.partition.growth.BarrierHold;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.frame.Errors;
+import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.QueueDescribeResponse;
 import io.millrace.protocol.message.QueueInfo;
@@ -448,11 +449,11 @@ final class Dispatcher implements PartitionChooser.Candidate {
     return QueuePurgeResponse.newBuilder().setPurged(state.totals().getPurged() - before).build();
   }
 
-  QueuePurgeResponse restart(long offset) {
-    engine.restart(
+  BareResponse reset(long offset) {
+    engine.reset(
         Math.max(partition.logStartOffset(), Math.min(offset, partition.lastStableOffset())));
     barrier = partition.holds().newHold(queue.getName(), queue.getId(), wake);
-    return QueuePurgeResponse.getDefaultInstance();
+    return BareResponse.getDefaultInstance();
   }
 
   QueueResolveResponse resolve(long offset, boolean skip) {

@@ -18,6 +18,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
+import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.DeadLetterRequest;
 import io.millrace.protocol.message.DeadLetterResponse;
 import io.millrace.protocol.message.ErrorInfo;
@@ -33,8 +34,8 @@ import io.millrace.protocol.message.QueueListRequest;
 import io.millrace.protocol.message.QueueListResponse;
 import io.millrace.protocol.message.QueuePriority;
 import io.millrace.protocol.message.QueuePurgeRequest;
-import io.millrace.protocol.message.QueuePurgeResponse;
 import io.millrace.protocol.message.QueueReceiveRequest;
+import io.millrace.protocol.message.QueueResetRequest;
 import io.millrace.protocol.message.QueueResolveRequest;
 import io.millrace.protocol.message.QueueSettleRequest;
 import io.millrace.protocol.message.QueueSettleResponse;
@@ -56,7 +57,6 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.BooleanSupplier;
-import java.util.function.Consumer;
 import java.util.function.Function;
 
 /**
@@ -84,6 +84,7 @@ public record QueueApis(
     routes.add(ApiKind.QUEUE_DESCRIBE, this::describe);
     routes.add(ApiKind.QUEUE_WHERE, this::where);
     routes.add(ApiKind.QUEUE_PURGE, this::purge);
+    routes.add(ApiKind.QUEUE_RESET, this::reset);
     routes.add(ApiKind.QUEUE_RESOLVE, this::resolve);
     routes.add(ApiKind.DEAD_LETTER, this::deadLetter);
   }
@@ -271,45 +272,62 @@ public record QueueApis(
         threadOf(queue),
         () ->
             responder.respondWhenDone(
-                settleAll(queue, header.getSettlementsList(), QueueApis::checkDuration)
+                settleAll(queue, header.getSettlementsList())
                     .thenApply(
                         errors -> QueueSettleResponse.newBuilder().addAllResults(errors).build())));
   }
 
   /**
    * Like QUEUE_SETTLE, for well-formed settlements of another listener. They take effect before any
-   * later call. Extending a lease by 0 ms makes it expire.
+   * later call.
    *
    * @return an error for each settlement, with the code 0 for success
    */
   public CompletableFuture<List<ErrorInfo>> settle(QueueInfo queue, List<Settlement> settlements) {
     return CompletableFuture.completedFuture(settlements)
-        .thenComposeAsync(all -> settleAll(queue, all, any -> {}), threadOf(queue));
+        .thenComposeAsync(all -> settleAll(queue, all), threadOf(queue));
+  }
+
+  /**
+   * Makes a lease expire now, in a partition that this broker leads.
+   *
+   * @return the error, with the code 0 for success
+   */
+  public CompletableFuture<ErrorInfo> expireLease(QueueInfo queue, int partition, long lease) {
+    Settlement withoutTime =
+        Settlement.newBuilder()
+            .setLease(lease)
+            .setAction(SettleAction.SETTLE_EXTEND)
+            .setMillis(0)
+            .build();
+    return call(queue, partition, dispatcher -> dispatcher.settle(withoutTime))
+        .exceptionally(QueueApis::rejectionOf);
   }
 
   private CompletableFuture<List<ErrorInfo>> settleAll(
-      QueueInfo queue, List<Settlement> settlements, Consumer<Settlement> check) {
-    var results = settlements.stream().map(each -> settle(queue, each, check)).toList();
+      QueueInfo queue, List<Settlement> settlements) {
+    var results = settlements.stream().map(each -> settle(queue, each)).toList();
     return CompletableFuture.allOf(results.toArray(CompletableFuture<?>[]::new))
         .thenApply(done -> results.stream().map(CompletableFuture::join).toList());
   }
 
-  private CompletableFuture<ErrorInfo> settle(
-      QueueInfo queue, Settlement settlement, Consumer<Settlement> check) {
+  private CompletableFuture<ErrorInfo> settle(QueueInfo queue, Settlement settlement) {
     return CompletableFuture.completedFuture(settlement)
-        .thenAccept(check)
+        .thenAccept(QueueApis::checkDuration)
         .thenCompose(
             valid ->
                 service
                     .dispatcher(queue, settlement.getPartition())
                     .call(dispatcher -> dispatcher.settle(settlement)))
-        .exceptionally(
-            failure -> {
-              if (failure.getCause() instanceof RequestRejectedException e) {
-                return Errors.info(e.code(), e.getMessage());
-              }
-              throw new CompletionException(failure.getCause());
-            });
+        .exceptionally(QueueApis::rejectionOf);
+  }
+
+  /** Returns the error of a rejected operation. Any other failure is a bug and is rethrown. */
+  private static ErrorInfo rejectionOf(Throwable failure) {
+    if (failure.getCause() instanceof RequestRejectedException e) {
+      return Errors.info(e.code(), e.getMessage());
+    }
+    throw new CompletionException(failure.getCause());
   }
 
   /** Checks that a settlement is well-formed, and returns the number of records that it lists. */
@@ -380,21 +398,24 @@ public record QueueApis(
   }
 
   private void purge(RequestContext request, Responder responder) {
-    responder.respondWhenDone(purge(request.header(QueuePurgeRequest.parser())));
-  }
-
-  /** Purges or restarts a queue in a partition that this broker leads. */
-  public CompletableFuture<QueuePurgeResponse> purge(QueuePurgeRequest header) {
+    var header = request.header(QueuePurgeRequest.parser());
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
     int partition = header.getPartition();
-    if (header.hasRestartOffset()) {
-      long offset = header.getRestartOffset();
-      var response = call(queue, partition, dispatcher -> dispatcher.restart(offset));
-      response.thenRun(() -> audit("Restarted at offset " + offset, queue, partition));
-      return response;
-    }
     var response = call(queue, partition, Dispatcher::purge);
     response.thenAccept(done -> audit("Purged " + done.getPurged() + " records", queue, partition));
+    responder.respondWhenDone(response);
+  }
+
+  private void reset(RequestContext request, Responder responder) {
+    responder.respondWhenDone(reset(request.header(QueueResetRequest.parser())));
+  }
+
+  /** Makes a queue start again at an offset, in a partition that this broker leads. */
+  public CompletableFuture<BareResponse> reset(QueueResetRequest header) {
+    QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
+    int partition = header.getPartition();
+    var response = call(queue, partition, dispatcher -> dispatcher.reset(header.getOffset()));
+    response.thenRun(() -> audit("Reset to offset " + header.getOffset(), queue, partition));
     return response;
   }
 

@@ -524,9 +524,9 @@ final class QueueEngine implements AutoCloseable {
   }
 
   /** Forgets all deliveries, and makes exactly the records from an offset on unfinished. */
-  void restart(long offset) {
+  void reset(long offset) {
     state.deliveries().keySet().forEach(this::untrack);
-    emit(Change.newBuilder().setRestartOffset(offset));
+    emit(Change.newBuilder().setResetOffset(offset));
     rebuildIndex(offset, 0);
   }
 

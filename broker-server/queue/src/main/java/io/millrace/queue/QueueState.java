@@ -78,7 +78,7 @@ final class QueueState {
       case FINISHED -> forEachOffset(change, offset -> finish(offset, change.getFinished()));
       case TRUNCATED -> truncate(change.getOffsets(0), change.getTruncated());
       case RESUME_OFFSET -> resumeOffset = change.getResumeOffset();
-      case RESTART_OFFSET -> restart(change.getRestartOffset());
+      case RESET_OFFSET -> reset(change.getResetOffset());
       default -> throw new IllegalStateException("unknown queue change; upgrade this broker");
     }
     if (finished.contains(firstUnfinished)) {
@@ -115,7 +115,7 @@ final class QueueState {
     firstUnfinished = end;
   }
 
-  private void restart(long offset) {
+  private void reset(long offset) {
     finished.removeBelow(Long.MAX_VALUE);
     deliveries.clear();
     deliveryBytes = 0;
@@ -142,7 +142,7 @@ final class QueueState {
     return delivery == null ? 0 : DELIVERY_BYTES + delivery.getSerializedSize();
   }
 
-  /** Returns the offset at which the queue was created, or last truncated or restarted. */
+  /** Returns the offset at which the queue was created, or last truncated or reset. */
   long startOffset() {
     return startOffset;
   }

@@ -215,7 +215,7 @@ class QueueEngineTest {
   }
 
   @Example
-  void restartDeliversFinishedAndLeasedRecordsAsNew() {
+  void resetDeliversFinishedAndLeasedRecordsAsNew() {
     start(QueueSettings.newBuilder());
     for (int i = 0; i < 5; i++) {
       append(null, Map.of());
@@ -227,7 +227,7 @@ class QueueEngineTest {
     ack.addOffsetsBuilder().setFirst(3).setEnd(4);
     engine.settle(ack.build());
 
-    engine.restart(1);
+    engine.reset(1);
     catchUp();
 
     assertThat(engine.stats(5).getInFlight()).isZero();

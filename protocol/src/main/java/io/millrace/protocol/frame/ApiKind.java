@@ -79,6 +79,7 @@ import io.millrace.protocol.message.QueuePurgeRequest;
 import io.millrace.protocol.message.QueuePurgeResponse;
 import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.protocol.message.QueueReceiveResponse;
+import io.millrace.protocol.message.QueueResetRequest;
 import io.millrace.protocol.message.QueueResolveRequest;
 import io.millrace.protocol.message.QueueResolveResponse;
 import io.millrace.protocol.message.QueueSettleRequest;
@@ -152,6 +153,7 @@ public enum ApiKind {
   QUEUE_WHERE(36, QueueWhereRequest.parser(), QueueWhereResponse.parser()),
   QUEUE_PURGE(37, QueuePurgeRequest.parser(), QueuePurgeResponse.parser()),
   QUEUE_RESOLVE(38, QueueResolveRequest.parser(), QueueResolveResponse.parser()),
+  QUEUE_RESET(39, QueueResetRequest.parser(), BareResponse.parser()),
   REASSIGN(40, ReassignRequest.parser(), ReassignResponse.parser()),
   DECOMMISSION(41, DecommissionRequest.parser(), DecommissionResponse.parser()),
   REBUILD_REPLICA(42, RebuildReplicaRequest.parser(), RebuildReplicaResponse.parser()),

@@ -128,6 +128,7 @@ class FramesTest {
             "36 QUEUE_WHERE",
             "37 QUEUE_PURGE",
             "38 QUEUE_RESOLVE",
+            "39 QUEUE_RESET",
             "40 REASSIGN",
             "41 DECOMMISSION",
             "42 REBUILD_REPLICA",

@@ -161,17 +161,11 @@ final class ConsumerHeartbeatApi {
       Matches matched) {
     Matches matches = requireNonNullElse(matched, previous.matches());
     String regex = requireNonNullElse(request.data().subscribedTopicRegex(), matches.regex());
-    MetadataState state = coordinator.state();
-    long version = topicsVersion(state);
     if (regex.isEmpty()) {
       matches = Matches.NONE;
     } else if (matched == null
-        && (!regex.equals(matches.regex()) || version != matches.topicsVersion())) {
-      return CompletableFuture.supplyAsync(
-              () -> TopicPatterns.matching(regex, state.topicsByName().keySet()), matcher)
-          .thenCompose(
-              topics ->
-                  coordinator.submit(() -> handle(request, new Matches(regex, topics, version))));
+        && (!regex.equals(matches.regex()) || topicsVersion() != matches.topicsVersion())) {
+      return match(regex).thenCompose(found -> coordinator.submit(() -> handle(request, found)));
     }
     MemberFields fields = previous.with(request, matches);
     Stream<String> visibleMatches =
@@ -188,7 +182,16 @@ final class ConsumerHeartbeatApi {
     return members.heartbeat(request.data(), fields, topics, timeouts);
   }
 
-  private long topicsVersion(MetadataState state) {
+  private CompletableFuture<Matches> match(String regex) {
+    long version = topicsVersion();
+    Set<String> names = seen.topicsByName().keySet();
+    return CompletableFuture.supplyAsync(
+        () -> new Matches(regex, TopicPatterns.matching(regex, names), version), matcher);
+  }
+
+  /** Returns a number that changes when a topic is created or deleted. */
+  private long topicsVersion() {
+    MetadataState state = coordinator.state();
     if (state != seen && !topicIds.equals(state.namesById().keySet())) {
       topicIds = Set.copyOf(state.namesById().keySet());
       topicsVersion++;

@@ -57,7 +57,7 @@ final class TopicPatterns {
               .formatted(expression, e.getDescription()));
     }
     throw Errors.INVALID_REGULAR_EXPRESSION.exception(
-        "The pattern `%.100s` is too large. It may have %s characters, with its repetitions written out. Use + or * instead of counts"
+        "The pattern `%.100s` has more than %s characters, or too many counted repetitions. Use + or * instead of {n,m}"
             .formatted(expression, MAX_CHARS));
   }
 

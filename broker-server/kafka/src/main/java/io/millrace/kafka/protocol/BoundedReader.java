@@ -29,7 +29,10 @@ final class BoundedReader extends ByteBufferAccessor {
   /** All nested tables together may cost as much as one table of the maximum size. */
   private static final long MAX_NESTED_COST = resizeCost(MAX_TABLE_SIZE);
 
-  /** Which of a request's later arrays may become hash tables. */
+  /**
+   * Says which nested arrays of a request Kafka's decoder puts into hash tables. Their lengths
+   * count against {@link #MAX_NESTED_COST}, while those of plain lists do not.
+   */
   enum Tables {
     NONE,
     ALL,

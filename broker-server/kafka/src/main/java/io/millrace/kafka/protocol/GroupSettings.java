@@ -8,8 +8,10 @@ import io.millrace.protocol.message.QueueSettings;
  * @param consumer for members with {@code group.protocol=consumer}
  * @param share for share consumers
  * @param queue the settings for the queue of a new share group, and the lease for an existing one
+ * @param allowsRenewal whether share consumers may renew their leases
  */
-public record GroupSettings(Timeouts consumer, Timeouts share, QueueSettings queue) {
+public record GroupSettings(
+    Timeouts consumer, Timeouts share, QueueSettings queue, boolean allowsRenewal) {
 
   /** How long a member may be silent, and how often it is told to send a heartbeat. */
   public record Timeouts(int sessionMillis, int heartbeatMillis) {}

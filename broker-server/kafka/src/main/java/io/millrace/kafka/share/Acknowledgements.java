@@ -24,22 +24,18 @@ import org.apache.kafka.common.protocol.Errors;
  */
 record Acknowledgements(Uuid topicId, int partition, List<Batch> batches) {
 
+  private static final byte GAP = 0;
+  private static final byte ACCEPT = 1;
+  private static final byte RELEASE = 2;
+  private static final byte REJECT = 3;
+  private static final byte RENEW = 4;
+
   /**
    * A range of offsets, with both ends included.
    *
    * @param types one type for the whole range, or one for each offset
    */
   record Batch(long first, long last, List<Byte> types) {}
-
-  /**
-   * The action for each of Kafka's types: gap, accept, release, reject and renew.
-   *
-   * <p>A client reports a gap if it finds no record at an acquired offset, and Kafka then drops the
-   * offset. We acquire only offsets that have a record, so a gap means that the client has missed
-   * one, and it must be delivered again. Kafka's release counts as an attempt, like our retry.
-   */
-  private static final List<SettleAction> ACTIONS =
-      List.of(SETTLE_RELEASE, SETTLE_ACK, SETTLE_RETRY, SETTLE_REJECT, SETTLE_EXTEND);
 
   /** Leaves out the partitions that are listed only to be fetched. */
   static List<Acknowledgements> in(ShareFetchRequestData request) {
@@ -103,19 +99,31 @@ record Acknowledgements(Uuid topicId, int partition, List<Batch> batches) {
       long step = length / batch.types.size();
       long first = batch.first;
       for (byte type : batch.types) {
-        if (type < 0 || type >= ACTIONS.size()) {
-          throw Errors.INVALID_REQUEST.exception("Unknown acknowledgement type " + type);
-        }
-        add(
-            settlements.computeIfAbsent(ACTIONS.get(type), this::newSettlement),
-            first,
-            first + step);
+        add(settlements.computeIfAbsent(actionFor(type), this::newSettlement), first, first + step);
         first += step;
       }
     }
     settlements.computeIfPresent(
         SETTLE_EXTEND, (action, renewal) -> renewal.setMillis(leaseMillis));
     return settlements.values().stream().map(each -> each.setLease(lease).build()).toList();
+  }
+
+  /**
+   * Translates one of Kafka's acknowledgement types.
+   *
+   * <p>A client reports a gap if it finds no record at an acquired offset, and Kafka then drops the
+   * offset. We acquire only offsets that have a record, so a gap means that the client has missed
+   * one, and it must be delivered again. Kafka's release counts as an attempt, like our retry.
+   */
+  private static SettleAction actionFor(byte type) {
+    return switch (type) {
+      case GAP -> SETTLE_RELEASE;
+      case ACCEPT -> SETTLE_ACK;
+      case RELEASE -> SETTLE_RETRY;
+      case REJECT -> SETTLE_REJECT;
+      case RENEW -> SETTLE_EXTEND;
+      default -> throw Errors.INVALID_REQUEST.exception("Unknown acknowledgement type " + type);
+    };
   }
 
   private Settlement.Builder newSettlement(SettleAction action) {

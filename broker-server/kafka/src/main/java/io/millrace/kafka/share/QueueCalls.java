@@ -17,6 +17,7 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.QueueCreateRequest;
@@ -25,8 +26,7 @@ import io.millrace.protocol.message.QueueDescribeRequest;
 import io.millrace.protocol.message.QueueDescribeResponse;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueuePartitionStats;
-import io.millrace.protocol.message.QueuePurgeRequest;
-import io.millrace.protocol.message.QueuePurgeResponse;
+import io.millrace.protocol.message.QueueResetRequest;
 import io.millrace.protocol.message.QueueSettings;
 import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.ResponseContext;
@@ -41,7 +41,7 @@ import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.protocol.Errors;
 
 /** Administers the queues behind share groups, and translates their errors. Thread-safe. */
-record QueueCalls(BrokerServices broker, QueueApis queues) {
+record QueueCalls(BrokerServices broker, QueueApis apis) {
 
   /** Long enough for an election, or for a new queue to start. */
   private static final int TIMEOUT_MILLIS = 5000;
@@ -84,26 +84,37 @@ record QueueCalls(BrokerServices broker, QueueApis queues) {
     }
     caller.audit("create queue " + name);
     var request = QueueCreateRequest.newBuilder().setQueue(name).setTopic(topic);
-    return attempt(
-        () -> queues.create(request.setSettings(settings).build()).thenApply(r -> r.getContext()),
+    return changeDefinitions(
+        "Cannot create a queue for share group " + name,
+        () -> apis.create(request.setSettings(settings).build()).thenApply(r -> r.getContext()),
         ErrorCode.QUEUE_EXISTS);
   }
 
   CompletableFuture<Void> delete(Caller caller, String name) {
     caller.audit("delete queue " + name);
     var request = QueueDeleteRequest.newBuilder().setQueue(name).build();
-    return attempt(() -> queues.delete(request).thenApply(r -> r.getContext()), ErrorCode.NONE);
+    return changeDefinitions(
+        "Cannot delete queue " + name,
+        () -> apis.delete(request).thenApply(r -> r.getContext()),
+        ErrorCode.NONE);
   }
 
-  private static CompletableFuture<Void> attempt(
-      Supplier<CompletableFuture<ResponseContext>> change, ErrorCode harmless) {
+  /**
+   * Creates or deletes a queue. The queue module throws an error, fails the future with it or puts
+   * it in the response. This turns all three into a future that fails with Kafka's error.
+   *
+   * @param summary the start of the error message
+   * @param harmless an error that counts as success
+   */
+  private static CompletableFuture<Void> changeDefinitions(
+      String summary, Supplier<CompletableFuture<ResponseContext>> change, ErrorCode harmless) {
     return completedFuture(change)
         .thenCompose(Supplier::get)
         .handle((context, failure) -> failure == null ? context.getError() : errorOf(failure))
         .thenAccept(
             error -> {
               if (error.getCode() != 0 && error.getCode() != harmless.number()) {
-                throw toKafka(error);
+                throw toKafka(error.toBuilder().setText(summary + ": " + error.getText()).build());
               }
             });
   }
@@ -121,29 +132,29 @@ record QueueCalls(BrokerServices broker, QueueApis queues) {
             partition,
             leader ->
                 leader == broker.identity().id()
-                    ? queues.describe(request)
+                    ? apis.describe(request)
                     : call(leader, ApiKind.QUEUE_DESCRIBE, request, QueueDescribeResponse.parser()),
             QueueDescribeResponse::getContext)
         .thenApply(QueueDescribeResponse::getStats);
   }
 
   /** Makes a queue start again at an offset of one partition. */
-  CompletableFuture<?> restart(QueueInfo queue, int partition, long offset) {
+  CompletableFuture<?> reset(QueueInfo queue, int partition, long offset) {
     var request =
-        QueuePurgeRequest.newBuilder()
+        QueueResetRequest.newBuilder()
             .setContext(contextOf(queue))
             .setQueue(queue.getName())
             .setPartition(partition)
-            .setRestartOffset(offset)
+            .setOffset(offset)
             .build();
     return atLeader(
         queue,
         partition,
         leader ->
             leader == broker.identity().id()
-                ? queues.purge(request)
-                : call(leader, ApiKind.QUEUE_PURGE, request, QueuePurgeResponse.parser()),
-        QueuePurgeResponse::getContext);
+                ? apis.reset(request)
+                : call(leader, ApiKind.QUEUE_RESET, request, BareResponse.parser()),
+        BareResponse::getContext);
   }
 
   /** A queue's id is the index of its creation, so a leader that lacks it knows to wait. */

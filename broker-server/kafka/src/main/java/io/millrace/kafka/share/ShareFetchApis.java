@@ -82,7 +82,11 @@ final class ShareFetchApis {
    * @param queue null if this broker does not know it
    */
   private record Worker(
-      KafkaRequest<?> request, ShareSessions.Key key, QueueInfo queue, long leaseMillis) {
+      KafkaRequest<?> request, ShareSessions.Key key, QueueInfo queue, GroupSettings settings) {
+
+    long leaseMillis() {
+      return settings.queue().getLeaseMillis();
+    }
 
     /** A name-based UUID has version bits in its first half, so this is never 0. */
     long lease() {
@@ -107,12 +111,14 @@ final class ShareFetchApis {
 
   private final BrokerServices broker;
   private final QueueCalls queues;
+  private final QueueApis queueApis;
   private final Function<String, GroupSettings> settings;
   private final ShareSessions sessions = new ShareSessions();
 
   ShareFetchApis(QueueCalls queues, Function<String, GroupSettings> settings) {
     this.broker = queues.broker();
     this.queues = queues;
+    this.queueApis = queues.apis();
     this.settings = settings;
   }
 
@@ -128,10 +134,7 @@ final class ShareFetchApis {
     request.caller().require(Permission.GROUP_READ, group);
     Ids.check("MemberId", member, GroupNames.MAX_CHARS);
     return new Worker(
-        request,
-        new ShareSessions.Key(group, member),
-        queues.find(group),
-        settings.apply(group).queue().getLeaseMillis());
+        request, new ShareSessions.Key(group, member), queues.find(group), settings.apply(group));
   }
 
   private CompletableFuture<ShareFetchResponseData> fetch(
@@ -209,8 +212,7 @@ final class ShareFetchApis {
     if (topic.partition(index) == null) {
       throw Errors.UNKNOWN_TOPIC_OR_PARTITION.exception();
     }
-    // The coordinator has just created the queue, or will respond to the next heartbeat with why
-    // not.
+    // Either this broker has yet to learn of a new queue, or the next heartbeat will fail.
     if (worker.queue == null || !Uuids.of(worker.queue.getTopicId()).equals(topic.id())) {
       throw Errors.NOT_LEADER_OR_FOLLOWER.exception(
           "This broker knows no such queue on this topic");
@@ -233,7 +235,7 @@ final class ShareFetchApis {
       Worker worker, ShareFetchRequestData data, List<Integer> partitions, boolean hasErrors) {
     int waitMillis = Math.max(0, data.maxWaitMs());
     int shortWaitMillis = Math.min(waitMillis, ERROR_WAIT_MILLIS);
-    if (partitions.isEmpty()) {
+    if (partitions.isEmpty() || data.maxBytes() <= 0) {
       return queues.pause(shortWaitMillis).thenApply(done -> NOTHING);
     }
     String clientId = worker.request.clientId();
@@ -243,12 +245,11 @@ final class ShareFetchApis {
             .setConsumer(
                 clientId.substring(0, Math.min(clientId.length(), QueueApis.MAX_CONSUMER_CHARS)))
             .setLease(worker.lease())
-            .setLeaseMillis(worker.leaseMillis)
+            .setLeaseMillis(worker.leaseMillis())
             .setMaxRecords(data.maxRecords())
-            .setMaxBytes(Math.max(1, data.maxBytes()))
+            .setMaxBytes(data.maxBytes())
             .setMaxWaitMillis(hasErrors ? shortWaitMillis : waitMillis);
-    return queues
-        .queues()
+    return queueApis
         .receiveAscending(worker.queue, request.build(), worker.request.connection())
         .exceptionallyCompose(
             failure ->
@@ -284,7 +285,7 @@ final class ShareFetchApis {
           }
           response.responses().find(partition.topicId()).partitions().add(result);
         });
-    return response.setAcquisitionLockTimeoutMs((int) worker.leaseMillis);
+    return response.setAcquisitionLockTimeoutMs((int) worker.leaseMillis());
   }
 
   private static void addRecords(PartitionData result, Received received) {
@@ -335,7 +336,7 @@ final class ShareFetchApis {
         results.partitions().add(result);
       }
     }
-    return response.setAcquisitionLockTimeoutMs((int) worker.leaseMillis);
+    return response.setAcquisitionLockTimeoutMs((int) worker.leaseMillis());
   }
 
   /** Applies the acknowledgements, and returns an error for each once they are committed. */
@@ -351,15 +352,21 @@ final class ShareFetchApis {
                 .map(each -> Futures.orError(() -> settle(worker, each), error -> error))
                 .toList());
     return sessionEpoch == FINAL_EPOCH
-        ? errors.thenCombine(endLeases(worker), (result, ended) -> result)
+        ? errors.thenCombine(expireLeases(worker), (result, ended) -> result)
         : errors;
   }
 
   private CompletableFuture<ApiError> settle(Worker worker, Acknowledgements acknowledgements) {
     checkPartition(worker, acknowledgements.topicId(), acknowledgements.partition());
-    return queues
-        .queues()
-        .settle(worker.queue, acknowledgements.toSettlements(worker.lease(), worker.leaseMillis))
+    List<Settlement> settlements =
+        acknowledgements.toSettlements(worker.lease(), worker.leaseMillis());
+    if (!worker.settings.allowsRenewal()
+        && settlements.stream().anyMatch(each -> each.getAction() == SettleAction.SETTLE_EXTEND)) {
+      throw Errors.INVALID_RECORD_STATE.exception(
+          "Group %s has share.renew.acknowledge.enable=false".formatted(worker.key.group()));
+    }
+    return queueApis
+        .settle(worker.queue, settlements)
         .thenApply(
             errors ->
                 errors.stream()
@@ -380,30 +387,27 @@ final class ShareFetchApis {
   }
 
   /**
-   * Returns the records of a member that closes its session, as if their leases had expired. It may
-   * be closing because one of them threw an exception, so that must not go uncounted. But a retry
-   * would use up the attempts of all the good records that were fetched with it.
+   * Makes the leases of a member that closes its session expire, so that others get its records at
+   * once. The two other ways to return them would each do harm, if the member is closing because
+   * one record threw an exception:
+   *
+   * <ul>
+   *   <li>A release is not counted, so that record would stop one worker after another for ever.
+   *   <li>A retry uses up an attempt, also of all the good records that were fetched with it.
+   * </ul>
    *
    * <p>The errors are of no use to a client that is closing. Its leases then run out instead.
    */
-  private CompletableFuture<?> endLeases(Worker worker) {
+  private CompletableFuture<?> expireLeases(Worker worker) {
     TopicEntry topic =
         worker.queue == null ? null : broker.metadata().state().topic(worker.queue.getTopic());
     if (topic == null || !worker.request.caller().allows(Permission.TOPIC_READ, topic.name())) {
       return completedFuture(null);
     }
-    List<Settlement> expiries =
+    return Futures.all(
         IntStream.range(0, topic.settings().getPartitions())
             .filter(index -> leads(topic.id(), index))
-            .mapToObj(
-                index ->
-                    Settlement.newBuilder()
-                        .setPartition(index)
-                        .setLease(worker.lease())
-                        .setAction(SettleAction.SETTLE_EXTEND)
-                        .setMillis(0)
-                        .build())
-            .toList();
-    return queues.queues().settle(worker.queue, expiries);
+            .mapToObj(index -> queueApis.expireLease(worker.queue, index, worker.lease()))
+            .toList());
   }
 }

@@ -6,6 +6,7 @@ import static org.apache.kafka.common.requests.ShareGroupHeartbeatRequest.LEAVE_
 
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
+import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.LimitExceededException;
@@ -18,6 +19,7 @@ import io.millrace.kafka.protocol.GroupSettings;
 import io.millrace.kafka.protocol.Ids;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.QueueSettings;
 import io.millrace.queue.QueueApis;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
@@ -156,14 +158,63 @@ public final class ShareGroups {
     }
     List<String> topics = subscription(data);
     GroupSettings configs = settings.apply(group);
-    CompletableFuture<Void> created = completedFuture(null);
-    for (String topic : topics) {
-      QueueCalls.requireConsumer(request.caller(), group, topic);
-      if (broker.metadata().state().topic(topic) != null) {
-        created = queues.ensureExists(request.caller(), group, topic, configs.queue());
-      }
+    if (topics.isEmpty()) {
+      return completedFuture(assign(request, topics, null, configs.share()));
     }
-    return created.thenApply(done -> assign(request, topics, configs.share()));
+    return openQueue(request, topics.get(0), configs.queue())
+        .thenApply(assigned -> assign(request, topics, assigned, configs.share()));
+  }
+
+  /**
+   * Creates the group's queue if it is missing, and returns the partitions to assign. Returns null
+   * while the topic does not exist. The member then waits for it, as in Kafka.
+   */
+  private CompletableFuture<Assigned> openQueue(
+      KafkaRequest<ShareGroupHeartbeatRequestData> request, String name, QueueSettings defaults) {
+    String group = request.data().groupId();
+    QueueCalls.requireConsumer(request.caller(), group, name);
+    // Deleting a topic deletes its queues, so both must be read from the same state.
+    MetadataState state = broker.metadata().state();
+    QueueInfo queue = QueueApis.definitions(state).get(group);
+    TopicEntry topic = state.topic(name);
+    if (queue != null && !queue.getTopic().equals(name)) {
+      throw QueueCalls.otherTopic(queue, name);
+    }
+    if (topic == null) {
+      return completedFuture(null);
+    }
+    var assigned = new Assigned(topic.id(), name, topic.settings().getPartitions());
+    if (queue != null) {
+      return completedFuture(assigned);
+    }
+    QueueSettings chosen = settingsOfNewQueue(request.data(), topic, defaults);
+    return queues.ensureExists(request.caller(), group, name, chosen).thenApply(done -> assigned);
+  }
+
+  /**
+   * Chooses where a missing queue starts, from what the member saw at its previous heartbeat.
+   *
+   * <ul>
+   *   <li>A new subscriber gets the group's configs, which by default start at the end of the log.
+   *   <li>A subscriber that is older than the topic starts at its beginning. It would otherwise
+   *       miss the records that were sent between two of its heartbeats.
+   *   <li>A member that already had this topic fails, because someone has deleted its queue. A new
+   *       queue would silently lack the settings of that one, such as key order.
+   * </ul>
+   */
+  private synchronized QueueSettings settingsOfNewQueue(
+      ShareGroupHeartbeatRequestData data, TopicEntry topic, QueueSettings defaults) {
+    Member before = membersOf(data.groupId()).get(data.memberId());
+    if (before == null || !before.topics.contains(topic.name())) {
+      return defaults;
+    }
+    if (before.assigned == null || !before.assigned.topicId.equals(topic.id())) {
+      return defaults.toBuilder().setStartAtLatest(false).build();
+    }
+    remove(data.groupId(), data.memberId());
+    throw Errors.GROUP_ID_NOT_FOUND.exception(
+        "Queue %s was deleted while this consumer was using it. Create it again, and start a new consumer"
+            .formatted(data.groupId()));
   }
 
   private static void validate(ShareGroupHeartbeatRequestData data) {
@@ -183,7 +234,10 @@ public final class ShareGroups {
     }
   }
 
-  /** A client repeats its subscription after it has lost its coordinator, so it need not rejoin. */
+  /**
+   * Returns the member's topics. A heartbeat lists them only when they change, and after a failed
+   * request. So the first heartbeat at a new coordinator has them, and can restore the member.
+   */
   private synchronized List<String> subscription(ShareGroupHeartbeatRequestData data) {
     if (data.subscribedTopicNames() == null) {
       Member known = membersOf(data.groupId()).get(data.memberId());
@@ -204,10 +258,10 @@ public final class ShareGroups {
   private synchronized ShareGroupHeartbeatResponseData assign(
       KafkaRequest<ShareGroupHeartbeatRequestData> request,
       List<String> topics,
+      Assigned assigned,
       GroupSettings.Timeouts timeouts) {
     ShareGroupHeartbeatRequestData data = request.data();
     Member before = membersOf(data.groupId()).get(data.memberId());
-    Assigned assigned = topics.isEmpty() ? null : partitionsOf(data.groupId(), topics.get(0));
     boolean changed = before == null || !Objects.equals(before.assigned, assigned);
     int epoch = Math.max(1, changed ? data.memberEpoch() + 1 : before.epoch);
     var member =
@@ -237,18 +291,6 @@ public final class ShareGroups {
       response.assignment().topicPartitions().add(partitions);
     }
     return response;
-  }
-
-  /** Returns null while the topic does not exist. The member then waits for it, as in Kafka. */
-  private Assigned partitionsOf(String group, String name) {
-    QueueInfo queue = queues.find(group);
-    if (queue != null && !queue.getTopic().equals(name)) {
-      throw QueueCalls.otherTopic(queue, name);
-    }
-    TopicEntry topic = broker.metadata().state().topic(name);
-    return queue == null || topic == null
-        ? null
-        : new Assigned(topic.id(), name, topic.settings().getPartitions());
   }
 
   /** Charges a member to the memory of all groups. */
@@ -322,7 +364,8 @@ public final class ShareGroups {
    * Throws NON_EMPTY_GROUP if the group has share consumers. Native workers are not members.
    *
    * <p>A new coordinator first waits for the members' heartbeats. If it deleted a queue that is in
-   * use, they would create it again at the end of the topic, and skip all of its jobs.
+   * use, it would take them for new members. They would create the queue again at the end of the
+   * topic, and skip all of its jobs.
    */
   synchronized void requireEmpty(String group) {
     if (groups.containsKey(group)) {

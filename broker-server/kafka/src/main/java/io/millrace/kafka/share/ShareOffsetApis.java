@@ -196,7 +196,7 @@ record ShareOffsetApis(
                   return Futures.orError(
                       () ->
                           created
-                              .thenCompose(done -> restart(group, name, partition))
+                              .thenCompose(done -> reset(group, name, partition))
                               .thenApply(done -> result),
                       error ->
                           result
@@ -212,7 +212,7 @@ record ShareOffsetApis(
                 ::setPartitions);
   }
 
-  private CompletableFuture<?> restart(
+  private CompletableFuture<?> reset(
       String group, String topic, AlterShareGroupOffsetsRequestPartition partition) {
     QueueInfo queue = queues.find(group);
     if (queue == null || !exists(topic, partition.partitionIndex())) {
@@ -221,7 +221,7 @@ record ShareOffsetApis(
     if (!queue.getTopic().equals(topic)) {
       throw QueueCalls.otherTopic(queue, topic);
     }
-    return queues.restart(queue, partition.partitionIndex(), partition.startOffset());
+    return queues.reset(queue, partition.partitionIndex(), partition.startOffset());
   }
 
   /** A queue has one topic, so deleting the offsets of that topic deletes the queue. */

@@ -22,7 +22,10 @@ import org.apache.kafka.common.requests.ShareRequestMetadata;
  */
 final class ShareSessions {
 
-  /** A queue has one topic, but a client may still list the one that it has replaced. */
+  /**
+   * Bounds the memory of a session. A queue has one topic, but if that is deleted and created
+   * again, a client lists both ids for a while.
+   */
   private static final int MAX_TOPICS = 4;
 
   /** Names a session. */
