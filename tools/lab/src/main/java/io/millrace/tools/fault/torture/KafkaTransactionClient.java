@@ -107,6 +107,10 @@ final class KafkaTransactionClient implements TransactionClient {
     } catch (GroupMaxSizeReachedException e) {
       rejoin(); // The greedy client has filled the memory for groups.
       return List.of();
+    } catch (IllegalStateException e) {
+      KafkaWorkload.rethrowUnlessPositionRace(e);
+      rejoin();
+      return List.of();
     }
     var items = new ArrayList<Item>();
     for (var record : polled) {

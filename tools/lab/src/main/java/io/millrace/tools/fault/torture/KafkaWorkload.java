@@ -239,6 +239,25 @@ final class KafkaWorkload implements TortureWorkload {
     return new io.millrace.common.TopicPartition(name, number);
   }
 
+  /**
+   * Lets a caller recover from one race inside kafka-clients 4.3.1 with {@code
+   * group.protocol=consumer}. Its poll holds no lock between a check and an update:
+   *
+   * <pre>
+   * application thread    checks that the partition has a valid position, and decodes its records
+   * background thread     invalidates the position
+   * application thread    advances the position, which throws
+   * </pre>
+   *
+   * <p>The decoded records are not returned. So the caller replaces the consumer, as a restarted
+   * application would, and the checkers still require every record.
+   */
+  static void rethrowUnlessPositionRace(IllegalStateException e) {
+    if (!"Cannot set a new position without a valid current position".equals(e.getMessage())) {
+      throw e;
+    }
+  }
+
   private final class Member implements ConsumerRebalanceListener {
     private KafkaConsumer<byte[], byte[]> consumer;
 
@@ -270,12 +289,19 @@ final class KafkaWorkload implements TortureWorkload {
         }
       } catch (GroupMaxSizeReachedException e) {
         // The greedy client has filled the memory for groups, which is fatal for a consumer.
-        context.history().completed("kafka-join", "", System.nanoTime(), e);
-        close(Duration.ZERO);
-        join();
+        restartAfter("kafka-join", e);
+      } catch (IllegalStateException e) {
+        rethrowUnlessPositionRace(e);
+        restartAfter("kafka-poll", e);
       } catch (KafkaException e) {
         checker.report(Violation.UNREADABLE, "a Kafka consumer failed: " + e);
       }
+    }
+
+    private void restartAfter(String operation, RuntimeException error) {
+      context.history().completed(operation, "", System.nanoTime(), error);
+      close(Duration.ZERO);
+      join();
     }
 
     private void process(ConsumerRecord<byte[], byte[]> record) {
