@@ -152,25 +152,24 @@ class KafkaShareGroupsIT {
   }
 
   @Test
-  void memberThatIsOlderThanItsTopicStartsAtTheBeginning() throws Exception {
+  void queueStartsAtTheBeginningIfAnyMemberIsOlderThanItsTopic() throws Exception {
     createQueue(1, builder -> {});
     try (var socket = new KafkaSocket(cluster, describe().coordinator().id())) {
-      assertThat(heartbeat(socket, 0)).isEqualTo(Errors.NONE);
+      assertThat(heartbeat(socket, "old")).isEqualTo(Errors.NONE);
       client.admin().deleteTopic(name).get();
       client.admin().createTopic(TopicSpec.of(name, 1, 3)).get();
       send("sent between two heartbeats");
-      assertThat(heartbeat(socket, 1)).isEqualTo(Errors.NONE);
+      assertThat(heartbeat(socket, "new")).isEqualTo(Errors.NONE);
     }
     assertThat(valuesOf(take(consumer(Map.of()), 1)))
         .containsExactly("sent between two heartbeats");
   }
 
-  private Errors heartbeat(KafkaSocket socket, int epoch) throws IOException {
+  private Errors heartbeat(KafkaSocket socket, String member) throws IOException {
     var request =
         new ShareGroupHeartbeatRequestData()
             .setGroupId(name)
-            .setMemberId("member")
-            .setMemberEpoch(epoch)
+            .setMemberId(member)
             .setSubscribedTopicNames(List.of(name));
     return socket.call(request, 1).errorCounts().keySet().iterator().next();
   }
@@ -196,7 +195,21 @@ class KafkaShareGroupsIT {
     assertThatThrownBy(() -> pollUntil(consumer, () -> false))
         .isInstanceOf(GroupIdNotFoundException.class)
         .hasMessageContaining("was deleted while this consumer was using it");
-    assertThat(listed()).doesNotContainKey(name);
+    assertThat(hasQueue()).isFalse();
+  }
+
+  @Test
+  void memberOfADeletedQueueKeepsFailingEvenIfAnotherCreatesANewOne() throws Exception {
+    createQueue(1, builder -> builder.ordered(true));
+    try (var socket = new KafkaSocket(cluster, describe().coordinator().id())) {
+      assertThat(heartbeat(socket, "old")).isEqualTo(Errors.NONE);
+      client.admin().queues().delete(name).get();
+
+      assertThat(heartbeat(socket, "old")).isEqualTo(Errors.GROUP_ID_NOT_FOUND);
+      assertThat(heartbeat(socket, "old")).as("repeated").isEqualTo(Errors.GROUP_ID_NOT_FOUND);
+      assertThat(heartbeat(socket, "new")).isEqualTo(Errors.NONE);
+      assertThat(heartbeat(socket, "old")).isEqualTo(Errors.GROUP_ID_NOT_FOUND);
+    }
   }
 
   @Test

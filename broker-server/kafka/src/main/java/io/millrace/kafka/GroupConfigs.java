@@ -135,7 +135,10 @@ record GroupConfigs(BrokerServices broker) {
         OFFSET_RESET, queue.getStartAtLatest() ? "latest" : "earliest");
   }
 
-  /** Throws if a change would be stored without taking effect. */
+  /**
+   * Throws if a change of the delivery limit could not take effect. As in Kafka, the offset reset
+   * can be set at any time, and does not move a group that has started.
+   */
   void checkChanges(String name, Map<String, String> changes) {
     QueueInfo queue = QueueApis.definitions(broker.metadata().state()).get(name);
     String limit = changes.get(DELIVERY_LIMIT);

@@ -212,7 +212,8 @@ final class ShareFetchApis {
     if (topic.partition(index) == null) {
       throw Errors.UNKNOWN_TOPIC_OR_PARTITION.exception();
     }
-    // Either this broker has yet to learn of a new queue, or the next heartbeat will fail.
+    // Either this broker has yet to learn of a new queue, or the next heartbeat creates it or
+    // fails.
     if (worker.queue == null || !Uuids.of(worker.queue.getTopicId()).equals(topic.id())) {
       throw Errors.NOT_LEADER_OR_FOLLOWER.exception(
           "This broker knows no such queue on this topic");

@@ -63,7 +63,8 @@ public final class ShareGroups {
    * A member as of its last heartbeat.
    *
    * @param topics the subscription, which has at most one topic
-   * @param assigned the topic whose partitions it was given, or null
+   * @param assigned the queue whose partitions it was given, or null
+   * @param topicId the id that its topic had, or null if there was none
    */
   private record Member(
       String rack,
@@ -72,10 +73,20 @@ public final class ShareGroups {
       int epoch,
       List<String> topics,
       Assigned assigned,
+      UUID topicId,
       long expiryMillis,
-      Quota.Charge memory) {}
+      Quota.Charge memory) {
 
-  private record Assigned(UUID topicId, String topic, int partitionCount) {
+    boolean isAssigned(TopicEntry topic) {
+      return assigned != null && assigned.topicId.equals(topic.id());
+    }
+
+    boolean isOlderThan(TopicEntry topic) {
+      return topics.contains(topic.name()) && !topic.id().equals(topicId);
+    }
+  }
+
+  private record Assigned(long queueId, UUID topicId, String topic, int partitionCount) {
 
     List<Integer> partitions() {
       return IntStream.range(0, partitionCount).boxed().toList();
@@ -157,64 +168,64 @@ public final class ShareGroups {
               .setMemberEpoch(LEAVE_GROUP_MEMBER_EPOCH));
     }
     List<String> topics = subscription(data);
-    GroupSettings configs = settings.apply(group);
-    if (topics.isEmpty()) {
-      return completedFuture(assign(request, topics, null, configs.share()));
-    }
-    return openQueue(request, topics.get(0), configs.queue())
-        .thenApply(assigned -> assign(request, topics, assigned, configs.share()));
+    CompletableFuture<Void> ready =
+        topics.isEmpty() ? completedFuture(null) : ensureQueue(request, topics.get(0));
+    return ready.thenApply(done -> assign(request, topics));
   }
 
-  /**
-   * Creates the group's queue if it is missing, and returns the partitions to assign. Returns null
-   * while the topic does not exist. The member then waits for it, as in Kafka.
-   */
-  private CompletableFuture<Assigned> openQueue(
-      KafkaRequest<ShareGroupHeartbeatRequestData> request, String name, QueueSettings defaults) {
+  /** Creates the group's queue if it is missing and its topic exists. */
+  private synchronized CompletableFuture<Void> ensureQueue(
+      KafkaRequest<ShareGroupHeartbeatRequestData> request, String topicName) {
     String group = request.data().groupId();
-    QueueCalls.requireConsumer(request.caller(), group, name);
-    // Deleting a topic deletes its queues, so both must be read from the same state.
+    QueueCalls.requireConsumer(request.caller(), group, topicName);
     MetadataState state = broker.metadata().state();
-    QueueInfo queue = QueueApis.definitions(state).get(group);
-    TopicEntry topic = state.topic(name);
-    if (queue != null && !queue.getTopic().equals(name)) {
-      throw QueueCalls.otherTopic(queue, name);
-    }
-    if (topic == null) {
+    TopicEntry topic = state.topic(topicName);
+    if (assignmentFor(request.data(), topicName, state) != null || topic == null) {
       return completedFuture(null);
     }
-    var assigned = new Assigned(topic.id(), name, topic.settings().getPartitions());
-    if (queue != null) {
-      return completedFuture(assigned);
-    }
-    QueueSettings chosen = settingsOfNewQueue(request.data(), topic, defaults);
-    return queues.ensureExists(request.caller(), group, name, chosen).thenApply(done -> assigned);
+    return queues.ensureExists(
+        request.caller(), group, topicName, settingsOfNewQueue(group, topic));
   }
 
   /**
-   * Chooses where a missing queue starts, from what the member saw at its previous heartbeat.
-   *
-   * <ul>
-   *   <li>A new subscriber gets the group's configs, which by default start at the end of the log.
-   *   <li>A subscriber that is older than the topic starts at its beginning. It would otherwise
-   *       miss the records that were sent between two of its heartbeats.
-   *   <li>A member that already had this topic fails, because someone has deleted its queue. A new
-   *       queue would silently lack the settings of that one, such as key order.
-   * </ul>
+   * Returns the group's configs as the settings for its queue. By default, that starts at the end
+   * of the log. But if a member subscribed before the topic was created, it starts at the
+   * beginning. The member would otherwise miss the records that were sent between two of its
+   * heartbeats.
    */
-  private synchronized QueueSettings settingsOfNewQueue(
-      ShareGroupHeartbeatRequestData data, TopicEntry topic, QueueSettings defaults) {
+  private QueueSettings settingsOfNewQueue(String group, TopicEntry topic) {
+    QueueSettings configured = settings.apply(group).queue();
+    return membersOf(group).values().stream().anyMatch(member -> member.isOlderThan(topic))
+        ? configured.toBuilder().setStartAtLatest(false).build()
+        : configured;
+  }
+
+  /**
+   * Returns the partitions for a member, or null while there is no queue. Without a topic, the
+   * member waits for it, as in Kafka.
+   *
+   * <p>A member whose queue has been deleted fails, as a native worker does. It would otherwise go
+   * on with a new queue that silently lacks the old one's jobs and settings, such as key order. It
+   * stays in the group until it leaves or expires, so that a repeated heartbeat fails too.
+   */
+  private Assigned assignmentFor(
+      ShareGroupHeartbeatRequestData data, String topicName, MetadataState state) {
+    QueueInfo queue = QueueApis.definitions(state).get(data.groupId());
+    TopicEntry topic = state.topic(topicName);
+    if (queue != null && !queue.getTopic().equals(topicName)) {
+      throw QueueCalls.otherTopic(queue, topicName);
+    }
     Member before = membersOf(data.groupId()).get(data.memberId());
-    if (before == null || !before.topics.contains(topic.name())) {
-      return defaults;
+    boolean hadThisTopic = before != null && topic != null && before.isAssigned(topic);
+    if (hadThisTopic && (queue == null || queue.getId() != before.assigned.queueId)) {
+      throw Errors.GROUP_ID_NOT_FOUND.exception(
+          "Queue %s was deleted while this consumer was using it. Create it again, and start a new consumer"
+              .formatted(data.groupId()));
     }
-    if (before.assigned == null || !before.assigned.topicId.equals(topic.id())) {
-      return defaults.toBuilder().setStartAtLatest(false).build();
-    }
-    remove(data.groupId(), data.memberId());
-    throw Errors.GROUP_ID_NOT_FOUND.exception(
-        "Queue %s was deleted while this consumer was using it. Create it again, and start a new consumer"
-            .formatted(data.groupId()));
+    // Deleting a topic deletes its queues, so a queue has a topic in the same state.
+    return queue == null
+        ? null
+        : new Assigned(queue.getId(), topic.id(), topicName, topic.settings().getPartitions());
   }
 
   private static void validate(ShareGroupHeartbeatRequestData data) {
@@ -256,11 +267,12 @@ public final class ShareGroups {
   }
 
   private synchronized ShareGroupHeartbeatResponseData assign(
-      KafkaRequest<ShareGroupHeartbeatRequestData> request,
-      List<String> topics,
-      Assigned assigned,
-      GroupSettings.Timeouts timeouts) {
+      KafkaRequest<ShareGroupHeartbeatRequestData> request, List<String> topics) {
     ShareGroupHeartbeatRequestData data = request.data();
+    GroupSettings.Timeouts timeouts = settings.apply(data.groupId()).share();
+    MetadataState state = broker.metadata().state();
+    Assigned assigned = topics.isEmpty() ? null : assignmentFor(data, topics.get(0), state);
+    TopicEntry topic = topics.isEmpty() ? null : state.topic(topics.get(0));
     Member before = membersOf(data.groupId()).get(data.memberId());
     boolean changed = before == null || !Objects.equals(before.assigned, assigned);
     int epoch = Math.max(1, changed ? data.memberEpoch() + 1 : before.epoch);
@@ -272,6 +284,7 @@ public final class ShareGroups {
             epoch,
             topics,
             assigned,
+            topic == null ? null : topic.id(),
             broker.scheduler().nowMillis() + timeouts.sessionMillis(),
             reserve(request, before));
     groups.computeIfAbsent(data.groupId(), absent -> new TreeMap<>()).put(data.memberId(), member);
@@ -363,9 +376,9 @@ public final class ShareGroups {
   /**
    * Throws NON_EMPTY_GROUP if the group has share consumers. Native workers are not members.
    *
-   * <p>A new coordinator first waits for the members' heartbeats. If it deleted a queue that is in
-   * use, it would take them for new members. They would create the queue again at the end of the
-   * topic, and skip all of its jobs.
+   * <p>A new coordinator does not know the members yet, so it first waits for their heartbeats. If
+   * it deleted their queue, their next heartbeats would look like first ones. They would create the
+   * queue again at the end of the topic, and skip all of its jobs.
    */
   synchronized void requireEmpty(String group) {
     if (groups.containsKey(group)) {
