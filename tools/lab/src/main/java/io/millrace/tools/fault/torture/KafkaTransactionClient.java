@@ -26,6 +26,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 /** Runs transactions with Apache Kafka's Java client, in either version of the protocol. */
 final class KafkaTransactionClient implements TransactionClient {
 
+  private final History history;
   private final Map<String, Object> connection;
   private final int version;
   private final String id;
@@ -40,7 +41,12 @@ final class KafkaTransactionClient implements TransactionClient {
   private KafkaProducer<String, String> idle;
 
   KafkaTransactionClient(
-      Map<String, Object> connection, int version, String id, Map<String, Object> memberOrNull) {
+      History history,
+      Map<String, Object> connection,
+      int version,
+      String id,
+      Map<String, Object> memberOrNull) {
+    this.history = history;
     this.connection = connection;
     this.version = version;
     this.id = id;
@@ -109,6 +115,7 @@ final class KafkaTransactionClient implements TransactionClient {
       return List.of();
     } catch (IllegalStateException e) {
       KafkaWorkload.rethrowUnlessPositionRace(e);
+      history.completed("kafka-poll", id, System.nanoTime(), e);
       rejoin();
       return List.of();
     }

@@ -93,7 +93,8 @@ final class TransactionWorkload implements TortureWorkload {
       add(
           "kafka",
           (number, id, group) ->
-              new KafkaTransactionClient(kafkaOrNull, number, id, group == null ? null : member));
+              new KafkaTransactionClient(
+                  context.history(), kafkaOrNull, number, id, group == null ? null : member));
     }
     idle.addAll(writers);
     idle.addAll(copiers);
