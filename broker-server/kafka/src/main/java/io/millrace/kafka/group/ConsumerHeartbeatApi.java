@@ -161,11 +161,13 @@ final class ConsumerHeartbeatApi {
       Matches matched) {
     Matches matches = requireNonNullElse(matched, previous.matches());
     String regex = requireNonNullElse(request.data().subscribedTopicRegex(), matches.regex());
+    MetadataState state = coordinator.state();
     if (regex.isEmpty()) {
       matches = Matches.NONE;
     } else if (matched == null
-        && (!regex.equals(matches.regex()) || topicsVersion() != matches.topicsVersion())) {
-      return match(regex).thenCompose(found -> coordinator.submit(() -> handle(request, found)));
+        && (!regex.equals(matches.regex()) || topicsVersion(state) != matches.topicsVersion())) {
+      return match(regex, state)
+          .thenCompose(found -> coordinator.submit(() -> handle(request, found)));
     }
     MemberFields fields = previous.with(request, matches);
     Stream<String> visibleMatches =
@@ -182,16 +184,15 @@ final class ConsumerHeartbeatApi {
     return members.heartbeat(request.data(), fields, topics, timeouts);
   }
 
-  private CompletableFuture<Matches> match(String regex) {
-    long version = topicsVersion();
-    Set<String> names = seen.topicsByName().keySet();
+  private CompletableFuture<Matches> match(String regex, MetadataState state) {
+    long version = topicsVersion(state);
+    Set<String> names = state.topicsByName().keySet();
     return CompletableFuture.supplyAsync(
         () -> new Matches(regex, TopicPatterns.matching(regex, names), version), matcher);
   }
 
   /** Returns a number that changes when a topic is created or deleted. */
-  private long topicsVersion() {
-    MetadataState state = coordinator.state();
+  private long topicsVersion(MetadataState state) {
     if (state != seen && !topicIds.equals(state.namesById().keySet())) {
       topicIds = Set.copyOf(state.namesById().keySet());
       topicsVersion++;

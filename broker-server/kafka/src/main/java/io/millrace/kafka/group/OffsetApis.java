@@ -60,7 +60,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
   private static final int FIRST_VERSION_WITH_UNSTABLE = 7;
 
   /** From this version, OffsetCommit has an error code of its own for a missing group (KIP-848). */
-  private static final int FIRST_VERSION_WITH_MEMBER_EPOCHS = 9;
+  private static final int FIRST_VERSION_WITH_GROUP_ID_NOT_FOUND = 9;
 
   /** The valid entries of a request, and the setters for their error codes in the response. */
   private static final class Writes {
@@ -113,7 +113,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
     OffsetCommitRequestData data = request.data();
     coordinator.checkName(data.groupId());
     if (data.generationIdOrMemberEpoch() >= 0 && coordinator.entry(data.groupId()) == null) {
-      throw request.version() < FIRST_VERSION_WITH_MEMBER_EPOCHS
+      throw request.version() < FIRST_VERSION_WITH_GROUP_ID_NOT_FOUND
           ? Errors.ILLEGAL_GENERATION.exception()
           : Errors.GROUP_ID_NOT_FOUND.exception();
     }

@@ -78,7 +78,7 @@ public final class ShareGroups {
       Quota.Charge memory) {
 
     boolean isAssigned(TopicEntry topic) {
-      return assigned != null && assigned.topicId.equals(topic.id());
+      return assigned != null && topic.id().equals(topicId);
     }
 
     boolean isOlderThan(TopicEntry topic) {
@@ -86,7 +86,7 @@ public final class ShareGroups {
     }
   }
 
-  private record Assigned(long queueId, UUID topicId, String topic, int partitionCount) {
+  private record Assigned(long queueId, String topic, int partitionCount) {
 
     List<Integer> partitions() {
       return IntStream.range(0, partitionCount).boxed().toList();
@@ -180,7 +180,8 @@ public final class ShareGroups {
     QueueCalls.requireConsumer(request.caller(), group, topicName);
     MetadataState state = broker.metadata().state();
     TopicEntry topic = state.topic(topicName);
-    if (assignmentFor(request.data(), topicName, state) != null || topic == null) {
+    QueueInfo queue = checkedQueue(request.data(), topicName, state);
+    if (queue != null || topic == null) {
       return completedFuture(null);
     }
     return queues.ensureExists(
@@ -201,14 +202,14 @@ public final class ShareGroups {
   }
 
   /**
-   * Returns the partitions for a member, or null while there is no queue. Without a topic, the
-   * member waits for it, as in Kafka.
+   * Returns the group's queue, or null if there is none yet. Throws if the member may not use it.
+   * Without a topic, the member waits for it, as in Kafka.
    *
    * <p>A member whose queue has been deleted fails, as a native worker does. It would otherwise go
    * on with a new queue that silently lacks the old one's jobs and settings, such as key order. It
    * stays in the group until it leaves or expires, so that a repeated heartbeat fails too.
    */
-  private Assigned assignmentFor(
+  private QueueInfo checkedQueue(
       ShareGroupHeartbeatRequestData data, String topicName, MetadataState state) {
     QueueInfo queue = QueueApis.definitions(state).get(data.groupId());
     TopicEntry topic = state.topic(topicName);
@@ -222,10 +223,7 @@ public final class ShareGroups {
           "Queue %s was deleted while this consumer was using it. Create it again, and start a new consumer"
               .formatted(data.groupId()));
     }
-    // Deleting a topic deletes its queues, so a queue has a topic in the same state.
-    return queue == null
-        ? null
-        : new Assigned(queue.getId(), topic.id(), topicName, topic.settings().getPartitions());
+    return queue;
   }
 
   private static void validate(ShareGroupHeartbeatRequestData data) {
@@ -271,8 +269,14 @@ public final class ShareGroups {
     ShareGroupHeartbeatRequestData data = request.data();
     GroupSettings.Timeouts timeouts = settings.apply(data.groupId()).share();
     MetadataState state = broker.metadata().state();
-    Assigned assigned = topics.isEmpty() ? null : assignmentFor(data, topics.get(0), state);
+    // The queue is checked again, because the metadata may have changed since ensureQueue.
+    QueueInfo queue = topics.isEmpty() ? null : checkedQueue(data, topics.get(0), state);
     TopicEntry topic = topics.isEmpty() ? null : state.topic(topics.get(0));
+    // Deleting a topic deletes its queues, so a queue has a topic in the same state.
+    Assigned assigned =
+        queue == null
+            ? null
+            : new Assigned(queue.getId(), topic.name(), topic.settings().getPartitions());
     Member before = membersOf(data.groupId()).get(data.memberId());
     boolean changed = before == null || !Objects.equals(before.assigned, assigned);
     int epoch = Math.max(1, changed ? data.memberEpoch() + 1 : before.epoch);
@@ -299,7 +303,7 @@ public final class ShareGroups {
     if (assigned != null) {
       var partitions =
           new ShareGroupHeartbeatResponseData.TopicPartitions()
-              .setTopicId(Ids.toKafka(assigned.topicId))
+              .setTopicId(Ids.toKafka(member.topicId))
               .setPartitions(assigned.partitions());
       response.assignment().topicPartitions().add(partitions);
     }
@@ -451,7 +455,7 @@ public final class ShareGroups {
       caller.require(Permission.TOPIC_DESCRIBE, member.assigned.topic);
       var partitions =
           new ShareGroupDescribeResponseData.TopicPartitions()
-              .setTopicId(Ids.toKafka(member.assigned.topicId))
+              .setTopicId(Ids.toKafka(member.topicId))
               .setTopicName(member.assigned.topic)
               .setPartitions(member.assigned.partitions());
       described.assignment().topicPartitions().add(partitions);
