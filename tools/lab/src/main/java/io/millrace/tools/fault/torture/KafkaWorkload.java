@@ -240,8 +240,9 @@ final class KafkaWorkload implements TortureWorkload {
   }
 
   /**
-   * Lets a caller recover from one race inside kafka-clients 4.3.1 with {@code
-   * group.protocol=consumer}. Its poll holds no lock between a check and an update:
+   * Lets a caller recover from one exception that kafka-clients 4.3.1 has thrown with {@code
+   * group.protocol=consumer}. The likely cause, which has not been reproduced on purpose, is that
+   * its poll holds no lock between a check and an update:
    *
    * <pre>
    * application thread    checks that the partition has a valid position, and decodes its records

@@ -26,6 +26,7 @@ import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.consumer.ShareConsumer;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.errors.GroupMaxSizeReachedException;
+import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
 /**
@@ -171,7 +172,12 @@ final class ShareWorker {
     double invoked = history.seconds();
     calls.forEach(call -> checker.invoked(call.lease, call.action, invoked));
     Map<Integer, Optional<KafkaException>> results = new HashMap<>();
-    consumer.commitSync(TIMEOUT).forEach((key, error) -> results.put(key.partition(), error));
+    try {
+      consumer.commitSync(TIMEOUT).forEach((key, error) -> results.put(key.partition(), error));
+    } catch (TimeoutException e) {
+      // The client usually reports a timeout for each partition, but can also fail the whole call.
+      calls.forEach(call -> results.put(call.id.partition(), Optional.of(e)));
+    }
     for (Call call : calls) {
       KafkaException error =
           results
