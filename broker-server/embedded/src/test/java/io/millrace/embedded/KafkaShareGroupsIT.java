@@ -427,6 +427,32 @@ class KafkaShareGroupsIT {
     assertThat(describeQueue().counts().inFlight()).isEqualTo(6);
   }
 
+  /** Kafka's Java client fetches like this while its application renews another record. */
+  @Test
+  void memberThatOnlyFetchesDoesNotUseUpTheDeliveriesOfARecord() throws Exception {
+    createQueue(1, builder -> builder.lease(Duration.ofMillis(100)));
+    send("job");
+    Uuid topicId = admin.describeTopics(List.of(name)).allTopicNames().get().get(name).topicId();
+    await().until(() -> describeQueue().counts().ready() == 1);
+    try (var socket = new KafkaSocket(cluster, cluster.leaderOf(name, 0))) {
+      int epoch = 0;
+      int deliveries = 0;
+      // Each fetch waits for the last lease to expire, so all of them could get the record.
+      while (epoch < 25) {
+        var response = socket.call(fetch(topicId, epoch++, 1).setMaxWaitMs(1000), 2);
+        deliveries += ((ShareFetchResponseData) response.data()).responses().size();
+      }
+      // Twelve deliveries would take over six minutes.
+      assertThat(deliveries).isBetween(2, 11);
+      await().until(() -> describeQueue().counts().ready() == 1);
+
+      var lateAck = fetch(topicId, epoch, 1, batch(0, 0, AcknowledgeType.ACCEPT.id));
+      var response = (ShareFetchResponseData) socket.call(lateAck, 2).data();
+      var partition = response.responses().iterator().next().partitions().get(0);
+      assertThat(partition.acquiredRecords()).as("any acknowledgement ends the wait").hasSize(1);
+    }
+  }
+
   private ShareFetchRequestData fetch(
       Uuid topicId, int epoch, int maxRecords, AcknowledgementBatch... batches) {
     var topic = new FetchTopic().setTopicId(topicId);

@@ -149,7 +149,10 @@ final class ShareFetchApis {
       }
       sessions.open(worker.key, request.connection());
     }
-    sessions.advance(worker.key, epoch);
+    DeliveryBackoff backoff = sessions.advance(worker.key, epoch);
+    if (!acknowledgements.isEmpty() && !data.isRenewAck()) {
+      backoff.acknowledged();
+    }
     Map<Uuid, List<Integer>> partitions =
         epoch == FINAL_EPOCH ? Map.of() : sessions.update(worker.key, data);
 
@@ -159,7 +162,9 @@ final class ShareFetchApis {
     List<Integer> led = ledPartitions(worker, partitions, results);
     boolean wantsRecords = epoch != FINAL_EPOCH && data.maxRecords() > 0 && !data.isRenewAck();
     CompletableFuture<Received> received =
-        wantsRecords ? receive(worker, data, led, !results.isEmpty()) : completedFuture(NOTHING);
+        wantsRecords
+            ? receive(worker, data, led, !results.isEmpty(), backoff)
+            : completedFuture(NOTHING);
     return settled
         .thenCombine(
             received,
@@ -233,10 +238,16 @@ final class ShareFetchApis {
    * and delayed, because the client would repeat it at once. The next fetch reports a new leader.
    */
   private CompletableFuture<Received> receive(
-      Worker worker, ShareFetchRequestData data, List<Integer> partitions, boolean hasErrors) {
+      Worker worker,
+      ShareFetchRequestData data,
+      List<Integer> partitions,
+      boolean hasErrors,
+      DeliveryBackoff backoff) {
     int waitMillis = Math.max(0, data.maxWaitMs());
     int shortWaitMillis = Math.min(waitMillis, ERROR_WAIT_MILLIS);
-    if (partitions.isEmpty() || data.maxBytes() <= 0) {
+    if (partitions.isEmpty()
+        || data.maxBytes() <= 0
+        || !backoff.allowsDelivery(broker.scheduler().nowMillis(), worker.leaseMillis())) {
       return queues.pause(shortWaitMillis).thenApply(done -> NOTHING);
     }
     String clientId = worker.request.clientId();
@@ -252,6 +263,13 @@ final class ShareFetchApis {
             .setMaxWaitMillis(hasErrors ? shortWaitMillis : waitMillis);
     return queueApis
         .receiveAscending(worker.queue, request.build(), worker.request.connection())
+        .thenApply(
+            received -> {
+              if (!received.batches().isEmpty()) {
+                backoff.delivered(broker.scheduler().nowMillis(), worker.leaseMillis());
+              }
+              return received;
+            })
         .exceptionallyCompose(
             failure ->
                 failure.getCause() instanceof RequestRejectedException
@@ -311,8 +329,11 @@ final class ShareFetchApis {
     if (data.shareSessionEpoch() == INITIAL_EPOCH) {
       throw Errors.INVALID_SHARE_SESSION_EPOCH.exception();
     }
-    sessions.advance(worker.key, data.shareSessionEpoch());
+    DeliveryBackoff backoff = sessions.advance(worker.key, data.shareSessionEpoch());
     List<Acknowledgements> acknowledgements = Acknowledgements.in(data);
+    if (!acknowledgements.isEmpty() && !data.isRenewAck()) {
+      backoff.acknowledged();
+    }
     return settle(worker, acknowledgements, data.shareSessionEpoch())
         .thenApply(errors -> toResponse(worker, data, errors.iterator()));
   }

@@ -35,6 +35,7 @@ final class ShareSessions {
     final Key key;
     final long connectionId;
     final Map<Uuid, BitSet> partitions = new HashMap<>();
+    final DeliveryBackoff backoff = new DeliveryBackoff();
     Runnable stopWatchingConnection = () -> {};
     int nextEpoch = ShareRequestMetadata.INITIAL_EPOCH;
 
@@ -64,8 +65,12 @@ final class ShareSessions {
     }
   }
 
-  /** Counts a request, or ends the session at the final epoch. Throws if it is out of sequence. */
-  synchronized void advance(Key key, int epoch) {
+  /**
+   * Counts a request, or ends the session at the final epoch. Throws if it is out of sequence.
+   *
+   * @return the session's backoff
+   */
+  synchronized DeliveryBackoff advance(Key key, int epoch) {
     Session session = require(key);
     if (epoch == ShareRequestMetadata.FINAL_EPOCH) {
       close(session);
@@ -74,6 +79,7 @@ final class ShareSessions {
     } else {
       throw Errors.INVALID_SHARE_SESSION_EPOCH.exception();
     }
+    return session.backoff;
   }
 
   private Session require(Key key) {
