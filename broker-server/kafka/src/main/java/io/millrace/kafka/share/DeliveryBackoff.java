@@ -24,7 +24,9 @@ package io.millrace.kafka.share;
  */
 final class DeliveryBackoff {
 
-  /** Keeps the wait from overflowing. With the default lease, it is then about two years. */
+  /**
+   * Keeps the wait from overflowing a long. With a lease of 30 s, the longest wait is two years.
+   */
   private static final int MAX_DOUBLINGS = 20;
 
   private boolean awaitsAcknowledgement;
@@ -52,7 +54,10 @@ final class DeliveryBackoff {
     lastDeliveryMillis = nowMillis;
   }
 
-  /** Records that the member has tried to settle a record, even too late. A renewal is not that. */
+  /**
+   * Ends the wait, because the member has acknowledged a record and so is reading its buffer again.
+   * That also holds if the acknowledgement fails. A request that renews a lease does not count.
+   */
   synchronized void acknowledged() {
     awaitsAcknowledgement = false;
   }
