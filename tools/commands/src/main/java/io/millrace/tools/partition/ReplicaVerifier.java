@@ -194,41 +194,42 @@ public final class ReplicaVerifier {
             .orElse(null);
   }
 
+  /**
+   * Compares the entries in {@code [from, next)}. A broker reads for a limited time per request, so
+   * a long log takes several rounds of requests. The brokers read at the same time.
+   */
   private DigestComparison compare(List<Integer> brokers, String group, long from, long next)
       throws InterruptedException {
-    long each = Math.max(1, (next - from + RANGES - 1) / RANGES);
-    var byBroker = new TreeMap<Integer, List<EntriesDigest>>();
+    var request =
+        PartitionDigestsRequest.newBuilder()
+            .setGroup(group)
+            .setNextIndex(next)
+            .setEntriesEach(Math.max(1, (next - from + RANGES - 1) / RANGES));
+    var digests = new TreeMap<Integer, List<EntriesDigest>>();
+    var firstUnread = new TreeMap<Integer, Long>(); // Of the brokers that have not finished.
     for (int broker : brokers) {
-      byBroker.put(broker, digests(broker, group, from, next, each));
-    }
-    return DigestComparison.of(byBroker);
-  }
-
-  /** Fetches the digests for {@code [from, next)}, using several requests if necessary. */
-  private List<EntriesDigest> digests(int broker, String group, long from, long next, long each)
-      throws InterruptedException {
-    var all = new ArrayList<EntriesDigest>();
-    long at = from;
-    while (at < next) {
-      PartitionDigestsResponse response =
-          Calls.await(
-              ClusterOperations.of(admin)
-                  .digests(
-                      broker,
-                      PartitionDigestsRequest.newBuilder()
-                          .setGroup(group)
-                          .setFromIndex(at)
-                          .setNextIndex(next)
-                          .setEntriesEach(each)
-                          .build()),
-              DIGEST_TIMEOUT);
-      all.addAll(response.getDigestsList());
-      if (response.getNextIndex() <= at) {
-        break; // The broker has no more entries.
+      digests.put(broker, new ArrayList<>());
+      if (from < next) {
+        firstUnread.put(broker, from);
       }
-      at = response.getNextIndex();
     }
-    return all;
+    ClusterOperations operations = ClusterOperations.of(admin);
+    while (!firstUnread.isEmpty()) {
+      var round = new TreeMap<Integer, CompletableFuture<PartitionDigestsResponse>>();
+      firstUnread.forEach(
+          (broker, index) ->
+              round.put(broker, operations.digests(broker, request.setFromIndex(index).build())));
+      for (int broker : round.keySet()) {
+        PartitionDigestsResponse response = Calls.await(round.get(broker), DIGEST_TIMEOUT);
+        digests.get(broker).addAll(response.getDigestsList());
+        long requested = firstUnread.remove(broker);
+        // A broker that made no progress has no more entries.
+        if (response.getNextIndex() > requested && response.getNextIndex() < next) {
+          firstUnread.put(broker, response.getNextIndex());
+        }
+      }
+    }
+    return DigestComparison.of(digests);
   }
 
   /** Narrows a mismatching range down to its first differing entry. */
