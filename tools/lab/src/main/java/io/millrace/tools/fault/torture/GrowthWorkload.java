@@ -89,15 +89,17 @@ final class GrowthWorkload implements TortureWorkload {
 
   @Override
   public void finish() throws InterruptedException {
-    context.retry("grow", target, this::grow);
+    context.history().retry("grow", target, this::grow);
     sender.finish(Torture.RECOVERY_TIMEOUT, () -> false);
     List<TopicPartition> partitions =
         IntStream.range(0, target).mapToObj(number -> new TopicPartition(TOPIC, number)).toList();
     var ends =
-        context.retry(
-            "latest",
-            TOPIC,
-            () -> context.client().admin().listOffsets(partitions, OffsetSpec.latest()));
+        context
+            .history()
+            .retry(
+                "latest",
+                TOPIC,
+                () -> context.client().admin().listOffsets(partitions, OffsetSpec.latest()));
     Waits.Condition<RuntimeException> drained =
         () -> {
           consume();

@@ -3,13 +3,16 @@ package io.millrace.tools.fault.torture;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.tools.cli.Calls;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Stopwatch;
+import io.millrace.tools.cli.Waits;
 import io.millrace.tools.records.Outcomes;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 
 /** The operations and faults of a run. Times are seconds since its start. Thread-safe. */
@@ -53,6 +56,23 @@ final class History {
     } catch (MillraceException e) {
       return new Result<>(completed(name, arguments.toString(), invoked, e), null);
     }
+  }
+
+  /** Repeats an idempotent operation that must eventually succeed on a healthy cluster. */
+  <T> T retry(String name, Object arguments, Supplier<Future<T>> operation)
+      throws InterruptedException {
+    var result = new AtomicReference<Result<T>>();
+    Waits.until(
+        Torture.RECOVERY_TIMEOUT,
+        200,
+        () -> {
+          result.set(call(name, arguments, operation));
+          return result.get().isOk();
+        });
+    if (!result.get().isOk()) {
+      throw new CommandException("%s %s keeps failing", name, arguments);
+    }
+    return result.get().value();
   }
 
   /** Records an operation that has just ended. The error is null if it succeeded. */

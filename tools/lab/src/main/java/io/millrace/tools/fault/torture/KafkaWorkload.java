@@ -133,7 +133,9 @@ final class KafkaWorkload implements TortureWorkload {
             .toList();
     var request = Map.of(new ConfigResource(ConfigResource.Type.GROUP, group), changes);
     try (Admin admin = Admin.create(connection)) {
-      context.retry("configure-group", group, () -> admin.incrementalAlterConfigs(request).all());
+      context
+          .history()
+          .retry("configure-group", group, () -> admin.incrementalAlterConfigs(request).all());
     }
     return settings;
   }

@@ -97,10 +97,13 @@ final class QueueWorkload implements TortureWorkload {
             .backoff(Duration.ofMillis(100), Duration.ofSeconds(1))
             .build();
     QueueAdmin queues = admin.queues();
-    context.retry(
-        "create-queue",
-        queue.name(),
-        () -> queues.describe(queue.name()).exceptionallyCompose(absent -> queues.create(queue)));
+    context
+        .history()
+        .retry(
+            "create-queue",
+            queue.name(),
+            () ->
+                queues.describe(queue.name()).exceptionallyCompose(absent -> queues.create(queue)));
     // A clock that jumps ahead also makes records ready that are delivered only after it is reset.
     var checker =
         new QueueChecker(
@@ -193,7 +196,8 @@ final class QueueWorkload implements TortureWorkload {
     var sinceProgress = Stopwatch.start();
     while (true) {
       workers.forEach(worker -> worker.step(true));
-      var state = context.retry("describe-queue", queue, () -> admin.queues().describe(queue));
+      var state =
+          context.history().retry("describe-queue", queue, () -> admin.queues().describe(queue));
       if (state.errors().isEmpty() && state.counts().unfinished() < unfinished) {
         unfinished = state.counts().unfinished();
         sinceProgress = Stopwatch.start();
@@ -229,6 +233,7 @@ final class QueueWorkload implements TortureWorkload {
 
   private long highWatermark(TopicPartition partition) throws InterruptedException {
     return context
+        .history()
         .retry(
             "latest", partition, () -> admin.listOffsets(List.of(partition), OffsetSpec.latest()))
         .get(partition)

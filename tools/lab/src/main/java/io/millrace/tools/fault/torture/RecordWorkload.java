@@ -141,10 +141,12 @@ final class RecordWorkload implements TortureWorkload, Workload.AckListener {
   }
 
   private Map<TopicPartition, OffsetAndTime> highWatermarks() throws InterruptedException {
-    return context.retry(
-        "latest",
-        TOPIC,
-        () -> context.client().admin().listOffsets(PARTITIONS, OffsetSpec.latest()));
+    return context
+        .history()
+        .retry(
+            "latest",
+            TOPIC,
+            () -> context.client().admin().listOffsets(PARTITIONS, OffsetSpec.latest()));
   }
 
   @Override

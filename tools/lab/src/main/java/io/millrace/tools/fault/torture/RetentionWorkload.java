@@ -142,8 +142,12 @@ final class RetentionWorkload implements TortureWorkload {
   private long logStartOffset() throws InterruptedException {
     Admin admin = context.client().admin();
     var offsets =
-        context.retry(
-            "earliest", TOPIC, () -> admin.listOffsets(List.of(PARTITION), OffsetSpec.earliest()));
+        context
+            .history()
+            .retry(
+                "earliest",
+                TOPIC,
+                () -> admin.listOffsets(List.of(PARTITION), OffsetSpec.earliest()));
     return offsets.get(PARTITION).offset();
   }
 }

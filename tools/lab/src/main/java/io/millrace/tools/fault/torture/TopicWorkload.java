@@ -84,6 +84,6 @@ final class TopicWorkload implements TortureWorkload {
 
   @Override
   public void finish() throws InterruptedException {
-    check(context.retry("list-topics", "", admin::listTopics));
+    check(context.history().retry("list-topics", "", admin::listTopics));
   }
 }

@@ -18,11 +18,9 @@ import java.io.StringWriter;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Random;
-import java.util.Set;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
@@ -225,17 +223,72 @@ public final class Torture {
     }
   }
 
-  /** Ends all faults, and waits for full health, equal replicas and new records everywhere. */
+  /** Ends all faults, and waits for full health, new records everywhere and equal replicas. */
   private void recover() throws IOException, InterruptedException {
     nemesis.heal();
     var elapsed = Stopwatch.start();
     recovery = elapsed;
-    var verified = new HashSet<String>();
-    var before = new HashMap<TopicPartition, Long>();
+    awaitNewRecords();
+    history.completed("recover", "", elapsed.startNanos(), null);
+    awaitEqualReplicas();
+    recovery = null;
+    repairPending = false;
+  }
+
+  /** Waits until the cluster is healthy and each partition of the main topic has new records. */
+  private void awaitNewRecords() throws IOException, InterruptedException {
+    var idle = new HashMap<TopicPartition, Long>();
     RecordWorkload.PARTITIONS.forEach(
-        partition -> before.put(partition, checker.highWatermark(partition)));
+        partition -> idle.put(partition, checker.highWatermark(partition)));
+    awaitHealthy(
+        "the last fault",
+        () -> {
+          idle.entrySet().removeIf(end -> checker.highWatermark(end.getKey()) > end.getValue());
+          return idle.keySet().stream().map(partition -> partition + ": no new records").toList();
+        });
+  }
+
+  /**
+   * Has every replica read its whole log, and waits for the repair of what that uncovers.
+   *
+   * <p>A broker notices a flipped bit only when it reads the entry, so the time for that repair
+   * starts with the failed comparison. Counted from the fault, it would include the comparison of
+   * all other topics. That grows with the logs, so a long run would fail on a correct cluster:
+   *
+   * <pre>
+   *  0 s   the broker with the flipped bit has restarted
+   * 90 s   the comparison reaches the last topic, and the broker reads the corrupt entry
+   * 91 s   the broker has replaced the entry with a peer's copy
+   * </pre>
+   */
+  private void awaitEqualReplicas() throws IOException, InterruptedException {
+    long startNanos = System.nanoTime();
+    var failed = new ArrayList<String>();
+    for (String topic : history.retry("list-topics", "", client.admin()::listTopics)) {
+      boolean mayBeDeleted =
+          topic.startsWith(TopicWorkload.PREFIX) || topic.startsWith(RequestShape.PREFIX);
+      if (!mayBeDeleted && !compareReplicas(topic).isEmpty()) {
+        failed.add(topic);
+        awaitHealthy("a failed comparison of " + topic, () -> compareReplicas(topic));
+      }
+    }
+    history.completed("compare-replicas", "repeated for " + failed, startNanos, null);
+  }
+
+  private interface Check {
+    List<String> problems() throws InterruptedException;
+  }
+
+  /**
+   * Waits until the cluster is healthy and also passes a check.
+   *
+   * @param event what has just happened, for the error message
+   * @throws CommandException if that takes longer than {@link #RECOVERY_TIMEOUT}
+   */
+  private void awaitHealthy(String event, Check check) throws IOException, InterruptedException {
+    var elapsed = Stopwatch.start();
     var problems = new ArrayList<String>();
-    boolean recovered =
+    boolean healthy =
         Waits.until(
             RECOVERY_TIMEOUT,
             200,
@@ -245,48 +298,28 @@ public final class Torture {
               problems.addAll(
                   ClusterProbe.awaitHealthy(client, cluster.addresses(), REQUEST_TIMEOUT));
               if (problems.isEmpty()) {
-                problems.addAll(compareReplicas(verified));
+                problems.addAll(check.problems());
               }
-              before
-                  .entrySet()
-                  .removeIf(end -> checker.highWatermark(end.getKey()) > end.getValue());
-              before.keySet().forEach(partition -> problems.add(partition + ": no new records"));
               return problems.isEmpty() || hasFailed();
             });
-    recovery = null;
-    if (!recovered) {
-      throw new CommandException("not healthy %s after the last fault: %s", elapsed, problems);
+    if (!healthy) {
+      throw new CommandException("not healthy %s after %s: %s", elapsed, event, problems);
     }
-    history.completed("recover", "", elapsed.startNanos(), null);
-    repairPending = false;
   }
 
-  /**
-   * Has every replica read its whole log, which also uncovers latent corruption.
-   *
-   * @param verified the topics that have passed in this recovery, which a retry skips
-   */
-  private List<String> compareReplicas(Set<String> verified) throws InterruptedException {
+  /** Reports replicas that differ as a violation, and returns what prevented a comparison. */
+  private List<String> compareReplicas(String topic) throws InterruptedException {
     var problems = new ArrayList<String>();
     try {
-      var topics = new ArrayList<>(Calls.await(client.admin().listTopics(), RECOVERY_TIMEOUT));
-      topics.removeIf(topic -> topic.startsWith(TopicWorkload.PREFIX) || verified.contains(topic));
-      topics.removeIf(topic -> topic.startsWith(RequestShape.PREFIX));
-      for (String topic : topics) {
-        int known = problems.size();
-        var verifier = new ReplicaVerifier(client.admin(), topic, REQUEST_TIMEOUT, problems::add);
-        for (var partition :
-            Calls.await(client.admin().describeTopic(topic), RECOVERY_TIMEOUT).partitions()) {
-          ReplicaVerifier.Verdict verdict = verifier.verify(partition);
-          String problem = topic + "-" + partition.partition() + ": " + verdict.problem();
-          if (verdict.hasDiverged()) {
-            checker.report(Violation.DIVERGED, problem);
-          } else if (!verdict.isEqual()) {
-            problems.add(problem);
-          }
-        }
-        if (problems.size() == known) {
-          verified.add(topic);
+      var verifier = new ReplicaVerifier(client.admin(), topic, REQUEST_TIMEOUT, problems::add);
+      for (var partition :
+          Calls.await(client.admin().describeTopic(topic), RECOVERY_TIMEOUT).partitions()) {
+        ReplicaVerifier.Verdict verdict = verifier.verify(partition);
+        String problem = topic + "-" + partition.partition() + ": " + verdict.problem();
+        if (verdict.hasDiverged()) {
+          checker.report(Violation.DIVERGED, problem);
+        } else if (!verdict.isEqual()) {
+          problems.add(problem);
         }
       }
     } catch (MillraceException e) {

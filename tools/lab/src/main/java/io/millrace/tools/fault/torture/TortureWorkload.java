@@ -4,14 +4,9 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.FsyncPolicy;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Waits;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
 import java.util.Random;
-import java.util.concurrent.Future;
-import java.util.concurrent.atomic.AtomicReference;
-import java.util.function.Supplier;
 
 /**
  * Client activity that runs throughout a torture test. The constructor runs on a healthy cluster.
@@ -38,23 +33,6 @@ interface TortureWorkload {
     TopicDescription createTopic(TopicSpec.Builder builder) throws InterruptedException {
       TopicSpec spec = builder.fsync(fsync).build();
       return Topics.ensure(client.admin(), spec.name(), count -> spec, Torture.RECOVERY_TIMEOUT);
-    }
-
-    /** Repeats an idempotent operation that must eventually succeed on a healthy cluster. */
-    <T> T retry(String name, Object arguments, Supplier<Future<T>> operation)
-        throws InterruptedException {
-      var result = new AtomicReference<History.Result<T>>();
-      Waits.until(
-          Torture.RECOVERY_TIMEOUT,
-          200,
-          () -> {
-            result.set(history.call(name, arguments, operation));
-            return result.get().isOk();
-          });
-      if (!result.get().isOk()) {
-        throw new CommandException("%s %s keeps failing", name, arguments);
-      }
-      return result.get().value();
     }
   }
 

@@ -184,6 +184,7 @@ final class TransactionWorkload implements TortureWorkload {
         200,
         () -> {
           context
+              .history()
               .retry("latest", PREFIX, () -> admin.listOffsets(PARTITIONS, OffsetSpec.latest()))
               .forEach((partition, latest) -> ends.put(partition, latest.offset()));
           return PARTITIONS.stream().allMatch(each -> ends.get(each) >= highWatermarks.get(each));
@@ -199,11 +200,15 @@ final class TransactionWorkload implements TortureWorkload {
     for (int id = 1; id <= context.brokers(); id++) {
       int broker = id;
       List<ReplicaStatus> replicas =
-          context.retry(
-              "broker-status",
-              broker,
-              () ->
-                  operations.brokerStatus(broker).thenApply(BrokerStatusResponse::getReplicasList));
+          context
+              .history()
+              .retry(
+                  "broker-status",
+                  broker,
+                  () ->
+                      operations
+                          .brokerStatus(broker)
+                          .thenApply(BrokerStatusResponse::getReplicasList));
       for (ReplicaStatus replica : replicas) {
         var partition = new TopicPartition(replica.getTopic(), replica.getPartition());
         highest.merge(partition, replica.getHighWatermark(), Math::max);
