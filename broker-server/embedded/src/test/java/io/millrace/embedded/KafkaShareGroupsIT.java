@@ -569,6 +569,17 @@ class KafkaShareGroupsIT {
   }
 
   @Test
+  void deletingOffsetsCannotRemoveTheKeyOrderOfAQueue() throws Exception {
+    createQueue(1, queue -> queue.ordered(true).backoff(Duration.ZERO, Duration.ZERO));
+    await().until(() -> !offsets().isEmpty()); // The coordinator knows the queue.
+
+    assertThatThrownBy(admin.deleteShareGroupOffsets(name, Set.of(name)).topicResult(name)::get)
+        .hasCauseInstanceOf(InvalidRequestException.class)
+        .hasMessageContaining("Reset the offsets, or delete the group");
+    assertThat(hasQueue()).isTrue();
+  }
+
+  @Test
   void whatAQueueCannotDoFailsWithTheRemedy() throws Exception {
     createTopic(1, Map.of("cleanup.policy", "compact"));
     assertFails(name, List.of(name), InvalidRequestException.class, "use separate topics");

@@ -12,6 +12,7 @@ import io.millrace.kafka.protocol.Ids;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueuePartitionStats;
+import io.millrace.protocol.message.QueueSettings;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -258,8 +259,27 @@ record ShareOffsetApis(
             throw Errors.UNKNOWN_TOPIC_OR_PARTITION.exception(
                 "There is no offset information to delete.");
           }
+          if (hasNativeSettings(queue.getSettings())) {
+            throw Errors.INVALID_REQUEST.exception(
+                "Deleting the offsets would delete queue %s with settings such as its key order or backoff. Reset the offsets, or delete the group"
+                    .formatted(queue.getName()));
+          }
           return queues.delete(caller, queue.getName()).thenApply(done -> result);
         },
         error -> result.setErrorCode(error.error().code()).setErrorMessage(error.message()));
+  }
+
+  /**
+   * Returns whether a queue has settings that Kafka's group configs cannot express. In Kafka, a
+   * group keeps its configs when its offsets are deleted. Here the next consumer would create the
+   * queue again without these settings, and would run the jobs of an ordered queue out of order.
+   */
+  private static boolean hasNativeSettings(QueueSettings settings) {
+    return settings.getOrdered()
+        || settings.getInitialBackoffMillis() > 0
+        || settings.getTtlMillis() > 0
+        || settings.getDeadLetterExpired()
+        || settings.getDedupWindowMillis() > 0
+        || settings.getFiltersCount() > 0;
   }
 }
