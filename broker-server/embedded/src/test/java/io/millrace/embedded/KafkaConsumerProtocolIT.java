@@ -217,6 +217,41 @@ class KafkaConsumerProtocolIT {
   }
 
   @Test
+  void currentMemberCannotCommitAnotherMembersPartitionInATransaction() throws Exception {
+    createTopic(name, 2);
+    createTopic(name + ".unsubscribed", 1);
+    var first = member(Map.of());
+    TopicPartition foreign = member(Map.of()).assignment().iterator().next();
+    TopicPartition own = first.assignment().iterator().next();
+    var unsubscribed = new TopicPartition(name + ".unsubscribed", 0);
+    // The first commit of a partition starts a new epoch, which would fence the member by itself.
+    var one = new OffsetAndMetadata(1);
+    awaitGroupEpoch(first);
+    first.commitSync(Map.of(own, one, foreign, one, unsubscribed, one));
+    awaitGroupEpoch(first);
+    var allowed = Map.of(own, new OffsetAndMetadata(9), unsubscribed, new OffsetAndMetadata(3));
+
+    Map<String, Object> config =
+        Map.of("bootstrap.servers", cluster.kafkaBootstrapServers(), "transactional.id", name);
+    try (var producer =
+        new KafkaProducer<>(config, new StringSerializer(), new StringSerializer())) {
+      producer.initTransactions();
+      producer.beginTransaction();
+      assertThatThrownBy(
+              () ->
+                  producer.sendOffsetsToTransaction(
+                      Map.of(foreign, new OffsetAndMetadata(5)), first.groupMetadata()))
+          .isInstanceOf(CommitFailedException.class);
+      producer.abortTransaction();
+      producer.beginTransaction();
+      producer.sendOffsetsToTransaction(allowed, first.groupMetadata());
+      producer.commitTransaction();
+    }
+    assertThat(first.committed(Set.of(foreign)).get(foreign)).isEqualTo(one);
+    assertThat(first.committed(allowed.keySet())).isEqualTo(allowed);
+  }
+
+  @Test
   void memberThatNeverReleasesAPartitionIsFenced() throws Exception {
     createTopic(name, 2);
     try (var socket = new KafkaSocket(cluster, 1)) {
@@ -299,6 +334,10 @@ class KafkaConsumerProtocolIT {
     consumer.subscribe(List.of(name));
     pollUntil(() -> !consumer.assignment().isEmpty());
     return consumer;
+  }
+
+  private void awaitGroupEpoch(KafkaConsumer<?, ?> member) {
+    pollUntil(() -> member.groupMetadata().generationId() == describe().groupEpoch().orElseThrow());
   }
 
   private void pollUntil(Callable<Boolean> condition) {

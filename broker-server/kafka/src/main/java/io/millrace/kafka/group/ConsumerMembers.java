@@ -349,21 +349,62 @@ final class ConsumerMembers {
   /**
    * Throws unless a member may commit these partitions. As in Kafka, one that is up to date may
    * commit any.
-   *
-   * @param stale the error for an old epoch
    */
-  void checkCommit(String id, int wireEpoch, Collection<GroupPartition> partitions, Errors stale) {
+  void checkCommit(String id, int wireEpoch, Collection<GroupPartition> partitions) {
+    checkOwnership(
+        id,
+        wireEpoch,
+        isUpToDate(id, wireEpoch) ? List.of() : partitions,
+        Errors.STALE_MEMBER_EPOCH);
+  }
+
+  /**
+   * Throws unless a member may commit these partitions in a transaction. Unlike in Kafka, even one
+   * that is up to date must own those that the group assigns. A current epoch does not prove that,
+   * because Kafka's Java consumer can apply an assignment from before it lost its membership:
+   *
+   * <pre>
+   * anna, epoch 7    stalls; her heartbeat thread receives p, and queues that for her next poll
+   * anna             exceeds max.poll.interval.ms, and leaves the group
+   * bert, epoch 9    gets p, and commits the output of offsets 10 to 19
+   * anna             polls: she applies the queued assignment, reads 10 to 19, and rejoins
+   * anna, epoch 11   commits the same output; she does not own p: rejected
+   * </pre>
+   */
+  void checkTransactionalCommit(String id, int wireEpoch, Collection<GroupPartition> partitions) {
+    require(id, null);
+    Collection<GroupPartition> mustOwn = partitions;
+    if (isUpToDate(id, wireEpoch)) {
+      Set<UUID> assignedTopics = environment.entry().topics().keySet();
+      mustOwn =
+          partitions.stream().filter(each -> assignedTopics.contains(each.topicId())).toList();
+    }
+    checkOwnership(id, wireEpoch, mustOwn, Errors.ILLEGAL_GENERATION);
+  }
+
+  /** Returns whether a member has the epoch that it was last given, and nothing to release. */
+  private boolean isUpToDate(String id, int wireEpoch) {
+    Member known = get(id);
+    return known != null
+        && wireEpoch == known.wireEpoch()
+        && known.revocationDeadlineMillis == NEVER;
+  }
+
+  /**
+   * Throws unless the member is in the group, and has owned these partitions since this epoch.
+   *
+   * @param stale the error if it has not
+   */
+  private void checkOwnership(
+      String id, int wireEpoch, Collection<GroupPartition> partitions, Errors stale) {
     MemberEntry stored = require(id, null);
     long epoch = MemberEpochs.fromWire(wireEpoch, environment.entry().epoch());
     Member known = get(id);
     if (epoch == 0 || (known != null && known.departed)) {
       throw stale.exception();
     }
-    if (known != null && epoch == known.epoch && known.revocationDeadlineMillis == NEVER) {
-      return;
-    }
-    // Only its first heartbeat tells a new coordinator whether the member has released these.
-    if (known == null && partitions.stream().anyMatch(stored.releasing()::containsKey)) {
+    // Only its first heartbeat tells a new coordinator which of the moving partitions it has.
+    if (known == null && partitions.stream().anyMatch(this::isMoving)) {
       throw Errors.COORDINATOR_LOAD_IN_PROGRESS.exception();
     }
     Map<GroupPartition, Long> ownedSince =
@@ -371,6 +412,11 @@ final class ConsumerMembers {
     if (partitions.stream().anyMatch(each -> ownedSince.getOrDefault(each, NEVER) > epoch)) {
       throw stale.exception();
     }
+  }
+
+  private boolean isMoving(GroupPartition partition) {
+    return environment.entry().members().values().stream()
+        .anyMatch(member -> member.releasing().containsKey(partition));
   }
 
   /** A client reconnects after a timeout, but its old connection may still hold older commits. */

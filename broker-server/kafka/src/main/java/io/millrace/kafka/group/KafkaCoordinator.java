@@ -203,7 +203,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     void checkCommit(
         String id, String instance, int epoch, long connectionId, Set<GroupPartition> partitions) {
       if (usesConsumerProtocol() && (epoch >= 0 || !entry().members().isEmpty())) {
-        consumers.checkCommit(id, epoch, partitions, Errors.STALE_MEMBER_EPOCH);
+        consumers.checkCommit(id, epoch, partitions);
         consumers.checkCommitOrder(id, connectionId);
       } else {
         membership.checkCommit(id, instance, epoch, connectionId);
@@ -216,7 +216,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
       if (!usesConsumerProtocol()) {
         membership.checkTransactionalCommit(id, instance, epoch);
       } else if (epoch >= 0 || (!consumers.isEmpty() && (!id.isEmpty() || instance != null))) {
-        consumers.checkCommit(id, epoch, partitions, Errors.ILLEGAL_GENERATION);
+        consumers.checkTransactionalCommit(id, epoch, partitions);
       }
     }
 

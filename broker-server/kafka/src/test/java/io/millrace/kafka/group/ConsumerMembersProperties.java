@@ -34,12 +34,12 @@ import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
 import net.jqwik.api.constraints.LongRange;
 import org.apache.kafka.common.errors.CoordinatorLoadInProgressException;
+import org.apache.kafka.common.errors.IllegalGenerationException;
 import org.apache.kafka.common.errors.StaleMemberEpochException;
 import org.apache.kafka.common.errors.UnknownMemberIdException;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatRequestData;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatRequestData.TopicPartitions;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatResponseData;
-import org.apache.kafka.common.protocol.Errors;
 
 /**
  * Runs model clients of KIP-848 against the real adapter and the real native coordinator. Responses
@@ -220,6 +220,7 @@ class ConsumerMembersProperties {
       }
       assertThat(clients.stream().flatMap(each -> each.owned.stream())).doesNotHaveDuplicates();
       checkCommits(cluster, clients, commits, overtaken);
+      checkTransactions(cluster, clients, client);
     }
 
     for (int round = 0; round < 12; round++) {
@@ -236,7 +237,10 @@ class ConsumerMembersProperties {
     }
     for (Client client : clients) {
       client.owned.forEach(
-          each -> assertThat(accepts(cluster, client.id, client.epoch, each)).isTrue());
+          each -> {
+            assertThat(accepts(cluster, client.id, client.epoch, each)).isTrue();
+            assertThat(acceptsInTransaction(cluster, client, each)).isTrue();
+          });
     }
   }
 
@@ -269,10 +273,29 @@ class ConsumerMembersProperties {
     }
   }
 
+  /** Even with its newest epoch, a member cannot commit another's partition in a transaction. */
+  private static void checkTransactions(Cluster cluster, List<Client> clients, Client sender) {
+    clients.stream()
+        .filter(other -> other != sender)
+        .flatMap(other -> other.owned.stream())
+        .forEach(each -> assertThat(acceptsInTransaction(cluster, sender, each)).isFalse());
+  }
+
+  private static boolean acceptsInTransaction(Cluster cluster, Client sender, int partition) {
+    try {
+      cluster.members.checkTransactionalCommit(
+          sender.id, sender.epoch, List.of(new GroupPartition(TOPIC, partition)));
+      return true;
+    } catch (IllegalGenerationException
+        | CoordinatorLoadInProgressException
+        | UnknownMemberIdException e) {
+      return false;
+    }
+  }
+
   private static boolean accepts(Cluster cluster, String member, int epoch, int partition) {
     try {
-      cluster.members.checkCommit(
-          member, epoch, List.of(new GroupPartition(TOPIC, partition)), Errors.STALE_MEMBER_EPOCH);
+      cluster.members.checkCommit(member, epoch, List.of(new GroupPartition(TOPIC, partition)));
       return true;
     } catch (StaleMemberEpochException
         | CoordinatorLoadInProgressException
