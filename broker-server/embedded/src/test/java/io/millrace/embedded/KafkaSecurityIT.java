@@ -140,6 +140,18 @@ class KafkaSecurityIT {
     assertThat(errors(name, rule.request())).doesNotContainAnyElementsOf(DENIALS);
   }
 
+  /** An error message that quoted such a name in full would be too long for the response. */
+  @ParameterizedTest
+  @MethodSource("advertisedApis")
+  void everyApiRespondsToTheLongestName(ApiKeys api) throws Exception {
+    ApiMessage request = KafkaRule.of(api, "n".repeat(Short.MAX_VALUE - 5)).request();
+    String stranger = api.name + ".stranger";
+    secure.addUser(stranger);
+
+    assertThat(call(stranger, request).apiKey()).isEqualTo(api);
+    assertThat(call(SecureCluster.ADMIN, request).apiKey()).isEqualTo(api);
+  }
+
   private static Errors denial(Acl missing) {
     return missing.resource() == Acl.Resource.TRANSACTION
         ? Errors.TRANSACTIONAL_ID_AUTHORIZATION_FAILED

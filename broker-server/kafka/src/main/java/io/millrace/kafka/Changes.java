@@ -9,6 +9,7 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.common.ErrorCode;
+import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.ResponseContext;
 import java.util.Collection;
@@ -79,7 +80,7 @@ final class Changes {
     } else if (failure instanceof RequestRejectedException e) {
       return toError(e.code(), e.getMessage(), invalid);
     } else if (failure instanceof ApiException) {
-      return ApiError.fromThrowable(failure);
+      return ApiErrors.of(failure);
     }
     throw new CompletionException(failure);
   }
@@ -91,7 +92,7 @@ final class Changes {
   private static ApiError toError(ErrorCode code, String message, Errors invalid) {
     return code == ErrorCode.NONE || code == ErrorCode.IN_PROGRESS
         ? ApiError.NONE
-        : new ApiError(KafkaErrors.ofAdmin(code, invalid), message);
+        : ApiErrors.of(KafkaErrors.ofAdmin(code, invalid), message);
   }
 
   /** A timeout of 0 or less selects the default. */

@@ -4,6 +4,7 @@ import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.KafkaRequest;
@@ -100,7 +101,9 @@ record ConfigApis(
         }
         names.forEach(name -> result.configs().add(describe(configs, name, request.data())));
       } catch (ApiException e) {
-        result.setErrorCode(Errors.forException(e).code()).setErrorMessage(e.getMessage());
+        result
+            .setErrorCode(Errors.forException(e).code())
+            .setErrorMessage(ApiErrors.of(e).message());
       }
     }
     return CompletableFuture.completedFuture(response);

@@ -4,6 +4,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.auth.Permission;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.Futures;
 import io.millrace.kafka.protocol.KafkaRequest;
@@ -119,8 +120,8 @@ record GroupAdminApis(KafkaCoordinator coordinator, ShareGroups shares, int brok
   private static DescribedGroup missing(String name, short version) {
     var group = new DescribedGroup().setGroupId(name).setGroupState(GroupState.DEAD.toString());
     if (version >= FIRST_VERSION_WITH_NOT_FOUND) {
-      group.setErrorCode(Errors.GROUP_ID_NOT_FOUND.code());
-      group.setErrorMessage("Group " + name + " does not exist");
+      var error = ApiErrors.of(Errors.GROUP_ID_NOT_FOUND, "Group " + name + " does not exist");
+      group.setErrorCode(error.error().code()).setErrorMessage(error.message());
     }
     return group;
   }

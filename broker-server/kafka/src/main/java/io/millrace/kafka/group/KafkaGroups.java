@@ -11,6 +11,7 @@ import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.message.ClassicMemberImage;
 import io.millrace.broker.config.HostPort;
+import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.GroupSettings;
 import io.millrace.kafka.protocol.KafkaRequest;
@@ -151,7 +152,7 @@ public final class KafkaGroups implements AutoCloseable {
       }
       return result.setNodeId(broker.id()).setHost(address.host()).setPort(address.port());
     } catch (ApiException e) {
-      result.setErrorCode(Errors.forException(e).code()).setErrorMessage(e.getMessage());
+      result.setErrorCode(Errors.forException(e).code()).setErrorMessage(ApiErrors.of(e).message());
       return result.setNodeId(-1).setPort(-1);
     }
   }

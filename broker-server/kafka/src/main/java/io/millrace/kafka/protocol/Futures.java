@@ -65,7 +65,7 @@ public final class Futures {
   private static ApiError errorOf(Throwable failure) {
     Throwable cause = Errors.maybeUnwrapException(failure);
     if (cause instanceof ApiException) {
-      return ApiError.fromThrowable(cause);
+      return ApiErrors.of(cause);
     }
     throw new CompletionException(cause);
   }

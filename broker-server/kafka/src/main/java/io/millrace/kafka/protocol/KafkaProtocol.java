@@ -218,7 +218,7 @@ public final class KafkaProtocol implements OrderedProtocol {
 
   private static ApiMessage errorResponse(AbstractRequest request, Throwable failure) {
     if (failure instanceof ApiException && !isOneWay(request)) {
-      return request.getErrorResponse(failure).data();
+      return request.getErrorResponse(ApiErrors.of(failure).exception()).data();
     }
     throw new CompletionException(failure);
   }

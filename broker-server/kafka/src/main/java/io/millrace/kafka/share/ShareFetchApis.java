@@ -14,6 +14,7 @@ import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
+import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.BudgetedResponse;
 import io.millrace.kafka.protocol.Futures;
@@ -200,7 +201,7 @@ final class ShareFetchApis {
             } catch (ApiException e) {
               resultOf(results, topicId, index)
                   .setErrorCode(Errors.forException(e).code())
-                  .setErrorMessage(e.getMessage());
+                  .setErrorMessage(ApiErrors.of(e).message());
             }
           }
         });

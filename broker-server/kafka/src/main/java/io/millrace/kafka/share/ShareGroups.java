@@ -12,6 +12,7 @@ import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.GroupNames;
+import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.Futures;
@@ -417,7 +418,9 @@ public final class ShareGroups {
               request.caller().authorizedOperations(ResourceType.GROUP, name));
         }
       } catch (ApiException e) {
-        group.setErrorCode(Errors.forException(e).code()).setErrorMessage(e.getMessage());
+        group
+            .setErrorCode(Errors.forException(e).code())
+            .setErrorMessage(ApiErrors.of(e).message());
       }
       response.groups().add(group.setGroupId(name));
     }
