@@ -28,6 +28,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatRequestData;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatResponseData;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatResponseData.Assignment;
@@ -360,7 +361,7 @@ final class ConsumerMembers {
 
   /**
    * Throws unless a member may commit these partitions in a transaction. Unlike in Kafka, even one
-   * that is up to date must own those that the group assigns. A current epoch does not prove that,
+   * that is up to date must own those that have an owner. A current epoch does not prove that,
    * because Kafka's Java consumer can apply an assignment from before it lost its membership:
    *
    * <pre>
@@ -372,14 +373,29 @@ final class ConsumerMembers {
    * </pre>
    */
   void checkTransactionalCommit(String id, int wireEpoch, Collection<GroupPartition> partitions) {
-    require(id, null);
-    Collection<GroupPartition> mustOwn = partitions;
-    if (isUpToDate(id, wireEpoch)) {
-      Set<UUID> assignedTopics = environment.entry().topics().keySet();
-      mustOwn =
-          partitions.stream().filter(each -> assignedTopics.contains(each.topicId())).toList();
-    }
+    Collection<GroupPartition> mustOwn =
+        isUpToDate(id, wireEpoch)
+            ? partitions.stream().filter(this::hasOwner).toList()
+            : partitions;
     checkOwnership(id, wireEpoch, mustOwn, Errors.ILLEGAL_GENERATION);
+    // Before its first heartbeat here, the member may still be waiting for the previous owner.
+    if (get(id) == null && partitions.stream().anyMatch(this::isBeingReleased)) {
+      throw Errors.COORDINATOR_LOAD_IN_PROGRESS.exception();
+    }
+  }
+
+  private boolean hasOwner(GroupPartition partition) {
+    return isBeingReleased(partition)
+        || committedMembers().anyMatch(member -> member.target().containsKey(partition));
+  }
+
+  private boolean isBeingReleased(GroupPartition partition) {
+    return committedMembers().anyMatch(member -> member.releasing().containsKey(partition));
+  }
+
+  private Stream<MemberEntry> committedMembers() {
+    return Stream.ofNullable(environment.entry())
+        .flatMap(entry -> entry.members().values().stream());
   }
 
   /** Returns whether a member has the epoch that it was last given, and nothing to release. */
@@ -403,8 +419,8 @@ final class ConsumerMembers {
     if (epoch == 0 || (known != null && known.departed)) {
       throw stale.exception();
     }
-    // Only its first heartbeat tells a new coordinator which of the moving partitions it has.
-    if (known == null && partitions.stream().anyMatch(this::isMoving)) {
+    // Only its first heartbeat tells a new coordinator whether the member has released these.
+    if (known == null && partitions.stream().anyMatch(stored.releasing()::containsKey)) {
       throw Errors.COORDINATOR_LOAD_IN_PROGRESS.exception();
     }
     Map<GroupPartition, Long> ownedSince =
@@ -412,11 +428,6 @@ final class ConsumerMembers {
     if (partitions.stream().anyMatch(each -> ownedSince.getOrDefault(each, NEVER) > epoch)) {
       throw stale.exception();
     }
-  }
-
-  private boolean isMoving(GroupPartition partition) {
-    return environment.entry().members().values().stream()
-        .anyMatch(member -> member.releasing().containsKey(partition));
   }
 
   /** A client reconnects after a timeout, but its old connection may still hold older commits. */

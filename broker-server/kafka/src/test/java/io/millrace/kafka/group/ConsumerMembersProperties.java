@@ -211,7 +211,10 @@ class ConsumerMembersProperties {
       switch (random.nextInt(40)) {
         case 0 -> clients.add(new Client("member-" + step));
         case 1 -> leave(cluster, clients, client);
-        case 2 -> cluster.failOver();
+        case 2 -> {
+          cluster.failOver();
+          clients.forEach(each -> checkOwnerCommitsAfterFailover(cluster, each));
+        }
         case 3, 4, 5, 6, 7, 8, 9, 10 -> cluster.applyProposal();
         case 11, 12, 13, 14, 15, 16, 17, 18 -> client.applyAssignment();
         case 19, 20, 21 ->
@@ -269,6 +272,19 @@ class ConsumerMembersProperties {
         assertThat(accepts(cluster, commit.member, commit.epoch, commit.partition))
             .as("%s", commit)
             .isFalse();
+      }
+    }
+  }
+
+  /** An owner need not wait, even if the stored state still lists a previous owner. */
+  private static void checkOwnerCommitsAfterFailover(Cluster cluster, Client client) {
+    var stored = cluster.entry().members().get(client.id);
+    long epoch = MemberEpochs.fromWire(client.epoch, cluster.entry().epoch());
+    for (int index : client.owned) {
+      var partition = new GroupPartition(TOPIC, index);
+      boolean ownedEverSince = stored.target().getOrDefault(partition, Long.MAX_VALUE) <= epoch;
+      if (ownedEverSince && !stored.releasing().containsKey(partition)) {
+        assertThat(accepts(cluster, client.id, client.epoch, index)).isTrue();
       }
     }
   }
