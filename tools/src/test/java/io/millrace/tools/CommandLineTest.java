@@ -351,6 +351,28 @@ class CommandLineTest {
   }
 
   @Test
+  void helpListsEveryCommandInOneGroup() {
+    String[] sections = terminal.run("--help").out().split("\\R\\R");
+
+    assertThat(sections).hasSize(4);
+    assertThat(sections[1]).startsWith("Everyday:\n  quickstart ").contains("\n  produce ");
+    assertThat(sections[2]).startsWith("Operate:").contains("\n  cluster ");
+    assertThat(sections[3]).startsWith("Study and test:").contains("\n  log ", "\n  torture ");
+    CommandLine root = MillraceCommand.commandLine(new CommandContext(Terminal.system()));
+    for (String name : root.getSubcommands().keySet()) {
+      assertThat(sections).filteredOn(each -> each.contains("\n  " + name + " ")).hasSize(1);
+    }
+    assertThat(terminal.run("topic", "--help").out())
+        .contains("Commands:\n  create ")
+        .doesNotContain("Everyday");
+  }
+
+  @Test
+  void completionCoversEveryGroup() {
+    assertThat(terminal.run("completion").out()).contains("produce", "reassign", "torture");
+  }
+
+  @Test
   void versionIncludesJavaVersion() {
     TestTerminal.Finished finished = terminal.run("--version");
 

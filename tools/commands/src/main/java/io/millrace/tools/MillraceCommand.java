@@ -1,10 +1,13 @@
 package io.millrace.tools;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_COMMAND_LIST;
+import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_COMMAND_LIST_HEADING;
 
 import io.millrace.tools.cli.BaseCommand;
 import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.CommandGroup;
 import io.millrace.tools.cli.CommandModule;
 import io.millrace.tools.cli.ErrorReporter;
 import io.millrace.tools.cli.ExitCodes;
@@ -30,12 +33,15 @@ import java.io.PrintWriter;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.ServiceLoader;
 import picocli.AutoComplete;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Help;
 import picocli.CommandLine.IFactory;
 import picocli.CommandLine.IVersionProvider;
 import picocli.CommandLine.Model.CommandSpec;
@@ -51,24 +57,30 @@ import picocli.CommandLine.Spec;
     scope = ScopeType.INHERIT,
     synopsisSubcommandLabel = "COMMAND")
 public final class MillraceCommand {
-  private static final List<Class<?>> COMMANDS =
-      List.of(
-          ClusterCommand.class,
-          BrokerCommand.class,
-          TopicCommand.class,
-          GroupCommand.class,
-          QueueCommand.class,
-          TransactionCommand.class,
-          UserCommand.class,
-          AclCommand.class,
-          PartitionCommand.class,
-          ReplicaCommand.class,
-          ProduceCommand.class,
-          ConsumeCommand.class,
-          DlqCommand.class,
-          WhereCommand.class,
-          LogCommand.class,
-          ExamplePlaceholder.class);
+  /** The top-level commands, in the order of the help. To add one, add it to its group. */
+  private static final Map<CommandGroup, List<Class<?>>> COMMANDS =
+      Map.of(
+          CommandGroup.EVERYDAY,
+          List.of(
+              TopicCommand.class,
+              ProduceCommand.class,
+              ConsumeCommand.class,
+              GroupCommand.class,
+              QueueCommand.class,
+              DlqCommand.class,
+              WhereCommand.class,
+              Completion.class),
+          CommandGroup.OPERATE,
+          List.of(
+              ClusterCommand.class,
+              BrokerCommand.class,
+              UserCommand.class,
+              AclCommand.class,
+              PartitionCommand.class,
+              ReplicaCommand.class,
+              TransactionCommand.class),
+          CommandGroup.STUDY,
+          List.of(ExamplePlaceholder.class, LogCommand.class));
 
   private static final List<CommandModule> MODULES =
       ServiceLoader.load(CommandModule.class).stream().map(ServiceLoader.Provider::get).toList();
@@ -120,6 +132,8 @@ public final class MillraceCommand {
       }
       root.addSubcommand(command);
     }
+    root.getHelpSectionMap().put(SECTION_KEY_COMMAND_LIST_HEADING, help -> "");
+    root.getHelpSectionMap().put(SECTION_KEY_COMMAND_LIST, MillraceCommand::groupedCommandList);
     return root.addMixin("context", context)
         .registerConverter(Duration.class, Quantities::duration)
         .registerConverter(Double.class, Quantities::finiteNumber)
@@ -131,18 +145,37 @@ public final class MillraceCommand {
   }
 
   private static List<Class<?>> commandsFor(String[] args) {
-    List<Class<?>> all = new ArrayList<>(COMMANDS);
-    MODULES.forEach(module -> all.addAll(module.commands()));
+    List<Class<?>> all = new ArrayList<>();
+    for (CommandGroup group : CommandGroup.values()) {
+      all.addAll(commandsOf(group));
+    }
     String name = args.length == 0 ? "" : args[0];
     for (Class<?> type : all) {
-      if (nameOf(type).equals(name)) {
+      // The completion script describes the whole tree, so that command never runs alone.
+      if (nameOf(type).equals(name) && type != Completion.class) {
         return List.of(type);
       }
     }
-    // The help begins with the command that a new user needs.
-    all.sort(Comparator.comparing(type -> !nameOf(type).equals("quickstart")));
-    all.add(Completion.class); // It describes the whole tree, so it never runs alone.
     return all;
+  }
+
+  private static List<Class<?>> commandsOf(CommandGroup group) {
+    List<Class<?>> commands = new ArrayList<>(COMMANDS.get(group));
+    MODULES.forEach(module -> commands.addAll(module.commands(group)));
+    // The help begins with the command that a new user needs.
+    commands.sort(Comparator.comparing(type -> !nameOf(type).equals("quickstart")));
+    return commands;
+  }
+
+  private static String groupedCommandList(Help help) {
+    var text = new StringBuilder();
+    for (CommandGroup group : CommandGroup.values()) {
+      var commands = new LinkedHashMap<>(help.subcommands());
+      commands.keySet().retainAll(commandsOf(group).stream().map(MillraceCommand::nameOf).toList());
+      text.append(help.createHeading("%n%s:%n", group.heading()));
+      text.append(help.commandList(commands));
+    }
+    return text.toString();
   }
 
   private static String nameOf(Class<?> command) {

@@ -8,8 +8,8 @@ import java.util.List;
  */
 public interface CommandModule {
 
-  /** Returns the top-level commands, in the order of the help. */
-  List<Class<?>> commands();
+  /** Returns the top-level commands of one group, in the order of the help. */
+  List<Class<?>> commands(CommandGroup group);
 
   /** Returns further subcommands of {@code millrace cluster}. */
   List<Class<?>> clusterCommands();

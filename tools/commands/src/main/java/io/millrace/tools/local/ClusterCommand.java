@@ -25,7 +25,7 @@ import picocli.CommandLine.Parameters;
 /** {@code millrace cluster}. Each annotated method is a subcommand. */
 @Command(
     name = "cluster",
-    description = "Run a cluster of broker processes on this machine.",
+    description = "Run a cluster on this machine, or check the health of any.",
     subcommands = {UpCommand.class, StatusCommand.class})
 public final class ClusterCommand extends BaseCommand {
 

@@ -1,6 +1,7 @@
 package io.millrace.tools.lab;
 
 import io.millrace.tools.bench.BenchCommand;
+import io.millrace.tools.cli.CommandGroup;
 import io.millrace.tools.cli.CommandModule;
 import io.millrace.tools.fault.FaultCommands;
 import io.millrace.tools.fault.LoadCommand;
@@ -15,9 +16,12 @@ public final class LabCommands implements CommandModule {
   public LabCommands() {}
 
   @Override
-  public List<Class<?>> commands() {
-    return List.of(
-        QuickstartCommand.class, LoadCommand.class, TortureCommand.class, BenchCommand.class);
+  public List<Class<?>> commands(CommandGroup group) {
+    return switch (group) {
+      case EVERYDAY -> List.of(QuickstartCommand.class);
+      case OPERATE -> List.of();
+      case STUDY -> List.of(LoadCommand.class, BenchCommand.class, TortureCommand.class);
+    };
   }
 
   @Override
