@@ -98,8 +98,8 @@ class FaultsIT {
         .contains("1: 1>3 dropped", "3: 3>1 10+5ms 0.5%", "3: 2>3 10+5ms 0.5%")
         .hasSize(9);
     assertThat(cluster.run("cluster", "status").out())
-        .contains("LATENCY MILLIS")
-        .containsPattern("1 +1 +3 +true +0 +0 +0.00");
+        .contains("LATENCY")
+        .containsPattern("1 +1 +3 +true +0 ms +0 ms +0.00");
 
     assertThat(cluster.succeed("cluster", "heal").err())
         .contains("removed all faults from broker 3");

@@ -2,6 +2,7 @@ package io.millrace.tools.cli;
 
 import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
+import io.millrace.inspect.Formats;
 import java.io.PrintStream;
 import java.lang.reflect.RecordComponent;
 import java.time.Duration;
@@ -21,6 +22,11 @@ import java.util.stream.Stream;
  * <p>Field names are camelCase. They are used as JSON keys and converted to table headings: {@code
  * highWatermark} becomes "HIGH WATERMARK". A record is printed by the names of its components, so
  * the command line shows the same views that the web console serves.
+ *
+ * <p>The name also gives the unit. A number whose name ends in "Millis" is a duration, and one
+ * whose name is "bytes" or ends in "Bytes" is a size. A table shows them as "5 min 12 s" and "1.5
+ * MiB", whereas the formats for scripts keep the number. Print a point in time as an ISO 8601
+ * string.
  */
 public final class Output {
   /** The values of {@code --output}. */
@@ -86,6 +92,9 @@ public final class Output {
    * Control characters are escaped, so that a cell cannot break the layout or control the terminal.
    */
   private static final Pattern CONTROL_CHARACTER = Pattern.compile("\\p{Cntrl}");
+
+  /** A benchmark's measurement below this keeps its digits, so that runs can be compared. */
+  private static final double MAX_PRECISE_MILLIS = 10_000;
 
   private final Format format;
   private final PrintStream out;
@@ -189,7 +198,8 @@ public final class Output {
         }
         table(rows);
       } else {
-        out.println(pad(words(field.getKey()), width, false) + "  " + text(field.getValue()));
+        String value = readable(field.getKey(), field.getValue());
+        out.println(pad(words(field.getKey()), width, false) + "  " + value);
       }
       any = true;
     }
@@ -203,7 +213,7 @@ public final class Output {
       widths[i] = heading(rows, i).length();
       numeric[i] = !rows.lines().isEmpty();
       for (List<Object> line : rows.lines()) {
-        widths[i] = Math.max(widths[i], text(line.get(i)).length());
+        widths[i] = Math.max(widths[i], readable(rows.columns().get(i), line.get(i)).length());
         numeric[i] &= line.get(i) instanceof Number || line.get(i) == null;
       }
     }
@@ -215,7 +225,7 @@ public final class Output {
     for (List<Object> values : rows.lines()) {
       line.clear();
       for (int i = 0; i < columns; i++) {
-        line.add(pad(text(values.get(i)), widths[i], numeric[i]));
+        line.add(pad(readable(rows.columns().get(i), values.get(i)), widths[i], numeric[i]));
       }
       out.println(String.join("  ", line).stripTrailing());
     }
@@ -243,8 +253,35 @@ public final class Output {
     return words(rows.columns().get(column)).toUpperCase(Locale.ROOT);
   }
 
+  /** Returns the label of a field in a table, where a duration carries its own unit. */
   private static String words(String camelCase) {
-    return camelCase.replaceAll("(?<=[a-z0-9])(?=[A-Z])", " ").toLowerCase(Locale.ROOT);
+    return camelCase
+        .replaceFirst("^(lag|retention|segment)Millis$", "$1Time") // These also come as amounts.
+        .replaceFirst("Millis$", "")
+        .replaceAll("(?<=[a-z0-9])(?=[A-Z])", " ")
+        .toLowerCase(Locale.ROOT);
+  }
+
+  private static String readable(String name, Object value) {
+    if (value instanceof Number millis && name.endsWith("Millis")) {
+      return duration(millis);
+    }
+    if (value instanceof Number bytes && (name.equals("bytes") || name.endsWith("Bytes"))) {
+      return Formats.bytes(bytes.doubleValue());
+    }
+    return text(value);
+  }
+
+  private static String duration(Number millis) {
+    if (millis instanceof Double measured && measured < MAX_PRECISE_MILLIS) {
+      return text(measured) + " ms";
+    }
+    Duration time = Duration.ofMillis(millis.longValue());
+    String text =
+        time.toDays() > 0
+            ? time.toDays() + " d " + time.toHoursPart() + " h"
+            : Formats.duration(time);
+    return text.replaceFirst(" 0 (h|min|s)$", "");
   }
 
   private static String text(Object value) {

@@ -101,7 +101,7 @@ final class StatusCommand extends Subcommand {
     List<RaftGroupView> groups = view.groups();
     boolean summarize = output.isTable() && !all && groups.size() > MAX_ROWS;
     var fields = new LinkedHashMap<String, Object>();
-    fields.put("brokers", brokerRows(view, output.isTable()));
+    fields.put("brokers", brokerRows(view));
     if (summarize) {
       fields.put("topics", topicRows(view));
       groups =
@@ -118,21 +118,19 @@ final class StatusCommand extends Subcommand {
     }
   }
 
-  private static Rows brokerRows(ClusterHealth view, boolean table) {
-    String uptimeColumn = table ? "uptime" : "uptimeMillis";
+  private static Rows brokerRows(ClusterHealth view) {
     var rows =
-        Rows.of("broker", "state", "address", "pid", uptimeColumn, "replicas", "leads", "note");
+        Rows.of("broker", "state", "address", "pid", "uptimeMillis", "replicas", "leads", "note");
     Map<Integer, Long> leaders = countLeaders(view.groups());
     for (ClusterHealth.Broker broker : view.brokers()) {
       Optional<BrokerStatusResponse> status = view.status(broker.id());
-      Optional<Long> uptime = status.map(BrokerStatusResponse::getUptimeMillis);
       boolean unreachable = status.isEmpty() && broker.state() == ProcessState.RUNNING;
       rows.add(
           broker.id(),
           unreachable ? "unreachable" : Formats.of(broker.state()),
           broker.address(),
           status.map(BrokerStatusResponse::getPid).orElse(null),
-          table ? uptime.map(Formats::millis).orElse(null) : uptime.orElse(null),
+          status.map(BrokerStatusResponse::getUptimeMillis).orElse(null),
           status.map(BrokerStatusResponse::getReplicasCount).orElse(null),
           status.isEmpty() ? null : leaders.getOrDefault(broker.id(), 0L),
           view.problem(broker).orElse(null));

@@ -37,6 +37,36 @@ class OutputTest {
             """);
   }
 
+  private static Rows quantities() {
+    return Rows.of("lagMillis", "ageMillis", "bytes", "leaderBytes", "records")
+        .add(312_767L, 999, 512L, 1_572_864L, 312_767L)
+        .add(604_800_000L, 3_600_000L, 5L << 30, null, 0)
+        .add(93_600_000L, 1_500, 0, 1_024, 1);
+  }
+
+  @Test
+  void tableShowsDurationsAndSizesWithUnits() {
+    output(Output.Format.table).rows(quantities());
+
+    assertThat(out.toString().lines())
+        .containsExactly(
+            "  LAG TIME     AGE     BYTES  LEADER BYTES  RECORDS",
+            "5 min 12 s  999 ms     512 B       1.5 MiB   312767",
+            "       7 d     1 h  5.00 GiB             -        0",
+            "   1 d 2 h   1.5 s       0 B       1.0 KiB        1");
+  }
+
+  @Test
+  void formatsForScriptsKeepRawNumbers() {
+    output(Output.Format.plain).rows(quantities());
+    output(Output.Format.plain).fields(Map.of("leaseMillis", 30_000L));
+    output(Output.Format.json).rows(quantities());
+
+    assertThat(out.toString())
+        .startsWith("312767\t999\t512\t1572864\t312767\n")
+        .contains("leaseMillis\t30000\n", "\"lagMillis\": 312767,", "\"leaderBytes\": 1572864,");
+  }
+
   @Test
   void plainHasTabsAndNoHeading() {
     output(Output.Format.plain).rows(ROWS);
@@ -91,8 +121,8 @@ class OutputTest {
     assertThat(out.toString())
         .isEqualTo(
             """
-            topic       <a>
-            max millis  1.50
+            topic  <a>
+            max    1.50 ms
 
             CODE
             X

@@ -296,7 +296,7 @@ class ClusterHealthTest {
 
     link.getToBuilder().setDropped(true);
     assertThat(view().startupProblems()).isEmpty();
-    assertThat(table(false)).endsWith("2 2 1 true 0 0 0.00", "2 1 2 false 50 0 1.50");
+    assertThat(table(false)).endsWith("2 2 1 true 0 ms 0 ms 0.00", "2 1 2 false 50 ms 0 ms 1.50");
   }
 
   @Test
