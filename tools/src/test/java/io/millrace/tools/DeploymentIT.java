@@ -70,6 +70,35 @@ class DeploymentIT {
     assertThat(directory.resolve("b1/broker.log.1")).isNotEmptyFile();
   }
 
+  /** Each folder is moved away from the others, as if it had been copied to its machine. */
+  @Test
+  void configuredBrokersFormASecureCluster() throws Exception {
+    run(
+        """
+        millrace cluster configure mill localhost:%1$d1 127.0.0.1:%1$d2 127.0.0.2:%1$d3
+        for n in 1 2 3; do (
+          mv mill/broker-$n machine-$n && cd machine-$n
+          millrace broker format --config broker.properties --admin admin \\
+            <../mill/security/admin.password
+        ) done
+        """
+            .formatted(prefix));
+    for (int id = 1; id <= 3; id++) {
+      start("cd machine-%d; exec millrace broker start --config broker.properties".formatted(id));
+    }
+    await().until(() -> output().split("READY broker=").length > 3);
+
+    String login = " --credentials mill/security/admin.properties";
+    await().untilAsserted(() -> cli("localhost", 1, "cluster status" + login));
+    cli("localhost", 1, "topic create orders --partitions 3 --replicas 3" + login);
+    cli("127.0.0.1", 2, "produce orders <<<hello" + login);
+    assertThat(cli("127.0.0.2", 3, "consume orders" + login)).isEqualTo("hello\n");
+    run("echo tls.trust=mill/security/ca.pem >anonymous");
+    run(
+        "millrace topic list --credentials anonymous --bootstrap localhost:%d1 2>&1 | grep UNAUTH"
+            .formatted(prefix));
+  }
+
   /** Container N is the address 127.0.1.N, and its forwarded ports are bound where Docker would. */
   @Test
   @Tag("faults")

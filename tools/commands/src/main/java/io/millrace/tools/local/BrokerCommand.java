@@ -89,14 +89,14 @@ public final class BrokerCommand extends BaseCommand {
     @Option(
         names = "--cluster-id",
         paramLabel = "ID",
-        description = "Permanent id of the cluster. Default: generate and print a new one")
+        description = "Permanent id of the cluster. Default: cluster.id, or else a new one")
     private String clusterId;
 
     @Option(
         names = "--join",
         description =
             "Join an existing cluster, as a new broker or to replace a lost data directory."
-                + " Requires --cluster-id and the cluster's secret.")
+                + " Requires the cluster's id and secret.")
     private boolean join;
 
     @Option(
@@ -109,6 +109,10 @@ public final class BrokerCommand extends BaseCommand {
 
     @Override
     protected void run() throws IOException {
+      BrokerConfig config = Extensions.readConfig(file.path);
+      if (clusterId == null && !config.get(BrokerConfig.CLUSTER_ID).isEmpty()) {
+        clusterId = config.get(BrokerConfig.CLUSTER_ID);
+      }
       if (join && clusterId == null) {
         throw new UsageException("--join requires the --cluster-id of the existing cluster");
       }
@@ -117,7 +121,6 @@ public final class BrokerCommand extends BaseCommand {
         throw new UsageException(
             "invalid --cluster-id '%s'; use 1 to 64 letters, digits, '.', '_' or '-'", id);
       }
-      BrokerConfig config = Extensions.readConfig(file.path);
       var disk = new LocalDisk();
       validate(config, disk);
       char[] password = admin == null ? null : readAdminPassword();

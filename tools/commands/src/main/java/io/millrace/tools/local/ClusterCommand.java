@@ -25,8 +25,8 @@ import picocli.CommandLine.Parameters;
 /** {@code millrace cluster}. Each annotated method is a subcommand. */
 @Command(
     name = "cluster",
-    description = "Run a cluster on this machine, or check the health of any.",
-    subcommands = {UpCommand.class, StatusCommand.class})
+    description = "Run a local cluster, configure one for several machines, or check any.",
+    subcommands = {UpCommand.class, StatusCommand.class, ConfigureCommand.class})
 public final class ClusterCommand extends BaseCommand {
 
   /** The broker that a subcommand acts on. */

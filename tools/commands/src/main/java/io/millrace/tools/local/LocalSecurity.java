@@ -15,7 +15,10 @@ import java.util.Map;
 import java.util.Properties;
 import java.util.UUID;
 
-/** The certificates and credentials of {@code cluster up --secure}, which are created on demand. */
+/**
+ * The certificates and credentials of {@code cluster up --secure}, which are created on demand.
+ * {@link ConfigureCommand} creates the same files for a cluster on other machines.
+ */
 record LocalSecurity(ClusterHome home, ClusterFile cluster) {
 
   private static final String ADMIN = "admin";
@@ -69,6 +72,10 @@ record LocalSecurity(ClusterHome home, ClusterFile cluster) {
     if (!Files.exists(files.certificate())) {
       ca.issue(name, name, "localhost", "127.0.0.1", broker.host().replaceAll("[\\[\\]]", ""));
     }
+    return brokerSettings(files);
+  }
+
+  static String brokerSettings(TlsFiles files) {
     return BROKER_SETTINGS.formatted(files.certificate(), files.key(), files.trust());
   }
 
@@ -80,7 +87,7 @@ record LocalSecurity(ClusterHome home, ClusterFile cluster) {
     target.write(ADMIN, credentials.getProperty("auth.password", "").toCharArray(), false);
   }
 
-  private void writeClientFiles(String password) throws IOException {
+  void writeClientFiles(String password) throws IOException {
     Path ca = authority().certificate();
     write(file(KAFKA_FILE), KAFKA_SETTINGS.formatted(cluster.kafkaBootstrap(), ca, password));
     write(file(KCAT_FILE), KCAT_SETTINGS.formatted(cluster.kafkaBootstrap(), ca, password));
@@ -97,7 +104,7 @@ record LocalSecurity(ClusterHome home, ClusterFile cluster) {
     fields.put("kcatConfig", file(KCAT_FILE).toString());
   }
 
-  private CertificateAuthority authority() throws IOException {
+  CertificateAuthority authority() throws IOException {
     return new CertificateAuthority(home.securityDirectory());
   }
 
@@ -106,7 +113,7 @@ record LocalSecurity(ClusterHome home, ClusterFile cluster) {
   }
 
   /** The directory has mode 700, so the file is never exposed. */
-  private static void write(Path file, String text) throws IOException {
+  static void write(Path file, String text) throws IOException {
     Files.writeString(file, text);
     Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-------"));
   }
