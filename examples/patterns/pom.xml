@@ -125,6 +125,16 @@
 
   <build>
     <finalName>millrace-patterns</finalName>
+    <resources>
+      <resource>
+        <directory>src/main/resources</directory>
+      </resource>
+      <!-- An example prints its setup and its lesson from its page. -->
+      <resource>
+        <directory>docs</directory>
+        <targetPath>io/millrace/examples</targetPath>
+      </resource>
+    </resources>
     <plugins>
       <!-- target/lib is the class path of `bin/millrace example`. -->
       <plugin>

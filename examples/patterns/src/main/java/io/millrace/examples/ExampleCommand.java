@@ -120,8 +120,14 @@ public final class ExampleCommand {
     CommandLine root = parsed.commandSpec().commandLine();
     Object chosen = parsed.hasSubcommand() ? parsed.subcommand().commandSpec().userObject() : null;
     try {
-      var table = new ResultTable(chosen instanceof Example example ? run(example) : list(root));
-      root.getOut().println(format == Format.JSON ? table.json() : table.text());
+      if (chosen instanceof Example example) {
+        Page page = Page.of(parsed.subcommand().commandSpec().name());
+        root.getErr().printf("Setup: %s%n%n", page.setup()).flush();
+        print(root, run(example));
+        root.getErr().printf("%nLesson: %s%n%nPage: %s%n", page.lesson(), page.path()).flush();
+      } else {
+        print(root, list(root));
+      }
       return ExitCode.OK;
     } catch (Exception e) {
       LoggerFactory.getLogger(ExampleCommand.class).info("The example failed", e);
@@ -129,6 +135,11 @@ public final class ExampleCommand {
       root.getErr().println("millrace: " + Objects.requireNonNullElse(cause.getMessage(), cause));
       return ExitCode.SOFTWARE;
     }
+  }
+
+  private void print(CommandLine root, List<? extends Record> rows) {
+    var table = new ResultTable(rows);
+    root.getOut().println(format == Format.JSON ? table.json() : table.text());
   }
 
   private List<? extends Record> run(Example example) throws Exception {

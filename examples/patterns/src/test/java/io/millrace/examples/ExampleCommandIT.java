@@ -46,6 +46,17 @@ class ExampleCommandIT {
   }
 
   @Test
+  void everyPageHasASetupAndALessonInPlainText() throws IOException {
+    for (String name : run("list", "--output", "json").column("name")) {
+      Page page = Page.of(name);
+
+      assertThat(Path.of("../..", page.path())).exists();
+      assertThat(List.of(page.setup(), page.lesson()))
+          .allSatisfy(text -> assertThat(text).endsWith(".").doesNotContain("](", "*", "```"));
+    }
+  }
+
+  @Test
   void unknownNameIsAUsageError() {
     assertThat(run("walet"))
         .isEqualTo(
@@ -54,9 +65,13 @@ class ExampleCommandIT {
 
   @Test
   void faultsAreNeverInjectedIntoARunningCluster() {
-    assertThat(run("power-loss", "--bootstrap", "127.0.0.1:1"))
-        .isEqualTo(
-            new Run(1, "", "millrace: this example needs its own cluster; omit --bootstrap\n"));
+    Run run = run("power-loss", "--bootstrap", "127.0.0.1:1");
+
+    assertThat(run.exitCode()).isOne();
+    assertThat(run.out()).isEmpty();
+    assertThat(run.err())
+        .endsWith("\nmillrace: this example needs its own cluster; omit --bootstrap\n")
+        .doesNotContain("Lesson");
   }
 
   @Test
@@ -68,6 +83,10 @@ class ExampleCommandIT {
       Run run = run("poison-message", "--bootstrap", cluster.bootstrapServers(), "--output=json");
 
       assertThat(run.column("booked")).containsExactly("9", "99", "100");
+      assertThat(run.err())
+          .startsWith("Setup: The tenth of 100 invoices")
+          .contains("\nLesson: A record that always fails")
+          .endsWith("\nPage: examples/patterns/docs/poison-message.md\n");
       assertThat(client.admin().listTopics().join()).containsExactly("example-mine");
     }
   }

@@ -2,7 +2,10 @@ package io.millrace.examples.harness;
 
 import java.util.List;
 
-/** A runnable example. Its picocli annotations give its name, summary and options. */
+/**
+ * A runnable example. Its picocli annotations give its name, summary and options. Its page, {@code
+ * docs/NAME.md}, gives the setup and the lesson that a run prints.
+ */
 public interface Example {
 
   /**
