@@ -100,11 +100,13 @@ class CommandsIT {
   @Test
   void consumeHonorsStartAndEndOptions() {
     cluster.succeed("topic", "create", "ends", "--partitions", "2", "--replicas", "3");
-    cluster.succeedWith(
-        "a\nb\nc\nd\n", "produce", "ends", "--partition", "1", "--header", "origin=test");
+    cluster.succeedWith("a\nb\nc\nd\n", "produce", "ends/1", "--header", "origin=test");
 
     assertThat(consume("--partition", "1")).isEqualTo("a\nb\nc\nd\n");
     assertThat(consume("--partition", "1", "--from", "2")).isEqualTo("c\nd\n");
+    assertThat(cluster.succeed("consume", "ends/1", "--from", "3").out()).isEqualTo("d\n");
+    assertThat(cluster.succeed("consume", "ends/0").out()).isEmpty();
+    assertThat(cluster.succeed("consume", "ends/0,1", "--count", "2").out()).isEqualTo("a\nb\n");
     assertThat(consume("--max", "1")).isEqualTo("a\n");
     assertThat(consume("--from", "latest")).isEmpty();
     assertThat(consume("--from", "@0", "--format", "%T/%p:%o %v [%h]", "--max", "2"))
@@ -119,7 +121,7 @@ class CommandsIT {
         .hasSize(4)
         .allMatch(line -> line.contains("\"headers\":[{\"key\":\"origin\",\"value\":\"test\"}]"));
     assertThat(cluster.fail("consume", "ends", "--partition", "1", "--from", "9"))
-        .contains("--from 9 is beyond the high watermark 4 of ends-1");
+        .contains("--from 9 is beyond the high watermark 4 of ends/1");
   }
 
   private static String consume(String... more) {

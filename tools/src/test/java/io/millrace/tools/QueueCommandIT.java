@@ -117,7 +117,7 @@ class QueueCommandIT {
     failUntil("steps", "flow", "dead");
     assertThat(run("queue describe flow")).contains("anna", "--fail-rate", "queue retry|skip");
     assertThat(run("where steps/0/1")).contains("blocked");
-    run("queue retry flow --partition 0 --offset 0");
+    run("queue retry flow/0 --offset 0");
     awaitField("flow", "ready", 1);
     failUntil("steps", "flow", "dead");
     run("queue skip flow --partition 0 --offset 0");

@@ -111,7 +111,7 @@ class LeadershipIT {
 
       ClusterHealth baseline = health(null);
       assertThat(health(baseline).problems())
-          .anyMatch(problem -> problem.startsWith("ledger-0: not committing"));
+          .anyMatch(problem -> problem.startsWith("ledger/0: not committing"));
 
       cluster.heal();
       stuck.join();

@@ -61,6 +61,8 @@ class PartitionSalvageIT {
       assertThat(run("--accept-loss-from", Long.toString(kept + 1)).err())
           .contains("only records before offset " + kept)
           .contains("nothing was changed");
+      assertThat(run("--accept-loss-from", Long.toString(kept), "--dry-run").out())
+          .contains("\"salvaging\": false");
       assertThat(waiting(salvage(0))).as("still").isEqualTo(3);
 
       TestTerminal.Finished executed = run("--accept-loss-from", Long.toString(kept));

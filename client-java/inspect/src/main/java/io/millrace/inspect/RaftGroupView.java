@@ -242,6 +242,6 @@ public final class RaftGroupView {
 
   @Override
   public String toString() {
-    return isMetadata() ? topic : topic + "-" + partition;
+    return isMetadata() ? topic : topic + "/" + partition;
   }
 }

@@ -42,8 +42,8 @@ public final class TrainingRun {
       topic create training --partitions 1 --replicas 3
       topic list --output json
       produce training
-      consume training --from earliest --max 1 --timeout 30s
-      consume training --from earliest --max 1 --timeout 30s --group training
+      consume training --from earliest --count 1 --timeout 30s
+      consume training --from earliest --count 1 --timeout 30s --group training
       cluster status
       """;
 

@@ -18,7 +18,7 @@ final class DeadLetterOptions {
   private String key;
 
   @Option(
-      names = "--limit",
+      names = "--count",
       paramLabel = "N",
       description =
           "Maximum number of records, oldest first in each partition. Default: all, or 20 for"
@@ -42,11 +42,11 @@ final class DeadLetterOptions {
     return topic;
   }
 
-  /** Returns the selection, limited to {@code maxRecords} if {@code --limit} is absent. */
+  /** Returns the selection, limited to {@code maxRecords} if {@code --count} is absent. */
   Selection selection(long maxRecords) {
     // Zero must not mean "all": a script that computes a limit of 0 would purge everything.
     if (limit != null && limit < 1) {
-      throw new UsageException("--limit " + limit + " is below 1; omit it to use the default");
+      throw new UsageException("--count " + limit + " is below 1; omit it to use the default");
     }
     return new Selection(key, limit == null ? maxRecords : limit);
   }

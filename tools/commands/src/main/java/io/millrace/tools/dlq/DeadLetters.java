@@ -17,6 +17,7 @@ import io.millrace.inspect.Formats;
 import io.millrace.inspect.RecordScanner;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.PartitionName;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
@@ -153,7 +154,7 @@ public final class DeadLetters {
             "more than "
                 + MAX_RANGES
                 + " separate ranges of "
-                + tp
+                + PartitionName.of(tp)
                 + " would be marked out of order; redrive or purge the oldest ones first");
       }
     }
@@ -226,7 +227,7 @@ public final class DeadLetters {
       throw new CommandException(
           Formats.count(lost, "dead letter")
               + " of "
-              + tp
+              + PartitionName.of(tp)
               + " could not be marked and would be redriven again: the broker has no memory"
               + " left for out-of-order ranges; redrive or purge the oldest ones first");
     }

@@ -13,7 +13,7 @@ import picocli.CommandLine.Option;
     name = "purge",
     description = {
       "Discard open dead letters.",
-      "The records are deleted permanently. With --key or --limit, they are only marked"
+      "The records are deleted permanently. With --key or --count, they are only marked"
           + " as processed."
     })
 final class DlqPurgeCommand extends ClientCommand {

@@ -6,6 +6,7 @@ import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.PartitionSelector;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.records.StartPoint;
 import io.millrace.tools.topic.Topics;
@@ -17,6 +18,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -35,15 +37,11 @@ final class ResetCommand extends ClientCommand {
   @Option(
       names = "--topic",
       required = true,
-      paramLabel = "TOPIC",
-      description = "Topic whose offsets are reset.")
-  private String topic;
+      paramLabel = "TOPIC[/P]",
+      description = "Topic whose offsets are reset, or one partition, which --to-offset requires.")
+  private String argument;
 
-  @Option(
-      names = "--partition",
-      paramLabel = "P",
-      description = "Reset only this partition. Required with --to-offset. Default: all partitions")
-  private Integer partition;
+  @Mixin private PartitionSelector selector;
 
   @Option(names = "--force", description = "Remove and fence active members.")
   private boolean force;
@@ -72,15 +70,23 @@ final class ResetCommand extends ClientCommand {
   @ArgGroup(multiplicity = "1")
   private Target target;
 
+  private String topic;
+  private Integer partition;
+
   @Override
   protected void run() throws InterruptedException {
+    PartitionSelector.Selection selected = selector.select(argument);
+    topic = selected.name();
+    partition = selected.partitionOrNull();
     if (target.offset != null && (partition == null || target.offset < 0)) {
       throw new UsageException(
           target.offset < 0
               ? "--to-offset " + target.offset + " is below 0"
               : "--to-offset "
                   + target.offset
-                  + " needs --partition: each partition has its own offsets");
+                  + " needs a partition, such as --topic "
+                  + topic
+                  + "/0: each has its own offsets");
     }
     OffsetSpec spec = spec();
     Map<TopicPartition, Long> targetOffsets = targetOffsets(spec);

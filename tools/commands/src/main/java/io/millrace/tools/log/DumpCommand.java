@@ -50,7 +50,7 @@ final class DumpCommand extends Subcommand {
   @Option(names = "--from-offset", paramLabel = "N", description = "Start at this offset's batch.")
   private long fromOffset;
 
-  @Option(names = "--limit", paramLabel = "N", description = "Print at most N batches.")
+  @Option(names = "--count", paramLabel = "N", description = "Print at most N batches.")
   private long limit = Long.MAX_VALUE;
 
   private DumpPrinter printer;
@@ -60,7 +60,7 @@ final class DumpCommand extends Subcommand {
   protected void run() throws IOException, InterruptedException {
     Quantities.requireAtLeast("--from-index", fromIndex, 0L);
     Quantities.requireAtLeast("--from-offset", fromOffset, 0L);
-    Quantities.requireAtLeast("--limit", limit, 1L);
+    Quantities.requireAtLeast("--count", limit, 1L);
     if (fromIndex > 0 && fromOffset > 0) {
       throw new UsageException("--from-index and --from-offset cannot be combined");
     }

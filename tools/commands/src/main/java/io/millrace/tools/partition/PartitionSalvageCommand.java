@@ -9,6 +9,7 @@ import io.millrace.protocol.message.PartitionSalvageResponse;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.PartitionSelector;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.util.LinkedHashMap;
@@ -17,6 +18,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -41,15 +43,10 @@ final class PartitionSalvageCommand extends ClientCommand {
   private static final List<String> COLUMNS =
       List.of("broker", "state", "corruptOffsets", "keptToOffset", "readableToOffset", "waitsFor");
 
-  @Parameters(paramLabel = "TOPIC", description = "Topic name.")
-  private String topic;
+  @Parameters(paramLabel = "TOPIC/P", description = "Partition, for example orders/0.")
+  private String argument;
 
-  @Option(
-      names = "--partition",
-      paramLabel = "P",
-      required = true,
-      description = "Partition number.")
-  private int partition;
+  @Mixin private PartitionSelector selector;
 
   @Option(
       names = "--accept-loss-from",
@@ -57,8 +54,17 @@ final class PartitionSalvageCommand extends ClientCommand {
       description = "Accept the loss of records at or after this offset. Default: report only")
   private Long acceptLossFrom;
 
+  @Option(names = "--dry-run", description = "Only report, even with --accept-loss-from.")
+  private boolean dryRun;
+
+  private String topic;
+  private int partition;
+
   @Override
   protected void run() throws InterruptedException {
+    PartitionSelector.Selection selected = selector.select(argument);
+    topic = selected.name();
+    partition = selected.partition();
     if (acceptLossFrom != null && acceptLossFrom < 0) {
       throw new UsageException("--accept-loss-from " + acceptLossFrom + " must not be negative");
     }
@@ -125,7 +131,7 @@ final class PartitionSalvageCommand extends ClientCommand {
     Loss loss = Loss.of(plans);
     if (loss == null) {
       throw new CommandException(
-          "no replica of " + topic + "-" + partition + " is waiting for repair; nothing to do");
+          "no replica of " + topic + "/" + partition + " is waiting for repair; nothing to do");
     }
     if (loss.keptNextOffset() < acceptLossFrom) {
       throw new CommandException(
@@ -136,6 +142,9 @@ final class PartitionSalvageCommand extends ClientCommand {
               + " can be kept, but --accept-loss-from is "
               + acceptLossFrom
               + "; nothing was changed");
+    }
+    if (dryRun) {
+      return false;
     }
     List<Integer> missed = notAcceptedBy(plans, request(replicas, group, acceptLossFrom));
     if (!missed.isEmpty()) {

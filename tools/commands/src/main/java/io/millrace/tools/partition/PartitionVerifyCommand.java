@@ -4,10 +4,11 @@ import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.PartitionSelector;
 import io.millrace.tools.topic.Topics;
 import java.util.LinkedHashMap;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Option;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Parameters;
 
 /** {@code millrace partition verify}. */
@@ -20,17 +21,16 @@ import picocli.CommandLine.Parameters;
     })
 final class PartitionVerifyCommand extends ClientCommand {
 
-  @Parameters(paramLabel = "TOPIC", description = "Topic name.")
-  private String topic;
+  @Parameters(paramLabel = "TOPIC[/P]", description = "Topic, or one partition, such as orders/0.")
+  private String argument;
 
-  @Option(
-      names = "--partition",
-      paramLabel = "P",
-      description = "Partition to verify. Default: all")
-  private Integer partition;
+  @Mixin private PartitionSelector selector;
 
   @Override
   protected void run() throws InterruptedException {
+    PartitionSelector.Selection selected = selector.select(argument);
+    String topic = selected.name();
+    Integer partition = selected.partitionOrNull();
     var rows = Rows.of("partition", "brokers", "firstEntry", "lastEntry", "result");
     boolean equal = true;
     Admin admin = admin();

@@ -9,6 +9,7 @@ import io.millrace.protocol.message.PartitionMove;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.PartitionSelector;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.util.ArrayList;
@@ -33,9 +34,10 @@ final class ReassignCommand extends ClientCommand {
   @Mixin private WaitOptions wait;
 
   @Parameters(
-      paramLabel = "TOPIC",
+      paramLabel = "TOPIC[/P]",
       arity = "0..*",
-      description = "Topics. Default with --rebalance and --cancel: all.")
+      description =
+          "Topics, or one partition with --to. Default with --rebalance and --cancel: all.")
   private List<String> topics = List.of();
 
   /** The mutually exclusive actions. */
@@ -46,12 +48,11 @@ final class ReassignCommand extends ClientCommand {
     private boolean rebalance;
 
     @Option(
-        names = "--brokers",
+        names = "--to",
         paramLabel = "N,...",
         split = ",",
         description =
-            "Target brokers, preferred leader first. Applies to all partitions of TOPIC"
-                + " unless --partition is given.")
+            "Target brokers, preferred leader first. Applies to every selected partition.")
     private List<Integer> brokers;
 
     @Option(names = "--progress", description = "Show reassignments in progress.")
@@ -66,31 +67,33 @@ final class ReassignCommand extends ClientCommand {
   @ArgGroup(multiplicity = "1")
   private Task task;
 
-  @Option(
-      names = "--partition",
-      paramLabel = "P",
-      description = "Partition to move; requires --brokers.")
-  private Integer partition;
+  @Mixin private PartitionSelector selector;
 
   @Option(names = "--apply", description = "Execute the plan and wait for completion.")
   private boolean apply;
 
+  @Option(names = "--dry-run", description = "Change nothing, even with --apply or --cancel.")
+  private boolean dryRun;
+
   @Override
   protected void run() throws InterruptedException {
     if (task.brokers != null && topics.size() != 1) {
-      throw new UsageException("--brokers needs exactly one TOPIC");
+      throw new UsageException("--to needs exactly one TOPIC");
     }
     if (task.brokers != null
         && (task.brokers.isEmpty() || new HashSet<>(task.brokers).size() < task.brokers.size())) {
       throw new UsageException(
           task.brokers.isEmpty()
-              ? "--brokers is empty; use a list such as 1,2,3"
-              : "--brokers "
+              ? "--to is empty; use a list such as 1,2,3"
+              : "--to "
                   + Formats.list(task.brokers)
                   + " contains a duplicate; list each broker once");
     }
+    PartitionSelector.Selection selected = selector.select(topics.isEmpty() ? "" : topics.get(0));
+    Integer partition = selected.partitionOrNull();
     if (partition != null && task.brokers == null) {
-      throw new UsageException("--partition " + partition + " requires --brokers");
+      throw new UsageException(
+          "partition %d requires --to; otherwise name whole topics", partition);
     }
     if (task.progress) {
       var changing = Reassignments.partitions(Reassignments.metadata(admin(), requestTimeout()));
@@ -102,9 +105,11 @@ final class ReassignCommand extends ClientCommand {
       return;
     }
     List<PartitionMove> plan =
-        task.rebalance ? await(operations().planReassignment(topics)) : explicit();
+        task.rebalance
+            ? await(operations().planReassignment(topics))
+            : explicit(selected.name(), partition);
     print(plan);
-    if (apply && !plan.isEmpty()) {
+    if (apply && !dryRun && !plan.isEmpty()) {
       await(operations().reassign(plan));
       if (wait.await(() -> remaining(plan), progress())) {
         requireDone(plan, Reassignments.metadata(admin(), requestTimeout()));
@@ -113,8 +118,8 @@ final class ReassignCommand extends ClientCommand {
     }
   }
 
-  private List<PartitionMove> explicit() throws InterruptedException {
-    TopicDescription topic = Topics.existing(admin(), topics.get(0), requestTimeout());
+  private List<PartitionMove> explicit(String name, Integer partition) throws InterruptedException {
+    TopicDescription topic = Topics.existing(admin(), name, requestTimeout());
     validateBrokers(topic);
     if (partition != null) {
       Topics.requirePartition(topic.name(), partition, topic.partitions().size());
@@ -138,7 +143,7 @@ final class ReassignCommand extends ClientCommand {
   private void validateBrokers(TopicDescription topic) throws InterruptedException {
     if (task.brokers.size() != topic.replicas()) {
       throw new CommandException(
-          "--brokers "
+          "--to "
               + Formats.list(task.brokers)
               + " names "
               + Formats.count(task.brokers.size(), "broker")
@@ -169,12 +174,13 @@ final class ReassignCommand extends ClientCommand {
     output().rows(rows);
     if (plan.isEmpty()) {
       progress().step("no replicas need to move");
-    } else if (!apply) {
+    } else if (!apply || dryRun) {
       progress()
           .step(
               "the plan moves "
                   + Formats.count(plan.size(), "partition")
-                  + "; execute it with --apply");
+                  + "; execute it with --apply"
+                  + (dryRun ? " and without --dry-run" : ""));
     }
   }
 
@@ -205,7 +211,7 @@ final class ReassignCommand extends ClientCommand {
                             Set.copyOf(
                                 Reassignments.wanted(
                                     metadata, move.getTopic(), move.getPartition()))))
-            .map(move -> move.getTopic() + "-" + move.getPartition())
+            .map(move -> move.getTopic() + "/" + move.getPartition())
             .toList();
     if (!elsewhere.isEmpty()) {
       throw new CommandException(
@@ -222,6 +228,11 @@ final class ReassignCommand extends ClientCommand {
             .toList();
     if (changing.isEmpty()) {
       progress().step("no reassignments in progress");
+      return;
+    }
+    if (dryRun) {
+      output().rows(Reassignments.rows(admin(), changing, requestTimeout()));
+      progress().step("nothing was changed; omit --dry-run to cancel these reassignments");
       return;
     }
     await(

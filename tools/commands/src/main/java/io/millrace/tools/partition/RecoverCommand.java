@@ -35,7 +35,7 @@ import picocli.CommandLine.Parameters;
     name = "recover",
     description = {
       "Recover a partition or the metadata group after the permanent loss of a majority.",
-      "Shows the surviving replicas. With --unsafe, continues from the most up-to-date"
+      "Shows the surviving replicas. With --apply, continues from the most up-to-date"
           + " one. Records stored only on the lost brokers are lost, even if they were"
           + " acknowledged."
     })
@@ -73,8 +73,13 @@ final class RecoverCommand extends ClientCommand {
       description = "Permanently lost brokers. Must list every unreachable replica's broker.")
   private List<Integer> lost = List.of();
 
-  @Option(names = "--unsafe", description = "Perform the recovery; prompts for the cluster id.")
-  private boolean unsafe;
+  @Option(
+      names = "--apply",
+      description = "Perform the recovery, which can lose records; prompts for the cluster id.")
+  private boolean apply;
+
+  @Option(names = "--dry-run", description = "Change nothing, even with --apply or --seen.")
+  private boolean dryRun;
 
   @Option(names = "--seen", description = "Dismiss the data loss notice of an earlier recovery.")
   private boolean seen;
@@ -94,8 +99,8 @@ final class RecoverCommand extends ClientCommand {
 
   @Override
   protected void run() throws InterruptedException, IOException {
-    if (clusterId != null && !unsafe) {
-      throw new UsageException("--cluster-id requires --unsafe");
+    if (clusterId != null && !apply) {
+      throw new UsageException("--cluster-id requires --apply");
     }
     if (subject.partition != null) {
       PartitionName.parse(subject.partition); // Validate before connecting.
@@ -125,8 +130,11 @@ final class RecoverCommand extends ClientCommand {
     }
     print(reports);
     skipped.forEach(progress()::step);
-    if (!unsafe) {
-      progress().step("nothing was changed; use --unsafe to recover from the chosen replicas");
+    if (!apply || dryRun) {
+      progress()
+          .step(
+              "nothing was changed; use --apply%s to recover from the chosen replicas",
+              dryRun ? " without --dry-run" : "");
       failIf(reports.isEmpty());
       return;
     }
@@ -146,6 +154,10 @@ final class RecoverCommand extends ClientCommand {
           .forEach(loss -> groups.add(new Group(loss.getTopic(), loss.getPartition())));
     } else {
       groups.addAll(groups(brokerId));
+    }
+    if (dryRun) {
+      progress().step("nothing was changed; omit --dry-run to dismiss the notices of %s", groups);
+      return;
     }
     for (Group group : groups) {
       await(

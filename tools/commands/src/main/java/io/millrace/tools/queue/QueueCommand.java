@@ -4,6 +4,7 @@ import io.millrace.client.admin.QueueAdmin;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Deletion;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.PartitionSelector;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -70,9 +71,7 @@ public final class QueueCommand {
       QueueAdmin.Description queue = await(admin().queues().describe(name));
       output().fields(QueueFields.details(queue));
       if (queue.spec().blockKeyOnFailure() && queue.counts().dead() > 0) {
-        output()
-            .message(
-                "\nunblock a key with: queue retry|skip " + name + " --partition P --offset N");
+        output().message("\nunblock a key with: queue retry|skip " + name + "/P --offset N");
       }
       failIfIncomplete(queue.errors());
     }
@@ -80,15 +79,13 @@ public final class QueueCommand {
 
   /** The record to retry or skip. */
   static final class Target {
-    @Parameters(index = "0", paramLabel = "NAME", description = "Queue name.")
-    private String name;
+    @Parameters(
+        index = "0",
+        paramLabel = "NAME/P",
+        description = "The queue and the record's partition, such as mailer/0.")
+    private String argument;
 
-    @Option(
-        names = "--partition",
-        paramLabel = "P",
-        required = true,
-        description = "Partition of the record.")
-    private int partition;
+    @Mixin private PartitionSelector selector;
 
     @Option(
         names = "--offset",
@@ -106,7 +103,9 @@ public final class QueueCommand {
 
     @Override
     protected void run() throws InterruptedException {
-      await(admin().queues().retry(target.name, target.partition, target.offset));
+      PartitionSelector.Selection queue = target.selector.select(target.argument);
+      int partition = queue.partition();
+      await(admin().queues().retry(queue.name(), partition, target.offset));
       output().fields(Map.of("retriedOffset", target.offset));
     }
   }
@@ -117,7 +116,9 @@ public final class QueueCommand {
 
     @Override
     protected void run() throws InterruptedException {
-      await(admin().queues().skip(target.name, target.partition, target.offset));
+      PartitionSelector.Selection queue = target.selector.select(target.argument);
+      int partition = queue.partition();
+      await(admin().queues().skip(queue.name(), partition, target.offset));
       output().fields(Map.of("skippedOffset", target.offset));
     }
   }

@@ -12,6 +12,8 @@ import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.PartitionName;
+import io.millrace.tools.cli.PartitionSelector;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
@@ -20,9 +22,9 @@ import java.time.Duration;
 import java.time.ZoneId;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -40,8 +42,10 @@ public final class ConsumeCommand extends ClientCommand {
   /** Large enough that the network limits the throughput, not the prefetch. */
   private static final Prefetch PREFETCH = Prefetch.of(50_000).withMaxPollRecords(5_000);
 
-  @Parameters(paramLabel = "TOPIC", description = "Topic to read.")
-  private String topic;
+  @Parameters(
+      paramLabel = "TOPIC[/P]",
+      description = "Topic, or partitions such as orders/0 or orders/0,2.")
+  private String argument;
 
   @Option(
       names = "--from",
@@ -51,10 +55,9 @@ public final class ConsumeCommand extends ClientCommand {
               + " @EPOCH_MILLIS. Times without a zone are local. Default: earliest")
   private String from;
 
-  @Option(names = "--partition", paramLabel = "N", description = "Partition to read (repeatable).")
-  private Set<Integer> partitions = Set.of();
+  @Mixin private PartitionSelector selector;
 
-  @Option(names = "--max", paramLabel = "N", description = "Stop after N records.")
+  @Option(names = "--count", paramLabel = "N", description = "Stop after N records.")
   private Long max;
 
   @Option(names = "--follow", description = "Keep waiting for new records.")
@@ -94,9 +97,15 @@ public final class ConsumeCommand extends ClientCommand {
   @ArgGroup(exclusive = false, heading = "Consumer group and queue options:%n")
   private GroupOptions group;
 
+  private String topic;
+  private List<Integer> partitions;
+
   @Override
   protected void run() throws IOException, InterruptedException {
-    Quantities.requireAtLeast("--max", max, 1L);
+    PartitionSelector.Selection selected = selector.select(argument);
+    topic = selected.name();
+    partitions = selected.partitions();
+    Quantities.requireAtLeast("--count", max, 1L);
     StartPoint start = StartPoint.parse(from == null ? "earliest" : from, ZoneId.systemDefault());
     if (format == null) {
       format = output().format() == Output.Format.json ? "json" : "value";
@@ -123,7 +132,7 @@ public final class ConsumeCommand extends ClientCommand {
 
   private void consumeQueue(PrintingHandler handler) throws InterruptedException {
     if (!partitions.isEmpty() || from != null) {
-      throw new UsageException("--queue cannot be used with --partition or --from");
+      throw new UsageException("--queue cannot be used with TOPIC/P or --from");
     }
     for (QueueSpec queue : await(admin().queues().list())) {
       if (queue.name().equals(group.queue()) && !queue.topic().equals(topic)) {
@@ -139,12 +148,12 @@ public final class ConsumeCommand extends ClientCommand {
       throws InterruptedException {
     if (!partitions.isEmpty() || start.offset() != null) {
       throw new UsageException(
-          "--group cannot be used with --partition or an offset; set offsets with group reset");
+          "--group cannot be used with TOPIC/P or an offset; set offsets with group reset");
     }
     ConsumerConfig.Builder config = group.config(topic, start.lookup());
     if (config.build().ackMode() == AckMode.AT_MOST_ONCE && max != null) {
       throw new UsageException(
-          "--max with --ack before would lose the prefetched records; use --timeout instead");
+          "--count with --ack before would lose the prefetched records; use --timeout instead");
     }
     Topics.existing(admin(), topic, requestTimeout());
     var run = new GroupConsumeRun(client(), config, handler);
@@ -185,13 +194,13 @@ public final class ConsumeCommand extends ClientCommand {
   private void requireValidOffset(
       long offset, List<TopicPartition> selected, Map<TopicPartition, Long> endOffsets) {
     if (selected.size() > 1) {
-      throw new UsageException("--from with an offset requires exactly one --partition");
+      throw new UsageException("--from with an offset requires one partition, such as %s/0", topic);
     }
     TopicPartition partition = selected.get(0);
     if (!follow && offset > endOffsets.get(partition)) {
       throw new CommandException(
           "--from %d is beyond the high watermark %d of %s",
-          offset, endOffsets.get(partition), partition);
+          offset, endOffsets.get(partition), PartitionName.of(partition));
     }
   }
 }

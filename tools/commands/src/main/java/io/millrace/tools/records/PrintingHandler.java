@@ -65,7 +65,7 @@ final class PrintingHandler implements RecordHandler<byte[], byte[]> {
   private void work(ConsumerRecord<byte[], byte[]> record, Integer deliveryCount)
       throws IOException {
     if (behaviour.maxRecords() > 0 && begun.incrementAndGet() > behaviour.maxRecords()) {
-      throw new PostponedException("--max is reached");
+      throw new PostponedException("--count is reached");
     }
     if (behaviour.workNanos() > 0) {
       LockSupport.parkNanos(behaviour.workNanos());

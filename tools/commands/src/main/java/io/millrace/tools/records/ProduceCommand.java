@@ -5,6 +5,7 @@ import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.tools.cli.ClientCommand;
+import io.millrace.tools.cli.PartitionSelector;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.topic.Topics;
 import java.io.IOException;
@@ -31,20 +32,24 @@ public final class ProduceCommand extends ClientCommand {
   @Mixin private InputOptions input;
   @Mixin private DeliveryOptions delivery;
 
-  @Parameters(paramLabel = "TOPIC", description = "Topic to send to.")
-  private String topic;
+  @Parameters(
+      paramLabel = "TOPIC[/P]",
+      description = "Topic, or one partition. By default the key chooses it.")
+  private String argument;
 
   @Option(names = "--file", paramLabel = "FILE", description = "Input file. Default: stdin")
   private Path file;
 
-  @Option(names = "--partition", paramLabel = "N", description = "Partition. Default: by key")
-  private Integer partition;
+  @Mixin private PartitionSelector selector;
 
   @Option(names = "--rate", paramLabel = "N", description = "Maximum records per second.")
   private double rate;
 
   @Override
   protected void run() throws IOException, InterruptedException {
+    PartitionSelector.Selection selected = selector.select(argument);
+    String topic = selected.name();
+    Integer partition = selected.partitionOrNull();
     Quantities.requireAtLeast("--rate", rate, 0.0);
     delivery.applyTo(ProducerRecord.of(topic, null)); // Rejects invalid options before any input.
     var parser = input.parser(topic, partition).andThen(delivery::applyTo);

@@ -6,6 +6,7 @@ import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.PartitionSelector;
 import io.millrace.tools.cli.UsageException;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -13,6 +14,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -25,14 +27,12 @@ import picocli.CommandLine.Parameters;
     })
 final class DeleteRecordsCommand extends ClientCommand {
 
-  @Parameters(paramLabel = "TOPIC", description = "Topic name.")
-  private String topic;
+  @Parameters(
+      paramLabel = "TOPIC[/P]",
+      description = "Topic, or one partition, which --before requires.")
+  private String argument;
 
-  @Option(
-      names = "--partition",
-      paramLabel = "P",
-      description = "Partition number. Required with --before. Default: all partitions")
-  private Integer partition;
+  @Mixin private PartitionSelector selector;
 
   private static final class Bound {
     @Option(
@@ -48,8 +48,14 @@ final class DeleteRecordsCommand extends ClientCommand {
   @ArgGroup(multiplicity = "1")
   private Bound bound;
 
+  private String topic;
+  private Integer partition;
+
   @Override
   protected void run() throws InterruptedException {
+    PartitionSelector.Selection selected = selector.select(argument);
+    topic = selected.name();
+    partition = selected.partitionOrNull();
     checkUsage();
     TopicDescription described = Topics.existing(admin(), topic, requestTimeout());
     Map<TopicPartition, CompletableFuture<Long>> deletions = new LinkedHashMap<>();
@@ -64,7 +70,8 @@ final class DeleteRecordsCommand extends ClientCommand {
   private void checkUsage() {
     if (!bound.all && partition == null) {
       throw new UsageException(
-          "--before " + bound.before + " needs --partition: each partition has its own offsets");
+          "--before %d needs a partition, such as %s/0: each has its own offsets",
+          bound.before, topic);
     }
     if (!bound.all && bound.before < 0) {
       throw new UsageException("--before " + bound.before + " must not be negative");

@@ -18,6 +18,7 @@ import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.PartitionName;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.records.Offsets;
 import io.millrace.tools.topic.Topics;
@@ -94,7 +95,7 @@ public final class WhereCommand extends ClientCommand {
     if (location.offset() >= end) {
       throw new CommandException(
           "%s is not written yet, or an open transaction holds it back: readers of %s stop at %s",
-          location, tp, end);
+          location, PartitionName.of(tp), end);
     }
     // Read the record first, so that the group offsets are at least as recent.
     ConsumerRecord<byte[], byte[]> read = location.offset() < start ? null : read(client, location);

@@ -29,7 +29,7 @@ class DeadLettersTest {
                 DeadLetters.requireMarked(
                     PARTITION, dealtWith, new CommittedOffset(5, List.of(), "")))
         .isInstanceOf(CommandException.class)
-        .hasMessageStartingWith("2 dead letters of t.g.dlq-0 could not be marked");
+        .hasMessageStartingWith("2 dead letters of t.g.dlq/0 could not be marked");
     assertThatThrownBy(() -> DeadLetters.requireMarked(PARTITION, dealtWith, null))
         .hasMessageStartingWith("4 dead letters");
   }

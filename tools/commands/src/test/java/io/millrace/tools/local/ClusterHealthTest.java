@@ -120,20 +120,20 @@ class ClusterHealthTest {
 
     metadata.getBrokersBuilder(2).setIncarnation("second");
     assignment.getReplicasBuilder(2).setIdx(1);
-    assertThat(view().problems()).containsExactly("orders-0: membership change in progress");
+    assertThat(view().problems()).containsExactly("orders/0: membership change in progress");
 
     replica(1).setMembers(2, "b3:0:1");
     replica(2).setMembers(2, "b3:0:1");
-    assertThat(view().problems()).containsExactly("orders-0: broker 3 is catching up");
+    assertThat(view().problems()).containsExactly("orders/0: broker 3 is catching up");
 
     replica(3).setMembers(2, "b3:0:1");
     assignment.addReplicasBuilder().setBroker(3).setPlace(ReplicaMembership.REPLICA_LEAVING);
-    assertThat(view().problems()).containsExactly("orders-0: membership change in progress");
+    assertThat(view().problems()).containsExactly("orders/0: membership change in progress");
 
     assignment.removeReplicas(3);
     replica(2).setChange("uncommitted");
     assertThat(view().problems())
-        .containsExactly("orders-0: membership change in progress (uncommitted)");
+        .containsExactly("orders/0: membership change in progress (uncommitted)");
 
     replica(2).clearChange();
     assertThat(view().problems()).isEmpty();
@@ -189,7 +189,7 @@ class ClusterHealthTest {
   @Test
   void followerThatAppendsButDoesNotApplyIsCatchingUp() {
     replica(1).setCommitIndex(4);
-    assertThat(view().problems()).containsExactly("orders-0: broker 1 is catching up");
+    assertThat(view().problems()).containsExactly("orders/0: broker 1 is catching up");
 
     replica(1).clearCommitIndex();
     replica(2).clearCommitIndex();
@@ -214,7 +214,7 @@ class ClusterHealthTest {
     baseline = view();
     replica(2).setLastIndex(20).setCommitIndex(20);
     replica(1).setLastIndex(8);
-    assertThat(view().problems()).containsExactly("orders-0: broker 1 is catching up");
+    assertThat(view().problems()).containsExactly("orders/0: broker 1 is catching up");
 
     replica(1).setLastIndex(9);
     assertThat(view().problems()).isEmpty();
@@ -231,7 +231,7 @@ class ClusterHealthTest {
   void reportsReplicaWithAnotherTermOrLeader(ReplicaRole role, long term, int leader) {
     replica(1).setRole(role).setTerm(term).setLeader(leader).setLogEndOffset(100);
 
-    assertThat(view().problems()).containsExactly("orders-0: broker 1 does not follow the leader");
+    assertThat(view().problems()).containsExactly("orders/0: broker 1 does not follow the leader");
     assertThat(view().groups().get(1).lags()).containsOnly(0L);
   }
 
@@ -243,10 +243,10 @@ class ClusterHealthTest {
 
     assertThat(view().problems())
         .containsExactly(
-            "orders-0: no leader",
-            "orders-0: broker 1 NO_VOTE (truncated)",
-            "orders-0: broker 2 has failed",
-            "orders-0: broker 3 has not started its replica");
+            "orders/0: no leader",
+            "orders/0: broker 1 NO_VOTE (truncated)",
+            "orders/0: broker 2 has failed",
+            "orders/0: broker 3 has not started its replica");
   }
 
   @Test

@@ -187,11 +187,11 @@ class LogCommandTest {
   @Test
   void dumpTakesARange() throws IOException {
     StoredLog.writeMany(log, 40, 2048);
-    assertThat(indexes("--from-index", "25", "--limit", "4")).containsSubsequence(25L, 26L);
+    assertThat(indexes("--from-index", "25", "--count", "4")).containsSubsequence(25L, 26L);
     assertThat(indexes("--from-index", "25")).startsWith(25L).endsWith(40L).hasSize(16);
     assertThat(indexes("--from-offset", "30")).startsWith(31L).endsWith(40L).hasSize(10);
     assertThat(
-            objects(run("log", "dump", log.toString(), "--limit", "3", "--output", "json").out()))
+            objects(run("log", "dump", log.toString(), "--count", "3", "--output", "json").out()))
         .hasSize(3);
   }
 

@@ -50,10 +50,10 @@ class ReassignCommandTest {
     assertThatThrownBy(
             () -> ReassignCommand.requireDone(plan, metadata(List.of(1, 4), List.of(2, 3))))
         .isInstanceOf(CommandException.class)
-        .hasMessageStartingWith("assignment differs from the plan for t-1;");
+        .hasMessageStartingWith("assignment differs from the plan for t/1;");
     assertThatThrownBy(
             () -> ReassignCommand.requireDone(plan, MetadataResponse.getDefaultInstance()))
-        .hasMessageStartingWith("assignment differs from the plan for t-0, t-1;");
+        .hasMessageStartingWith("assignment differs from the plan for t/0, t/1;");
   }
 
   @Test

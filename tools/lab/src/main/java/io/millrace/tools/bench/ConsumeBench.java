@@ -17,7 +17,7 @@ import picocli.CommandLine.Option;
 @Command(name = "consume", description = "Measure read throughput from the start of a topic.")
 final class ConsumeBench extends ThroughputBench {
 
-  @Option(names = "--records", paramLabel = "N", description = "Number of records. Default: all")
+  @Option(names = "--count", paramLabel = "N", description = "Number of records. Default: all")
   private Long records;
 
   @Option(
@@ -28,7 +28,7 @@ final class ConsumeBench extends ThroughputBench {
 
   @Override
   void measure() throws InterruptedException {
-    Quantities.requireAtLeast("--records", records, 1L);
+    Quantities.requireAtLeast("--count", records, 1L);
     Quantities.requireAtLeast("--prefetch", prefetch, 1);
     var config =
         ReaderConfig.builder()

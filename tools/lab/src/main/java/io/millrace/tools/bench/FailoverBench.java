@@ -64,7 +64,7 @@ final class FailoverBench extends Subcommand {
     Quantities.requireAtLeast("--steady", options.steady, MIN_TIME);
     Quantities.requireAtLeast("--after", options.after, MIN_TIME);
     Quantities.requireAtLeast("--pause-for", options.pauseFor, MIN_TIME);
-    Quantities.requireAtLeast("--limit", options.limit, MIN_TIME);
+    Quantities.requireAtLeast("--timeout", options.limit, MIN_TIME);
     LocalCluster cluster = LocalCluster.open(context.home());
     cluster.requireAllRunning(REPLICAS);
     context.onSignal(() -> stopped = true, SIGNAL_GRACE);

@@ -80,7 +80,7 @@ final class FailoverRun {
     Duration pauseFor;
 
     @Option(
-        names = "--limit",
+        names = "--timeout",
         paramLabel = "TIME",
         defaultValue = "90s",
         description = "Time limit for each phase of a run. Default: ${DEFAULT-VALUE}")
@@ -161,7 +161,7 @@ final class FailoverRun {
     try {
       injectFault(leader);
       if (!awaitSteadyAcks(workload, options.after)) {
-        violations.add("acks did not resume within --limit");
+        violations.add("acks did not resume within --timeout");
       }
       fields.put("newLeader", leader());
       workload.finish(TIMEOUT, stopped);

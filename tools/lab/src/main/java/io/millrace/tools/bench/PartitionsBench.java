@@ -82,7 +82,7 @@ final class PartitionsBench extends Subcommand {
   private boolean kill;
 
   @Option(
-      names = "--limit",
+      names = "--timeout",
       paramLabel = "TIME",
       defaultValue = "120s",
       description = "Time limit for each phase. Default: ${DEFAULT-VALUE}")
@@ -100,7 +100,7 @@ final class PartitionsBench extends Subcommand {
   protected void run() throws IOException, InterruptedException {
     Quantities.requireInRange("--partitions", partitions, 1, MAX_PARTITIONS);
     Quantities.requireAtLeast("--idle", idle, Duration.ofSeconds(1));
-    Quantities.requireAtLeast("--limit", limit, Duration.ofSeconds(1));
+    Quantities.requireAtLeast("--timeout", limit, Duration.ofSeconds(1));
     cluster = LocalCluster.open(context.home());
     cluster.requireAllRunning(REPLICAS);
     if (!Files.isReadable(Path.of("/proc/self/io"))) {

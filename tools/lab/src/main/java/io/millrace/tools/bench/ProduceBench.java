@@ -23,7 +23,7 @@ final class ProduceBench extends ThroughputBench {
   @Mixin private TestTopicOptions topicOptions;
 
   @Option(
-      names = "--records",
+      names = "--count",
       paramLabel = "N",
       description = "Number of records. Default: ${DEFAULT-VALUE}")
   private long records = 1_000_000;
@@ -41,7 +41,7 @@ final class ProduceBench extends ThroughputBench {
   @Override
   void measure() throws InterruptedException {
     topicOptions.validate();
-    Quantities.requireAtLeast("--records", records, 1L);
+    Quantities.requireAtLeast("--count", records, 1L);
     Quantities.requireAtLeast("--rate", rate, 0.0);
     Quantities.requireInRange("--size", size, 0L, (long) ProducerOptions.MAX_RECORD_BYTES);
     ProducerConfig config = producerOptions.config(connect.requestTimeout());

@@ -40,7 +40,7 @@ final class QueueBench extends ThroughputBench {
   @Mixin private TopicSettingsOptions settings;
 
   @Option(
-      names = "--records",
+      names = "--count",
       paramLabel = "N",
       description =
           "Number of records. Default: 300000; 20000 below a prefetch of 100; 2000 with --lone")
@@ -76,7 +76,7 @@ final class QueueBench extends ThroughputBench {
   @Override
   void measure() throws InterruptedException {
     settings.validate();
-    Quantities.requireAtLeast("--records", records, 1L);
+    Quantities.requireAtLeast("--count", records, 1L);
     Quantities.requireAtLeast("--keys", keys, 1);
     Quantities.requireInRange("--prefetch", prefetch, 1, 100_000);
     Quantities.requireInRange(

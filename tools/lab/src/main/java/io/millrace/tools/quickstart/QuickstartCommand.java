@@ -54,7 +54,7 @@ public final class QuickstartCommand extends Subcommand {
   private final Stopwatch elapsed = Stopwatch.start();
 
   @Option(
-      names = "--lines",
+      names = "--count",
       paramLabel = "N",
       description = "Number of lines to send. Default: ${DEFAULT-VALUE}")
   private int lines = 100_000;
@@ -73,7 +73,7 @@ public final class QuickstartCommand extends Subcommand {
 
   @Override
   protected void run() throws IOException, InterruptedException {
-    Quantities.requireInRange("--lines", lines, 100, 1_000_000);
+    Quantities.requireInRange("--count", lines, 100, 1_000_000);
     LocalCluster cluster = startCluster();
     Path directory = Files.createDirectories(context.home().directory().resolve("quickstart"));
     Path readBackFile = directory.resolve("read-back.tsv");
@@ -184,7 +184,7 @@ public final class QuickstartCommand extends Subcommand {
     if (output().isTable()) {
       output().message("\nThe cluster is still running. Try next:");
       hint("cluster status", "show brokers, leaders and lag");
-      hint("consume " + topic + " --max 5 --format key-value", "print a few records");
+      hint("consume " + topic + " --count 5 --format key-value", "print a few records");
       hint("topic describe " + topic, "show the topic's settings");
       hint("load --duration 60s", "run a self-verifying workload");
       hint("cluster kill " + killed, "crash a broker meanwhile");
