@@ -12,6 +12,7 @@ import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.OffsetRange;
 import io.millrace.protocol.message.QueueDescribeResponse;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueuePartitionStats;
@@ -134,8 +135,21 @@ final class Dispatcher implements PartitionChooser.Candidate {
     openHighWatermark = partition.highWatermark();
     boolean latest =
         queue.getSettings().getStartAtLatest()
+            && queue.getBacklogCount() == 0
             && partition.id().partition() < queue.getInitialPartitions();
-    batcher.open(latest ? partition.lastStableOffset() : partition.logStartOffset());
+    batcher.open(nearestOffset(latest ? Long.MAX_VALUE : backlog().getFirst()));
+  }
+
+  /** Returns the copied records that the queue was created with. Normally the range is 0 to 0. */
+  private OffsetRange backlog() {
+    int index = partition.id().partition();
+    return index < queue.getBacklogCount()
+        ? queue.getBacklog(index)
+        : OffsetRange.getDefaultInstance();
+  }
+
+  private long nearestOffset(long offset) {
+    return Math.max(partition.logStartOffset(), Math.min(offset, partition.lastStableOffset()));
   }
 
   private void replicated(PartitionError error) {
@@ -159,7 +173,14 @@ final class Dispatcher implements PartitionChooser.Candidate {
     long start =
         log.indexStart(queue.getSettings(), state.startOffset(), state.firstUnfinished(), now);
     engine =
-        new QueueEngine(queue, state, service.store, start, new SplittableRandom(), batcher::add);
+        new QueueEngine(
+            queue,
+            state,
+            service.store,
+            start,
+            backlog().getEnd(),
+            new SplittableRandom(),
+            batcher::add);
     engine.renewLeases(now);
     tick();
   }
@@ -450,8 +471,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
   }
 
   BareResponse reset(long offset) {
-    engine.reset(
-        Math.max(partition.logStartOffset(), Math.min(offset, partition.lastStableOffset())));
+    engine.reset(nearestOffset(offset));
     barrier = partition.holds().newHold(queue.getName(), queue.getId(), wake);
     return BareResponse.getDefaultInstance();
   }

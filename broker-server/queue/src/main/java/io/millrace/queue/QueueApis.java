@@ -104,8 +104,7 @@ public record QueueApis(
    */
   public CompletableFuture<QueueCreateResponse> create(QueueCreateRequest header) {
     MetadataState state = metadata(header.getContext().getMetadataIndex());
-    QueueInfo queue =
-        QueueDefinitions.define(state, header.getQueue(), header.getTopic(), header.getSettings());
+    QueueInfo queue = QueueDefinitions.define(state, header);
     long timeout = Deadlines.millisFor(header.getContext());
     var command = Queues.createCommand(queue);
     // The leader checks again, but by then a rejected queue would have left its dead-letter topic.

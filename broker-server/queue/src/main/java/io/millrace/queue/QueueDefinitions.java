@@ -5,11 +5,14 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueHeaders;
+import io.millrace.protocol.message.OffsetRange;
+import io.millrace.protocol.message.QueueCreateRequest;
 import io.millrace.protocol.message.QueueFilter;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueSettings;
 import io.millrace.protocol.topic.TopicSetting;
 import java.util.Arrays;
+import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /** Validation and defaults for new queues. The checks throw {@link CommandRejectedException}. */
@@ -35,16 +38,39 @@ final class QueueDefinitions {
   private QueueDefinitions() {}
 
   /** Validates a new queue and returns its definition. The metadata log assigns its id. */
-  static QueueInfo define(MetadataState state, String name, String topic, QueueSettings given) {
+  static QueueInfo define(MetadataState state, QueueCreateRequest request) {
+    String name = request.getQueue();
+    String topic = request.getTopic();
     String invalidName = GroupNames.validate(name);
     if (invalidName != null) {
       throw new CommandRejectedException(ErrorCode.INVALID_GROUP_NAME, "%s", invalidName);
     }
     Queues.checkConflicts(state, name, topic);
 
-    QueueSettings settings = withDefaults(given);
+    QueueSettings settings = withDefaults(request.getSettings());
     checkSettings(settings);
-    return QueueInfo.newBuilder().setName(name).setTopic(topic).setSettings(settings).build();
+    checkBacklog(request.getBacklogList(), state.topic(topic).settings().getPartitions());
+    return QueueInfo.newBuilder()
+        .setName(name)
+        .setTopic(topic)
+        .setSettings(settings)
+        .addAllBacklog(request.getBacklogList())
+        .build();
+  }
+
+  private static void checkBacklog(List<OffsetRange> backlog, int partitions) {
+    if (!backlog.isEmpty() && backlog.size() != partitions) {
+      throw invalid(
+          "the backlog has %d ranges; give one for each of the %d partitions",
+          backlog.size(), partitions);
+    }
+    for (OffsetRange range : backlog) {
+      if (range.getFirst() < 0 || range.getEnd() < range.getFirst()) {
+        throw invalid(
+            "the backlog's first offset %d must be 0 to its end, %d",
+            range.getFirst(), range.getEnd());
+      }
+    }
   }
 
   /** Returns the number of patterns in all filters together. */

@@ -96,6 +96,7 @@ final class QueueEngine implements AutoCloseable {
   private final QueueSettings settings;
   private final QueueState state;
   private final IndexStore store;
+  private final long dedupStart;
   private final RandomGenerator random;
   private final Consumer<Change> changes;
 
@@ -117,21 +118,24 @@ final class QueueEngine implements AutoCloseable {
    * Creates an engine with an empty index.
    *
    * @param indexStart the first unfinished offset, less the records of one deduplication window
+   * @param dedupStart the first offset to deduplicate; lower ones hold restored records
    */
   QueueEngine(
       QueueInfo queue,
       QueueState state,
       IndexStore store,
       long indexStart,
+      long dedupStart,
       RandomGenerator random,
       Consumer<Change> changes) {
     this.queue = queue;
     this.settings = queue.getSettings();
     this.state = state;
     this.store = store;
+    this.dedupStart = dedupStart;
     this.random = random;
     this.changes = changes;
-    index = new QueueIndex(queue, state, due, store, indexStart, state.resumeOffset());
+    index = new QueueIndex(queue, state, due, store, indexStart, state.resumeOffset(), dedupStart);
     state.deliveries().forEach(this::track);
   }
 
@@ -190,7 +194,7 @@ final class QueueEngine implements AutoCloseable {
 
   private void rebuildIndex(long startOffset, long resumeOffset) {
     index.close();
-    index = new QueueIndex(queue, state, due, store, startOffset, resumeOffset);
+    index = new QueueIndex(queue, state, due, store, startOffset, resumeOffset, dedupStart);
   }
 
   /** Sets the time, and ends the leases, delays and TTLs that have run out. */

@@ -68,6 +68,7 @@ final class QueueIndex implements AutoCloseable {
 
   private final KeyChains chains;
   private final DedupWindow dedup;
+  private final long dedupStart;
   private final TimerTable delayTimers;
   private final List<long[]> newDelays = new ArrayList<>();
   private final TimerTable expiryTimers;
@@ -86,8 +87,10 @@ final class QueueIndex implements AutoCloseable {
       OffsetSet due,
       IndexStore store,
       long startOffset,
-      long resumeOffset) {
+      long resumeOffset,
+      long dedupStart) {
     this.due = due;
+    this.dedupStart = dedupStart;
     this.queue = queue;
     this.state = state;
     skippedFrom = startOffset;
@@ -204,7 +207,9 @@ final class QueueIndex implements AutoCloseable {
         return Disposition.FILTERED;
       }
     }
-    byte[] id = deduplicates() ? record.header(QueueHeaders.MESSAGE_ID) : null;
+    // A restore writes the records of days within one window, so equal ids need not be duplicates.
+    boolean checksId = deduplicates() && record.offset() >= dedupStart;
+    byte[] id = checksId ? record.header(QueueHeaders.MESSAGE_ID) : null;
     return id != null && dedup.repeats(hash(id), record.logTime()) ? Disposition.DUPLICATE : null;
   }
 

@@ -42,6 +42,7 @@ class DeliveryOrderProperties {
             new QueueState(1, 0),
             new IndexStore(Path.of("unused"), 0),
             0,
+            0,
             new Random(1),
             change -> {});
 

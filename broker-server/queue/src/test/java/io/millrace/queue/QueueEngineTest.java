@@ -444,7 +444,8 @@ class QueueEngineTest {
       engine.close();
     }
     leader = new QueueState(follower.toImage());
-    engine = new QueueEngine(queue, leader, store, leader.startOffset(), random, follower::apply);
+    engine =
+        new QueueEngine(queue, leader, store, leader.startOffset(), 0, random, follower::apply);
     engine.advance(model.now);
   }
 

@@ -27,6 +27,14 @@ public interface QueueAdmin {
    */
   CompletableFuture<Description> create(QueueSpec spec);
 
+  /**
+   * Like {@link #create(QueueSpec)}, for a queue that continues the work of another one, whose
+   * records have been copied to its topic. {@link QueueSpec#startAtLatest} has no effect.
+   *
+   * @param backlog one element for each partition, in order
+   */
+  CompletableFuture<Description> create(QueueSpec spec, List<Backlog> backlog);
+
   /** Lists all queues, sorted by name. */
   CompletableFuture<List<QueueSpec>> list();
 
@@ -53,6 +61,16 @@ public interface QueueAdmin {
 
   /** Deletes a queue and stops its consumers. The topic and the dead-letter topic remain. */
   CompletableFuture<Void> delete(String queue);
+
+  /**
+   * The copied records that a new queue has yet to process in one partition. It does not
+   * deduplicate them: a copy can bring two uses of a message id into one window, although they were
+   * days apart.
+   *
+   * @param first the offset at which the queue starts
+   * @param end the offset after the last copied record, at least {@code first}
+   */
+  record Backlog(long first, long end) {}
 
   /**
    * The result of {@link #describe}.

@@ -51,11 +51,19 @@ final class QueueAdminImpl implements QueueAdmin {
 
   @Override
   public CompletableFuture<Description> create(QueueSpec spec) {
+    return create(spec, List.of());
+  }
+
+  @Override
+  public CompletableFuture<Description> create(QueueSpec spec, List<Backlog> backlog) {
     var request =
         QueueCreateRequest.newBuilder()
             .setQueue(Checks.notNull("spec", spec).name())
             .setTopic(spec.topic())
             .setSettings(QueueConversions.settings(spec));
+    for (Backlog each : Checks.notNull("backlog", backlog)) {
+      request.addBacklogBuilder().setFirst(each.first()).setEnd(each.end());
+    }
     Deadline deadline = context.newDeadline();
     // Describing a partition also fixes the offset at which the queue starts.
     return admin.deliver(
