@@ -18,8 +18,8 @@ import java.util.Locale;
  *     key, the message id is hashed. Records with neither go to one partition per batch (KIP-480).
  * @param key may be null
  * @param value may be null
- * @param timestampMillis milliseconds since the epoch, at most one day ahead; null for the send
- *     time
+ * @param timestampMillis milliseconds since the epoch; null for the send time, or -1 for none. It
+ *     may be ahead by the topic's {@code max-timestamp-ahead}, which is one day by default.
  */
 public record ProducerRecord<K, V>(
     String topic, Integer partition, K key, V value, List<Header> headers, Long timestampMillis) {

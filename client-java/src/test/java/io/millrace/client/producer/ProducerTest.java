@@ -338,9 +338,10 @@ class ProducerTest {
     ProducerRecord<byte[], byte[]> record = to("t", 0, "v");
     assertThatThrownBy(() -> producer.send(record.withTimestamp(-5)))
         .isInstanceOf(IllegalArgumentException.class);
-    assertThatThrownBy(
-            () -> producer.send(record.withTimestamp(System.currentTimeMillis() + 90_000_000L)))
-        .isInstanceOf(IllegalArgumentException.class);
+    var tooLate = producer.send(record.withTimestamp(System.currentTimeMillis() + 90_000_000L));
+    producer.send(record.withTimestamp(-1)).join();
+    assertThat(failure(tooLate)).hasMessageContaining("max-timestamp-ahead");
+    assertThat(cluster.values("t", 0)).hasSize(1);
     assertThatThrownBy(() -> producer.send(null)).isInstanceOf(IllegalArgumentException.class);
   }
 

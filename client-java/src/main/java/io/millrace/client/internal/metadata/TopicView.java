@@ -95,6 +95,11 @@ public final class TopicView {
     return settings.getMaxRecordBytes();
   }
 
+  /** Returns how far a record's timestamp may be ahead of the leader's clock. */
+  public long maxTimestampAheadMillis() {
+    return settings.getMaxTimestampAheadMillis();
+  }
+
   /** Returns whether the topic is compacted, so that its leaders reject records without a key. */
   public boolean requiresKeys() {
     return settings.getCleanupPolicy() != CleanupPolicy.CLEANUP_DELETE;

@@ -111,8 +111,7 @@ final class RecordAppender {
     }
     Long timestamp = record.timestampMillis();
     if (timestamp != null) {
-      long latest = System.currentTimeMillis() + BatchValidator.Limits.DAY_MILLIS;
-      Checks.between("timestampMillis", timestamp, 0, latest);
+      Checks.atLeast("timestampMillis", timestamp, BatchHeader.NO_TIMESTAMP);
     }
     long bytes = recordBytes(record);
     if (bytes + ProducerBatch.RECORD_OVERHEAD_BYTES > budget.limit()) {
@@ -188,6 +187,7 @@ final class RecordAppender {
       boolean force) {
     checkSize(resolved, record, recordBytes);
     checkKey(resolved, record);
+    checkTimestamp(resolved, record, nowMillis);
     int count = resolved.queues().length;
     byte[] routingKey = routingKey(record);
     boolean sticky = record.partition() == null && routingKey == null;
@@ -260,6 +260,28 @@ final class RecordAppender {
           ErrorCode.INVALID_BATCH,
           "the record for topic '%s' has no key, which a compacted topic requires"
               .formatted(record.topic()),
+          Outcome.NOT_DONE,
+          null);
+    }
+  }
+
+  /** Like {@link #checkKey}, this keeps one record from failing the others in its batch. */
+  private void checkTimestamp(
+      TopicRoute.Resolved resolved, ProducerRecord<byte[], byte[]> record, long nowMillis) {
+    Long timestamp = record.timestampMillis();
+    if (timestamp == null) {
+      return;
+    }
+    // This machine's clock is not the leader's, so a limit below the default is left to the leader.
+    long maxAhead =
+        Math.max(BatchValidator.Limits.DAY_MILLIS, leaders(resolved).maxTimestampAheadMillis());
+    if (timestamp > nowMillis + maxAhead) {
+      metadata.refreshSoon(); // The limit may have been raised.
+      throw BrokerErrorException.toPublic(
+          ErrorCode.INVALID_BATCH,
+          ("timestamp %s is more than %s ms ahead; check that it is in milliseconds, or raise"
+                  + " max-timestamp-ahead of topic '%s'")
+              .formatted(timestamp, maxAhead, record.topic()),
           Outcome.NOT_DONE,
           null);
     }
