@@ -130,6 +130,22 @@
             <artifactId>maven-assembly-plugin</artifactId>
             <executions>
               <execution>
+                <id>rocksdb</id>
+                <phase>prepare-package</phase>
+                <goals>
+                  <goal>single</goal>
+                </goals>
+                <configuration>
+                  <descriptors>
+                    <descriptor>src/release/rocksdb.xml</descriptor>
+                  </descriptors>
+                  <outputDirectory>${project.build.directory}/release</outputDirectory>
+                  <finalName>rocksdbjni-${rocksdb.version}</finalName>
+                  <appendAssemblyId>false</appendAssemblyId>
+                  <attach>false</attach>
+                </configuration>
+              </execution>
+              <execution>
                 <phase>package</phase>
                 <goals>
                   <goal>single</goal>

@@ -14,7 +14,15 @@
       <outputDirectory>lib</outputDirectory>
       <excludes>
         <exclude>classes-*/**</exclude>
+        <exclude>rocksdbjni-*.jar</exclude>
       </excludes>
+    </fileSet>
+    <fileSet>
+      <directory>target/release</directory>
+      <outputDirectory>lib</outputDirectory>
+      <includes>
+        <include>rocksdbjni-${rocksdb.version}.jar</include>
+      </includes>
     </fileSet>
     <fileSet>
       <directory>src/release/conf</directory>
@@ -30,6 +38,7 @@
       <includes>
         <include>README.md</include>
         <include>CHANGELOG.md</include>
+        <include>SECURITY.md</include>
         <include>docs/**</include>
       </includes>
     </fileSet>

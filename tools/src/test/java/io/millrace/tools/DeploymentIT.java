@@ -58,6 +58,11 @@ class DeploymentIT {
         export MILLRACE_LOG_FILE_SIZE=1KB
         %s
         PATH=$PWD/b1/bin:$PATH
+        # An ordered queue loads RocksDB's native library, which the archive has repacked.
+        millrace topic create jobs
+        millrace queue create work --topic jobs --ordered
+        echo key:job | millrace produce jobs --key-separator :
+        millrace consume jobs --queue work --max 1 --timeout 2m | grep job
         source b1/conf/completion.bash
         complete -p millrace
         """
