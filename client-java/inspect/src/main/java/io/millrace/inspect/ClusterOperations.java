@@ -29,6 +29,9 @@ import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.NetworkFaultsRequest;
 import io.millrace.protocol.message.NetworkFaultsResponse;
+import io.millrace.protocol.message.OffsetFetchPartition;
+import io.millrace.protocol.message.OffsetFetchRequest;
+import io.millrace.protocol.message.OffsetFetchResponse;
 import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.protocol.message.PartitionDigestsRequest;
 import io.millrace.protocol.message.PartitionDigestsResponse;
@@ -103,6 +106,25 @@ public final class ClusterOperations {
   public CompletableFuture<List<OffsetFetchResult>> groupsAt(TopicPartition partition) {
     var groups = admin.groups().groupsAt(partition, new ArrayList<>(), context.newDeadline());
     return context.callbacks().deliver(groups);
+  }
+
+  /**
+   * Returns a partition's high watermark. Unlike the latest offset of {@link Admin#listOffsets}, it
+   * does not stop at an open transaction. Leaders report it with the state of any group.
+   *
+   * @param group any name that the user may describe; the group need not exist
+   */
+  public CompletableFuture<Long> highWatermark(TopicPartition partition, String group) {
+    var request = OffsetFetchRequest.newBuilder().setGroup(group);
+    var format =
+        new PartitionCall.Format<OffsetFetchPartition, OffsetFetchResponse, OffsetFetchResult>(
+            Api.OFFSET_FETCH,
+            (ctx, entries) -> request.clone().setContext(ctx).addAllPartitions(entries).build(),
+            OffsetFetchResponse::getResultsList,
+            OffsetFetchResult::getError);
+    var entry = OffsetFetchPartition.newBuilder().setPartition(partition.partition());
+    return toLeader(partition, format, id -> entry.setTopicId(id).build())
+        .thenApply(OffsetFetchResult::getHighWatermark);
   }
 
   /** Makes every partition of a topic forget the producers that have been idle for this long. */

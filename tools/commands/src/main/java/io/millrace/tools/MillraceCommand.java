@@ -4,6 +4,8 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_COMMAND_LIST;
 import static picocli.CommandLine.Model.UsageMessageSpec.SECTION_KEY_COMMAND_LIST_HEADING;
 
+import io.millrace.tools.backup.BackupCommand;
+import io.millrace.tools.backup.RestoreCommand;
 import io.millrace.tools.cli.BaseCommand;
 import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.CommandContext;
@@ -74,6 +76,8 @@ public final class MillraceCommand {
           List.of(
               ClusterCommand.class,
               BrokerCommand.class,
+              BackupCommand.class,
+              RestoreCommand.class,
               UserCommand.class,
               AclCommand.class,
               PartitionCommand.class,
