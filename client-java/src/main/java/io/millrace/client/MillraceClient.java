@@ -53,7 +53,7 @@ import java.util.concurrent.atomic.AtomicInteger;
  *
  * <pre>{@code
  * try (MillraceClient client = MillraceClient.connect("localhost:19801")) {
- *   client.admin().createTopic(TopicSpec.of("orders", 12, 3)).join();
+ *   client.admin().declareTopic(TopicSpec.of("orders", 12, 3)).join();
  *
  *   Producer<String, String> producer = client.producer(Serdes.string(), Serdes.string());
  *   producer.send(ProducerRecord.of("orders", "anna", "bread")).join();

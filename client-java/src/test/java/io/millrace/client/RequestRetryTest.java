@@ -71,6 +71,16 @@ class RequestRetryTest {
   }
 
   @Test
+  void declarationLooksAgainAfterALostResponse() {
+    cluster.script(
+        (broker, kind, request) ->
+            kind == ApiKind.CREATE_TOPIC ? new Fault.Drop(true) : Fault.NONE);
+
+    assertThat(admin.declareTopic(TopicSpec.of("new", 2, 0)).join().partitions()).hasSize(2);
+    assertThat(cluster.seen(ApiKind.CREATE_TOPIC)).hasSize(1);
+  }
+
+  @Test
   void triesEachBrokerInTurn() {
     Fault notReady = Fault.reject(ErrorCode.NOT_READY);
     inject(ApiKind.CREATE_TOPIC, notReady, notReady, Fault.NONE);

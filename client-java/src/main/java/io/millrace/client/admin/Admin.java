@@ -1,5 +1,7 @@
 package io.millrace.client.admin;
 
+import io.millrace.client.errors.AlreadyExistsException;
+import io.millrace.client.errors.DeclarationConflictException;
 import io.millrace.common.TopicPartition;
 import java.util.Collection;
 import java.util.List;
@@ -11,9 +13,8 @@ import java.util.concurrent.CompletableFuture;
  *
  * <pre>{@code
  * Admin admin = client.admin();
- * if (!admin.listTopics().join().contains("orders")) {
- *   admin.createTopic(TopicSpec.of("orders", 12, 3)).join();
- * }
+ * admin.declareTopic(TopicSpec.of("orders", 12, 3)).join();
+ * admin.declareQueue(QueueSpec.of("shipping", "orders")).join();
  * }</pre>
  *
  * <p>Methods are thread-safe and do not block. An invalid argument throws {@link
@@ -21,12 +22,35 @@ import java.util.concurrent.CompletableFuture;
  * timeout, retries included, and fail with a {@link io.millrace.common.MillraceException}.
  *
  * <p>Creating or deleting a topic is not retried once it may have taken effect. If the error's
- * outcome is unknown, check with {@link #describeTopic}.
+ * outcome is unknown, check with {@link #describeTopic}. Declaring is always safe to repeat.
  */
 public interface Admin {
 
-  /** Creates a topic. Fails with the code TOPIC_EXISTS if the name is in use. */
+  /** Creates a topic. Fails with {@link AlreadyExistsException} if the name is in use. */
   CompletableFuture<TopicDescription> createTopic(TopicSpec spec);
+
+  /**
+   * Creates a topic unless it exists, and describes it. Any number of processes may declare the
+   * same topic at once. An existing topic is never changed, and declaring it needs only the right
+   * to describe it.
+   *
+   * <p>Fails with {@link DeclarationConflictException} if the topic has another value for a setting
+   * that the spec sets, or has fewer partitions or replicas. It may have more. Otherwise, an
+   * operator who added partitions would keep the application from starting again. An application
+   * that depends on the exact count must check it in the result.
+   */
+  CompletableFuture<TopicDescription> declareTopic(TopicSpec spec);
+
+  /**
+   * Creates a queue unless it exists, and describes it. Any number of processes may declare the
+   * same queue at once. An existing queue is never changed, and declaring it needs only the right
+   * to describe it.
+   *
+   * <p>Fails with {@link DeclarationConflictException} if the queue has another topic or differs in
+   * a setting, including one that the spec leaves at its default. Only {@code startAtLatest} is not
+   * compared. The other errors are those of {@link QueueAdmin#create}.
+   */
+  CompletableFuture<QueueAdmin.Description> declareQueue(QueueSpec spec);
 
   /**
    * Deletes a topic with its records, committed offsets and queues, even if those have unfinished

@@ -22,8 +22,10 @@ import java.util.concurrent.CompletableFuture;
 public interface QueueAdmin {
 
   /**
-   * Creates a queue on an existing topic, and its dead-letter topic. Fails with the code
-   * QUEUE_EXISTS, WRONG_GROUP_TYPE, UNKNOWN_TOPIC, INVALID_FILTER or INVALID_SETTING.
+   * Creates a queue on an existing topic, and its dead-letter topic. Fails with {@link
+   * io.millrace.client.errors.AlreadyExistsException}, or with the code WRONG_GROUP_TYPE,
+   * UNKNOWN_TOPIC, INVALID_FILTER or INVALID_SETTING. {@link Admin#declareQueue} accepts a queue
+   * that exists.
    */
   CompletableFuture<Description> create(QueueSpec spec);
 

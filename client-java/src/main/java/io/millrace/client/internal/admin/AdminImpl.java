@@ -7,6 +7,7 @@ import io.millrace.client.admin.CommittedOffset;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.admin.QueueAdmin;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.SecurityAdmin;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicDescription;
@@ -76,13 +77,41 @@ public final class AdminImpl implements Admin {
   @Override
   public CompletableFuture<TopicDescription> createTopic(TopicSpec spec) {
     TopicSettings settings = Conversions.settings(Checks.notNull("spec", spec));
-    var request = CreateTopicRequest.newBuilder().setName(spec.name()).setSettings(settings);
     return deliver(
-        requests.toAnyBroker(
-            Api.CREATE_TOPIC,
-            context.newDeadline(),
-            ctx -> request.setContext(ctx).build(),
-            response -> cacheTopic(response.getTopic(), response.getContext())));
+        create(spec.name(), settings, context.newDeadline()).thenApply(Conversions::topic));
+  }
+
+  private CompletableFuture<TopicInfo> create(
+      String name, TopicSettings settings, Deadline deadline) {
+    var request = CreateTopicRequest.newBuilder().setName(name).setSettings(settings);
+    return requests.toAnyBroker(
+        Api.CREATE_TOPIC,
+        deadline,
+        ctx -> request.setContext(ctx).build(),
+        response -> cacheTopic(response.getTopic(), response.getContext()));
+  }
+
+  @Override
+  public CompletableFuture<TopicDescription> declareTopic(TopicSpec spec) {
+    TopicSettings settings = Conversions.settings(Checks.notNull("spec", spec));
+    Deadline deadline = context.newDeadline();
+    CompletableFuture<TopicInfo> found =
+        Declarations.findOrCreate(
+            requests,
+            deadline,
+            () -> findDeclaredTopic(spec.name(), deadline),
+            () -> create(spec.name(), settings, deadline));
+    return deliver(
+        found.thenApply(
+            topic -> {
+              Declarations.check(settings, topic);
+              return Conversions.topic(topic);
+            }));
+  }
+
+  @Override
+  public CompletableFuture<QueueAdmin.Description> declareQueue(QueueSpec spec) {
+    return new QueueAdminImpl(this).declare(spec);
   }
 
   @Override
@@ -120,12 +149,12 @@ public final class AdminImpl implements Admin {
         Api.ALTER_TOPIC,
         deadline,
         ctx -> request.setChanges(changes).setContext(ctx).build(),
-        response -> cacheTopic(response.getTopic(), response.getContext()));
+        response -> Conversions.topic(cacheTopic(response.getTopic(), response.getContext())));
   }
 
-  private TopicDescription cacheTopic(TopicInfo topic, ResponseContext response) {
+  private TopicInfo cacheTopic(TopicInfo topic, ResponseContext response) {
     context.metadata().updateTopic(topic, response.getMetadataIndex());
-    return Conversions.topic(topic);
+    return topic;
   }
 
   @Override
@@ -147,6 +176,19 @@ public final class AdminImpl implements Admin {
     var request = MetadataRequest.newBuilder().addTopics(Checks.topicName(name));
     return requests.toAnyBroker(
         Api.METADATA, deadline, ctx -> request.setContext(ctx).build(), r -> topicIn(r, name));
+  }
+
+  /** Also keeps later requests away from the brokers that have yet to learn of the topic. */
+  private CompletableFuture<TopicInfo> findDeclaredTopic(String name, Deadline deadline) {
+    var request = MetadataRequest.newBuilder().addTopics(name);
+    return requests.toAnyBroker(
+        Api.METADATA,
+        deadline,
+        ctx -> request.setContext(ctx).build(),
+        response -> {
+          context.metadata().advanceIndex(response.getContext().getMetadataIndex());
+          return topicIn(response, name);
+        });
   }
 
   private static TopicInfo topicIn(MetadataResponse response, String name) {

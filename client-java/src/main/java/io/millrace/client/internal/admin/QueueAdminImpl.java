@@ -56,20 +56,45 @@ final class QueueAdminImpl implements QueueAdmin {
 
   @Override
   public CompletableFuture<Description> create(QueueSpec spec, List<Backlog> backlog) {
-    var request =
-        QueueCreateRequest.newBuilder()
-            .setQueue(Checks.notNull("spec", spec).name())
-            .setTopic(spec.topic())
-            .setSettings(QueueConversions.settings(spec));
+    var request = createRequest(spec);
     for (Backlog each : Checks.notNull("backlog", backlog)) {
       request.addBacklogBuilder().setFirst(each.first()).setEnd(each.end());
     }
     Deadline deadline = context.newDeadline();
     // Describing a partition also fixes the offset at which the queue starts.
+    return admin.deliver(create(request, deadline).thenCompose(queue -> describe(queue, deadline)));
+  }
+
+  private static QueueCreateRequest.Builder createRequest(QueueSpec spec) {
+    return QueueCreateRequest.newBuilder()
+        .setQueue(Checks.notNull("spec", spec).name())
+        .setTopic(spec.topic())
+        .setSettings(QueueConversions.settings(spec));
+  }
+
+  private CompletableFuture<QueueInfo> create(
+      QueueCreateRequest.Builder request, Deadline deadline) {
+    return admin
+        .toAnyBroker(Api.QUEUE_CREATE, deadline, ctx -> request.setContext(ctx).build())
+        .thenApply(created -> created.getQueue());
+  }
+
+  /** Describes an existing queue too, because its creator may not have fixed its start yet. */
+  CompletableFuture<Description> declare(QueueSpec spec) {
+    var request = createRequest(spec);
+    Deadline deadline = context.newDeadline();
+    CompletableFuture<QueueInfo> found =
+        Declarations.findOrCreate(
+            requests,
+            deadline,
+            () -> find(spec.name(), deadline).thenApply(queues -> queues.get(0)),
+            () -> create(request, deadline));
     return admin.deliver(
-        admin
-            .toAnyBroker(Api.QUEUE_CREATE, deadline, ctx -> request.setContext(ctx).build())
-            .thenCompose(created -> describe(created.getQueue(), deadline)));
+        found.thenCompose(
+            queue -> {
+              Declarations.check(spec, QueueConversions.spec(queue));
+              return describe(queue, deadline);
+            }));
   }
 
   @Override

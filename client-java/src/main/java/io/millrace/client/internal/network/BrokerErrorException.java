@@ -1,5 +1,6 @@
 package io.millrace.client.internal.network;
 
+import io.millrace.client.errors.AlreadyExistsException;
 import io.millrace.client.errors.AuthenticationException;
 import io.millrace.client.errors.AuthorizationException;
 import io.millrace.client.errors.RequestFailedException;
@@ -49,6 +50,7 @@ public final class BrokerErrorException extends MillraceException {
     return switch (code) {
       case UNAUTHENTICATED -> new AuthenticationException(text, outcome);
       case NOT_AUTHORIZED -> new AuthorizationException(text, outcome);
+      case TOPIC_EXISTS, QUEUE_EXISTS -> new AlreadyExistsException(code, text, outcome);
       default -> new RequestFailedException(code, text, outcome, cause);
     };
   }
