@@ -1,6 +1,7 @@
 package io.millrace.client;
 
 import io.millrace.client.admin.Admin;
+import io.millrace.client.consumer.AsyncRecordHandler;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.GroupMember;
@@ -24,9 +25,11 @@ import io.millrace.client.internal.transaction.TransactionalProducerImpl;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.FatalErrorHandler;
+import io.millrace.client.internal.util.HandlerCall;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.TransactionalProducer;
+import io.millrace.client.queue.AsyncQueueHandler;
 import io.millrace.client.queue.QueueConsumer;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueHandler;
@@ -258,11 +261,34 @@ public final class MillraceClient implements AutoCloseable {
   /** Joins a consumer group in the background and calls the handler on worker threads. */
   public <K, V> Subscription subscribe(
       ConsumerConfig config, Serde<K> keySerde, Serde<V> valueSerde, RecordHandler<K, V> handler) {
-    checkOpen();
     Checks.notNull("handler", handler);
+    AsyncRecordHandler<K, V> blocking =
+        record -> {
+          handler.handle(record);
+          return HandlerCall.DONE;
+        };
+    return subscribe(config, keySerde, valueSerde, blocking, true);
+  }
+
+  /** Joins a consumer group in the background and calls a handler that returns a stage. */
+  public <K, V> Subscription subscribeAsync(
+      ConsumerConfig config,
+      Serde<K> keySerde,
+      Serde<V> valueSerde,
+      AsyncRecordHandler<K, V> handler) {
+    return subscribe(config, keySerde, valueSerde, Checks.notNull("handler", handler), false);
+  }
+
+  private <K, V> Subscription subscribe(
+      ConsumerConfig config,
+      Serde<K> keys,
+      Serde<V> values,
+      AsyncRecordHandler<K, V> handler,
+      boolean blocks) {
+    checkOpen();
     FailurePublisher publisher = new FailurePublisher(context, admin, this::producer);
     return start(
-        new HandlerSubscription<>(context, config, keySerde, valueSerde, publisher, handler));
+        new HandlerSubscription<>(context, config, keys, values, publisher, handler, blocks));
   }
 
   private <M extends AbstractGroupMember<?, ?>> M start(M member) {
@@ -301,10 +327,34 @@ public final class MillraceClient implements AutoCloseable {
       Serde<K> keySerde,
       Serde<V> valueSerde,
       QueueHandler<K, V> handler) {
+    Checks.notNull("handler", handler);
+    AsyncQueueHandler<K, V> blocking =
+        record -> {
+          handler.handle(record);
+          return HandlerCall.DONE;
+        };
+    return subscribeQueue(config, keySerde, valueSerde, blocking, true);
+  }
+
+  /** Consumes a queue in the background and calls a handler that returns a stage. */
+  public <K, V> QueueSubscription subscribeQueueAsync(
+      QueueConsumerConfig config,
+      Serde<K> keySerde,
+      Serde<V> valueSerde,
+      AsyncQueueHandler<K, V> handler) {
+    return subscribeQueue(config, keySerde, valueSerde, Checks.notNull("handler", handler), false);
+  }
+
+  private <K, V> QueueSubscription subscribeQueue(
+      QueueConsumerConfig config,
+      Serde<K> keys,
+      Serde<V> values,
+      AsyncQueueHandler<K, V> handler,
+      boolean blocks) {
     checkOpen();
     return register(
         new QueueWorkers<>(
-            context, queueJobs, config, keySerde, valueSerde, handler, queueMembers::remove));
+            context, queueJobs, config, keys, values, handler, blocks, queueMembers::remove));
   }
 
   private <M extends QueueMember> M register(M member) {

@@ -9,7 +9,9 @@ import io.millrace.common.DeadLetterNames;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.Properties;
+import java.util.concurrent.Executor;
 
 /**
  * The immutable configuration of a {@link Consumer} or {@link Subscription}. The {@link Builder}
@@ -36,6 +38,7 @@ public final class ConsumerConfig {
   private final AckMode ackMode;
   private final Ordering ordering;
   private final int workers;
+  private final Executor executor;
   private final Prefetch prefetch;
   private final OffsetSpec start;
   private final DataLossPolicy dataLossPolicy;
@@ -57,6 +60,7 @@ public final class ConsumerConfig {
     ackMode = builder.ackMode;
     ordering = builder.ordering;
     workers = builder.workers;
+    executor = builder.executor;
     prefetch = builder.prefetch;
     start = builder.start;
     dataLossPolicy = builder.dataLossPolicy;
@@ -187,6 +191,10 @@ public final class ConsumerConfig {
     return workers;
   }
 
+  public Optional<Executor> executor() {
+    return Optional.ofNullable(executor);
+  }
+
   public Prefetch prefetch() {
     return prefetch;
   }
@@ -244,6 +252,7 @@ public final class ConsumerConfig {
     private AckMode ackMode = AckMode.AT_LEAST_ONCE;
     private Ordering ordering = Ordering.KEY;
     private int workers = 1;
+    private Executor executor;
     private Prefetch prefetch = Prefetch.of(Prefetch.DEFAULT_RECORDS);
     private OffsetSpec start = OffsetSpec.earliest();
     private DataLossPolicy dataLossPolicy = DataLossPolicy.SKIP;
@@ -298,10 +307,26 @@ public final class ConsumerConfig {
       return this;
     }
 
-    /** Sets the number of handler threads of a {@link Subscription}. Default: 1. */
+    /**
+     * Sets how many records a {@link Subscription} handles at once, from 1 to 10,000. Each worker
+     * is a thread, unless the handler is asynchronous or has an {@link #executor}. The {@link
+     * #prefetch} is a limit too. Default: 1.
+     */
     public Builder workers(int workers) {
       Checks.between("workers", workers, 1, 10_000);
       this.workers = workers;
+      return this;
+    }
+
+    /**
+     * Runs the serdes and the handler on an executor, such as one of virtual threads. It gets at
+     * most {@link #workers} tasks at a time, so raise that too. A record that waits in its queue
+     * counts as running, also for the {@link #handlerTimeout}. A rejected task is submitted again
+     * until it is accepted, and uses up no attempt. Shut the executor down only after closing the
+     * subscription. Default: the subscription's own threads.
+     */
+    public Builder executor(Executor executor) {
+      this.executor = Checks.notNull("executor", executor);
       return this;
     }
 
@@ -379,8 +404,8 @@ public final class ConsumerConfig {
 
     /**
      * Sets whether a handler timeout also interrupts the handler and makes the member leave the
-     * group, so that other members take over. The member rejoins when the handler has returned.
-     * Default: false.
+     * group, so that other members take over. The member rejoins when the handler has returned. The
+     * stage of an {@link AsyncRecordHandler} is cancelled. Default: false.
      */
     public Builder leaveOnHandlerTimeout(boolean leaveOnHandlerTimeout) {
       this.leaveOnHandlerTimeout = leaveOnHandlerTimeout;

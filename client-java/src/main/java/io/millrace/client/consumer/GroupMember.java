@@ -88,7 +88,8 @@ public interface GroupMember extends AutoCloseable {
    * {@link Consumer}'s last poll are redelivered unless {@link #commit} was called.
    *
    * <p>When called from a handler, this method returns immediately and closing continues in the
-   * background.
+   * background. A callback of a handler's stage does not count as a handler, and would wait for its
+   * own record until the timeout.
    *
    * @param timeout how long to wait for records in flight and the final commit. Handlers that are
    *     still running are then interrupted and given a few more seconds to exit.

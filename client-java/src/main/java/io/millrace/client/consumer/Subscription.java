@@ -4,7 +4,8 @@ import io.millrace.common.MillraceException;
 import java.time.Duration;
 
 /**
- * A consumer group member that calls a {@link RecordHandler} on its own worker threads.
+ * A consumer group member that calls a {@link RecordHandler} on its own worker threads or on an
+ * executor, or that calls an {@link AsyncRecordHandler}.
  *
  * <pre>{@code
  * ConsumerConfig config = ConsumerConfig.builder("billing", "orders").workers(16).build();

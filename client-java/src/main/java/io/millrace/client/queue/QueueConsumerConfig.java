@@ -4,7 +4,9 @@ import io.millrace.client.errors.ErrorListener;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.ConfigProperties;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.Properties;
+import java.util.concurrent.Executor;
 
 /**
  * The settings of one consumer of a queue, documented by the {@link Builder}. Leases, retries and
@@ -13,6 +15,7 @@ import java.util.Properties;
 public record QueueConsumerConfig(
     String queue,
     int workers,
+    Optional<Executor> executor,
     int prefetch,
     Duration maxLeaseExtension,
     ErrorListener errorListener) {
@@ -20,6 +23,7 @@ public record QueueConsumerConfig(
   public QueueConsumerConfig {
     Checks.groupName(queue);
     Checks.between("workers", workers, 1, 10_000);
+    Checks.notNull("executor", executor);
     Checks.between("prefetch", prefetch, 1, 100_000);
     Checks.between("maxLeaseExtension", maxLeaseExtension, Duration.ZERO, Duration.ofDays(30));
     Checks.notNull("errorListener", errorListener);
@@ -49,6 +53,7 @@ public record QueueConsumerConfig(
   public static final class Builder {
     private final String queue;
     private int workers = 1;
+    private Executor executor;
     private Integer prefetch;
     private Duration maxLeaseExtension = Duration.ofHours(1);
     private ErrorListener errorListener = error -> {};
@@ -57,9 +62,25 @@ public record QueueConsumerConfig(
       this.queue = queue;
     }
 
-    /** Sets the number of handler threads of a {@link QueueSubscription}. Default: 1. */
+    /**
+     * Sets how many records a {@link QueueSubscription} handles at once, from 1 to 10,000. Each
+     * worker is a thread, unless the handler is asynchronous or has an {@link #executor}. Default:
+     * 1.
+     */
     public Builder workers(int workers) {
       this.workers = workers;
+      return this;
+    }
+
+    /**
+     * Runs the serdes and the handler on an executor, such as one of virtual threads. It gets at
+     * most {@link #workers} tasks at a time, so raise that too. A record that waits in its queue
+     * counts as running, and is hidden from other consumers. A rejected task is submitted again
+     * until it is accepted, and uses up no attempt. Shut the executor down only after closing the
+     * subscription. Default: the subscription's own threads.
+     */
+    public Builder executor(Executor executor) {
+      this.executor = Checks.notNull("executor", executor);
       return this;
     }
 
@@ -94,6 +115,7 @@ public record QueueConsumerConfig(
       return new QueueConsumerConfig(
           queue,
           workers,
+          Optional.ofNullable(executor),
           prefetch == null ? 2 * workers : prefetch,
           maxLeaseExtension,
           errorListener);

@@ -20,7 +20,8 @@ public interface QueueMember extends AutoCloseable {
    * Stops receiving and releases all unsettled records, so that other consumers get them at once.
    * Running handlers may finish first. A record that the application has taken but not settled may
    * be the reason for the close, so it is watched like one whose lease expired. When called from a
-   * handler, this method returns immediately.
+   * handler, this method returns immediately. A callback of a handler's stage does not count as a
+   * handler, and would wait for its own record until the timeout.
    *
    * @param timeout how long to wait for handlers and for confirmations. Handlers that are still
    *     running are then interrupted, and releasing their records may take a few more seconds.

@@ -4,7 +4,8 @@ import io.millrace.common.MillraceException;
 import java.time.Duration;
 
 /**
- * A consumer of a queue that calls a {@link QueueHandler} on its own worker threads.
+ * A consumer of a queue that calls a {@link QueueHandler} on its own worker threads or on an
+ * executor, or that calls an {@link AsyncQueueHandler}.
  *
  * <pre>{@code
  * QueueConsumerConfig config = QueueConsumerConfig.builder("mailer").workers(8).build();

@@ -1,9 +1,10 @@
 package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.AsyncRecordHandler;
 import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.consumer.Subscription;
+import io.millrace.client.errors.PostponedException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.dispatch.TaskScheduler.Failure;
 import io.millrace.client.internal.group.AssignedPartition;
@@ -11,15 +12,22 @@ import io.millrace.client.internal.group.MemberNotes;
 import io.millrace.client.internal.group.PendingRecord;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
+import io.millrace.client.internal.util.HandlerCall;
+import io.millrace.client.internal.util.RateLimitedLog;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.serialization.Serde;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.Condition;
 import java.util.stream.Stream;
@@ -29,6 +37,10 @@ import org.slf4j.LoggerFactory;
 /**
  * Implements {@link Subscription} with one thread that queues fetched records and a fixed number of
  * workers that call the handler.
+ *
+ * <p>A task occupies a worker from {@link #startNext} to {@link #finish}, wherever it runs. If the
+ * handler blocks one of this class's threads, there is a thread for each worker. Otherwise, a
+ * single thread starts all calls, and each is finished by the thread on which it ends.
  *
  * <p>State is guarded by the session lock. Serdes, the handler and the failure classifier run
  * without it. Their exceptions go to the failure policy, and anything else that a thread throws is
@@ -47,10 +59,13 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   private static final long TIMEOUT_CHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
   private static final long THREAD_EXIT_MILLIS = 5_000;
 
-  private final RecordHandler<K, V> handler;
+  private final AsyncRecordHandler<K, V> handler;
+  private final Executor executor;
+  private final Executor callbacks;
+  private final RateLimitedLog executorLog;
   private final TaskScheduler scheduler;
   private final List<Thread> threads = new ArrayList<>();
-  private final Map<Task, Thread> running = new LinkedHashMap<>();
+  private final Set<Task> running = new LinkedHashSet<>();
   private final Condition workAvailable = lock.newCondition();
   private final Condition workerIdle = lock.newCondition();
   private final AtomicBoolean interrupted = new AtomicBoolean();
@@ -58,18 +73,26 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   private int idleWorkers;
   private boolean leftOnTimeout;
 
+  /**
+   * @param blocks whether the handler does its work before it returns
+   */
   public HandlerSubscription(
       ClientContext context,
       ConsumerConfig config,
       Serde<K> keySerde,
       Serde<V> valueSerde,
       FailurePublisher publisher,
-      RecordHandler<K, V> handler) {
+      AsyncRecordHandler<K, V> handler,
+      boolean blocks) {
     super(context, config, keySerde, valueSerde, publisher);
     this.handler = handler;
+    this.executor = config.executor().orElse(Runnable::run);
+    this.callbacks = context.callbacks();
+    this.executorLog = new RateLimitedLog(LOG, config.group(), Runnable::run);
     this.scheduler = new TaskScheduler(session, finalActions, workAvailable::signal);
     threads.add(newThread("intake", this::runIntake));
-    for (int i = 1; i <= config.workers(); i++) {
+    int workerThreads = blocks && config.executor().isEmpty() ? config.workers() : 1;
+    for (int i = 1; i <= workerThreads; i++) {
       threads.add(newThread("worker-" + i, this::runWorker));
     }
   }
@@ -138,7 +161,9 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   /** Returns a task, or waits until there may be one and returns null. */
   private Task startNextOrWait() {
     Task task = startNext();
-    if (task == null && !session.isStopped()) {
+    if (task == null && !session.isStopped() && allWorkersBusy()) {
+      lock.await(workAvailable, Ticks.NEVER);
+    } else if (task == null && !session.isStopped()) {
       idleWorkers++;
       session.fetcher().setWorkersBusy(false);
       workerIdle.signal();
@@ -150,11 +175,16 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
     return task;
   }
 
+  private boolean allWorkersBusy() {
+    return running.size() >= config.workers();
+  }
+
   private Task startNext() {
     Thread.interrupted(); // An interrupt aimed at the previous record must not fail the next one.
-    Task task = session.isStopped() ? null : scheduler.next();
+    Task task = session.isStopped() || allWorkersBusy() ? null : scheduler.next();
     if (task != null) {
-      running.put(task, Thread.currentThread());
+      task.call = new HandlerCall(() -> callHandler(task));
+      running.add(task);
       if (scheduler.hasQueuedTasks()) {
         workAvailable.signal(); // This worker may have been the only one timing the next retry.
       }
@@ -164,7 +194,13 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
 
   /** Processes a task and returns the next one, so that a busy worker locks once per record. */
   private Task process(Task task) {
-    Failure failure = callHandler(task);
+    CompletableFuture<Throwable> result = task.call.result();
+    task.call.start(executor, executorLog::warn);
+    if (!result.isDone()) {
+      result.thenAccept(thrown -> finishLater(task, thrown));
+      return lock.get(this::startNext);
+    }
+    Failure failure = classify(result.join());
     return lock.get(
         () -> {
           finish(task, failure);
@@ -172,12 +208,35 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
         });
   }
 
-  private Failure callHandler(Task task) {
+  private CompletionStage<?> callHandler(Task task) throws Exception {
+    // Run late, the record could overwrite what the next owner has done for its key.
+    if (config.executor().isPresent() && lock.get(task.pending::isStale)) {
+      throw new PostponedException("the partition was lost while the executor was busy");
+    }
+    return handler.handle(deserialize(task.pending));
+  }
+
+  /** Returns null for a success, and throws an {@link Error} again. Called without the lock. */
+  private Failure classify(Throwable thrown) {
+    if (thrown instanceof Error error) {
+      throw error;
+    }
+    return thrown == null
+        ? null
+        : scheduler.classify(thrown instanceof Exception e ? e : new ExecutionException(thrown));
+  }
+
+  /** Runs on one of the application's threads, which would not report a fatal error. */
+  private void finishLater(Task task, Throwable thrown) {
     try {
-      handler.handle(deserialize(task.pending));
-      return null;
-    } catch (Exception e) {
-      return scheduler.classify(e);
+      Failure failure = classify(thrown);
+      lock.run(
+          () -> {
+            finish(task, failure);
+            workAvailable.signal();
+          });
+    } catch (RuntimeException | Error e) {
+      lock.run(() -> session.fail(e));
     }
   }
 
@@ -214,8 +273,9 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
     }
     if (!timedOut.isEmpty() && config.leaveOnHandlerTimeout() && !leftOnTimeout) {
       leftOnTimeout = true;
-      timedOut.forEach(task -> running.get(task).interrupt());
       session.leaveGroup();
+      List<HandlerCall> calls = timedOut.stream().map(task -> task.call).toList();
+      callbacks.execute(() -> calls.forEach(call -> call.cancel(true)));
     } else if (timedOut.isEmpty() && leftOnTimeout) {
       leftOnTimeout = false;
       LOG.info("Group {}: rejoining because the timed-out handlers have returned", config.group());
@@ -226,7 +286,7 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
 
   private List<Task> runningLongerThan(long nanos) {
     long now = Ticks.now();
-    return running.keySet().stream().filter(task -> now - task.startedNanos >= nanos).toList();
+    return running.stream().filter(task -> now - task.startedNanos >= nanos).toList();
   }
 
   private static String describe(Task task) {
@@ -250,7 +310,7 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   @Override
   List<String> healthLines() {
     List<String> lines = super.healthLines();
-    for (Task task : running.keySet()) {
+    for (Task task : running) {
       if (task.timeoutLogged || Ticks.now() - task.startedNanos >= SLOW_HANDLER_NANOS) {
         lines.add(describe(task));
       }
@@ -275,14 +335,19 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   public void close(Duration timeout) {
     long timeoutMillis = Checks.millis("timeout", timeout, 0);
     lock.run(session::beginClose);
-    if (threads.contains(Thread.currentThread())) {
+    if (threads.contains(Thread.currentThread())
+        || runningCalls().stream().anyMatch(HandlerCall::isOnCurrentThread)) {
       // A handler cannot wait for itself.
       newThread("close", () -> close(timeout)).start();
       return;
     }
     session.finishClose(timeoutMillis);
     releaseResources();
-    joinThreads();
+    awaitHandlers();
+  }
+
+  private List<HandlerCall> runningCalls() {
+    return lock.get(() -> running.stream().map(task -> task.call).toList());
   }
 
   @Override
@@ -290,12 +355,13 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
     // A second interrupt would disturb a handler that is cleaning up after the first.
     if (!interrupted.getAndSet(true)) {
       threads.forEach(Thread::interrupt);
+      runningCalls().forEach(call -> call.cancel(config.executor().isPresent()));
     }
     super.releaseResources();
     terminated.countDown();
   }
 
-  private void joinThreads() {
+  private void awaitHandlers() {
     Deadline deadline = Deadline.after(THREAD_EXIT_MILLIS);
     try {
       for (Thread thread : threads) {
@@ -304,6 +370,11 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
           LOG.warn("{} ignored an interrupt and is still running after close", thread.getName());
         }
       }
+      for (HandlerCall call : runningCalls()) {
+        call.result().get(deadline.remainingMillis(), TimeUnit.MILLISECONDS);
+      }
+    } catch (ExecutionException | TimeoutException e) {
+      LOG.warn("Group {}: a handler is still running after close", config.group());
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }

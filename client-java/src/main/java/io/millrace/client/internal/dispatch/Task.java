@@ -2,6 +2,7 @@ package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.internal.group.AssignedPartition;
 import io.millrace.client.internal.group.PendingRecord;
+import io.millrace.client.internal.util.HandlerCall;
 
 /** The processing state of one record. Guarded by the session lock. */
 final class Task {
@@ -16,7 +17,8 @@ final class Task {
 
   long firstFailureMillis;
 
-  // The start of the current attempt.
+  // The current attempt.
+  HandlerCall call;
   int circuitPhase;
   long startedNanos;
 

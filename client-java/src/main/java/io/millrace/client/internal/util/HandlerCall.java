@@ -1,0 +1,134 @@
+package io.millrace.client.internal.util;
+
+import java.util.Objects;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.Executor;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BiConsumer;
+
+/**
+ * One attempt of a group or queue handler at one record. It lasts until the stage that the handler
+ * returned has completed. A blocking handler is one that returns {@link #DONE}.
+ *
+ * <pre>
+ * state       where the call is          what cancel does
+ * waiting     in the executor's queue    ends the call; the handler never runs
+ * running     in the handler             interrupts that thread, then cancels the stage
+ * pending     in the returned stage      cancels the stage
+ * </pre>
+ *
+ * <p>A {@code FutureTask} would not do, because it is done as soon as it is cancelled. The next
+ * record with the same key could then start while the handler is still running. Thread-safe.
+ */
+public final class HandlerCall {
+
+  public static final CompletionStage<?> DONE = CompletableFuture.completedFuture(null);
+
+  private static final Backoff REJECTION_BACKOFF = new Backoff(1, 100);
+
+  /** A pool with one thread per call rejects a task briefly while its thread becomes idle. */
+  private static final int QUIET_REJECTIONS = 10;
+
+  private final Callable<CompletionStage<?>> handler;
+  private final CompletableFuture<Throwable> result = new CompletableFuture<>();
+
+  // Guarded by this.
+  private boolean started;
+  private boolean cancelled;
+  private Thread thread;
+  private CompletableFuture<?> stage;
+
+  public HandlerCall(Callable<CompletionStage<?>> handler) {
+    this.handler = handler;
+  }
+
+  /** Completes normally when the call has ended, with its failure or with null. */
+  public CompletableFuture<Throwable> result() {
+    return result;
+  }
+
+  /**
+   * Passes the call to an executor, and blocks for as long as that rejects it. Failing the call
+   * instead would send good records to the dead-letter topic whenever a shared pool is full.
+   */
+  public void start(Executor executor, BiConsumer<String, Throwable> warn) {
+    for (int rejections = 0; !result.isDone(); rejections++) {
+      try {
+        executor.execute(this::run);
+        return;
+      } catch (RuntimeException e) {
+        if (rejections >= QUIET_REJECTIONS) {
+          warn.accept("the executor rejects the handler; will retry", e);
+        }
+        LockSupport.parkNanos(REJECTION_BACKOFF.nanos(rejections));
+      } catch (Error e) {
+        result.complete(e);
+      }
+    }
+  }
+
+  private void run() {
+    synchronized (this) {
+      if (cancelled) {
+        return;
+      }
+      started = true;
+      thread = Thread.currentThread();
+    }
+    CompletableFuture<?> returned;
+    try {
+      returned =
+          Objects.requireNonNull(handler.call(), "the handler returned null instead of a stage")
+              .toCompletableFuture();
+    } catch (Throwable e) {
+      leaveThread(null);
+      result.complete(e); // The subscription stops if this is an Error.
+      return;
+    }
+    if (leaveThread(returned)) {
+      returned.cancel(true);
+    }
+    returned.whenComplete((value, failure) -> result.complete(Futures.unwrap(failure)));
+  }
+
+  /** Returns whether the call was cancelled while the handler ran. */
+  private synchronized boolean leaveThread(CompletableFuture<?> returned) {
+    thread = null;
+    stage = returned;
+    if (cancelled) {
+      Thread.interrupted(); // The interrupt must not reach the executor's next task.
+    }
+    return cancelled;
+  }
+
+  /** Returns whether the caller is this call's handler. */
+  public synchronized boolean isOnCurrentThread() {
+    return thread == Thread.currentThread();
+  }
+
+  /**
+   * Asks the call to end. This may run the application's callbacks, so hold no lock.
+   *
+   * @param interrupt false if the caller has interrupted the handler's thread itself
+   */
+  public void cancel(boolean interrupt) {
+    boolean waiting;
+    CompletableFuture<?> pending;
+    synchronized (this) {
+      cancelled = true;
+      waiting = !started;
+      pending = stage;
+      if (interrupt && thread != null) {
+        thread.interrupt();
+      }
+    }
+    if (waiting) {
+      result.complete(new CancellationException("cancelled before the handler started"));
+    } else if (pending != null) {
+      pending.cancel(true);
+    }
+  }
+}
