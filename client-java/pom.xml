@@ -32,7 +32,7 @@
       <artifactId>scram-client</artifactId>
       <version>${scram.version}</version>
     </dependency>
-    <!-- Only for ClientMetrics. -->
+    <!-- Only for ClientMetrics and, with micrometer-observation, for ClientTracing. -->
     <dependency>
       <groupId>io.micrometer</groupId>
       <artifactId>micrometer-core</artifactId>

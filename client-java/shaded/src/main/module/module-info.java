@@ -8,6 +8,7 @@ module io.millrace.client {
   requires org.slf4j;
   requires static jdk.jfr;
   requires static micrometer.core;
+  requires static micrometer.observation;
 
   exports io.millrace.client;
   exports io.millrace.client.admin;

@@ -6,12 +6,11 @@ import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Tags;
 import io.micrometer.core.instrument.Timer;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.consumer.GroupMember;
-import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.internal.util.Checks;
-import io.millrace.client.producer.Producer;
-import io.millrace.client.queue.QueueHandler;
+import io.millrace.client.producer.ProducerRecord;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -35,15 +34,11 @@ import java.util.function.ToDoubleFunction;
  * error}, which is the exception's simple class name or {@code none}. Lag is reported by the
  * brokers.
  */
-public final class ClientMetrics implements AutoCloseable {
+public final class ClientMetrics extends Instrumentation implements AutoCloseable {
 
   private static final String PREFIX = "millrace.client.";
 
   private record TimerKey(String operation, String topic, String error) {}
-
-  private interface HandlerCall {
-    void run() throws Exception;
-  }
 
   private final MeterRegistry registry;
   private final Tags tags;
@@ -61,35 +56,23 @@ public final class ClientMetrics implements AutoCloseable {
     this.tags = Tags.of("client", Checks.notNull("name", name));
   }
 
-  /** Returns a view of the producer that times its sends. Closing the view closes the producer. */
-  public <K, V> Producer<K, V> producer(Producer<K, V> producer) {
-    return new MeteredProducer<>(Checks.notNull("producer", producer), this);
+  @Override
+  <K, V> Send<K, V> beginSend(ProducerRecord<K, V> record) {
+    return new Send<>(record, time("send", record.topic()));
   }
 
-  /** Returns a handler that times each call of the given one. */
-  public <K, V> RecordHandler<K, V> handler(RecordHandler<K, V> handler) {
-    Checks.notNull("handler", handler);
-    return record -> time(record.topic(), () -> handler.handle(record));
+  @Override
+  Measurement beginHandler(ConsumerRecord<?, ?> record) {
+    return time("handler", record.topic());
   }
 
-  /** Returns a queue handler that times each call of the given one. */
-  public <K, V> QueueHandler<K, V> queueHandler(QueueHandler<K, V> handler) {
-    Checks.notNull("handler", handler);
-    return job -> time(job.record().topic(), () -> handler.handle(job));
-  }
-
-  private void time(String topic, HandlerCall call) throws Exception {
+  private Measurement time(String operation, String topic) {
     long startNanos = System.nanoTime();
-    try {
-      call.run();
-    } catch (Exception e) {
-      record("handler", topic, e, startNanos);
-      throw e;
-    }
-    record("handler", topic, null, startNanos);
+    return new Measurement(
+        () -> () -> {}, failure -> record(operation, topic, failure, startNanos));
   }
 
-  void record(String operation, String topic, Throwable failure, long startNanos) {
+  private void record(String operation, String topic, Throwable failure, long startNanos) {
     String error = failure == null ? "none" : failure.getClass().getSimpleName();
     timers
         .computeIfAbsent(new TimerKey(operation, topic, error), this::register)

@@ -1,5 +1,6 @@
 /**
- * The optional Micrometer binding, {@link io.millrace.client.metrics.ClientMetrics}. It wraps the
- * public API, and no other package refers to it, so the client works without Micrometer.
+ * The optional Micrometer bindings, {@link io.millrace.client.metrics.ClientMetrics} and {@link
+ * io.millrace.client.metrics.ClientTracing}. They wrap the public API, and no other package refers
+ * to them, so the client works without Micrometer.
  */
 package io.millrace.client.metrics;
