@@ -14,6 +14,7 @@
     <module>client-java/shaded</module>
     <module>client-java/jdbc</module>
     <module>client-java/inspect</module>
+    <module>client-java/spring-boot-starter</module>
     <module>broker-server/jraft-patched</module>
     <module>broker-server</module>
     <module>broker-server/auth</module>
@@ -66,6 +67,8 @@
     <postgresql.version>42.7.15</postgresql.version>
     <hikari.version>7.1.0</hikari.version>
     <spring.version>7.1.0</spring.version>
+    <spring-boot3.version>3.5.16</spring-boot3.version>
+    <spring-boot4.version>4.2.0</spring-boot4.version>
     <debezium.version>3.7.1.Final</debezium.version>
     <httpclient.version>5.6.5</httpclient.version>
     <ipaddress.version>5.6.2</ipaddress.version>
@@ -130,6 +133,11 @@
       <dependency>
         <groupId>io.millrace</groupId>
         <artifactId>millrace-jdbc</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.millrace</groupId>
+        <artifactId>millrace-spring-boot-starter</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

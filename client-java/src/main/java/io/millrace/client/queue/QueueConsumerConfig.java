@@ -34,11 +34,16 @@ public record QueueConsumerConfig(
     return new Builder(queue);
   }
 
+  /** Builds a configuration from the keys listed at {@link #builder(Properties)}. */
+  public static QueueConsumerConfig from(Properties properties) {
+    return builder(properties).build();
+  }
+
   /**
    * Reads the keys {@code queue} (required), {@code workers}, {@code prefetch.records} and {@code
    * max.lease.extension.ms}. Unknown keys are logged once.
    */
-  public static QueueConsumerConfig from(Properties properties) {
+  public static Builder builder(Properties properties) {
     ConfigProperties source = new ConfigProperties(properties);
     Builder builder = builder(source.required("queue"));
     source
@@ -46,7 +51,7 @@ public record QueueConsumerConfig(
         .integer("workers", builder::workers)
         .integer("prefetch.records", builder::prefetch)
         .millis("max.lease.extension.ms", builder::maxLeaseExtension);
-    return builder.build();
+    return builder;
   }
 
   /** Builds a {@link QueueConsumerConfig}. Not thread-safe. */

@@ -1,0 +1,49 @@
+package io.millrace.spring;
+
+import java.lang.annotation.Documented;
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+
+/**
+ * Makes a bean's method the handler of a consumer group while the application runs.
+ *
+ * <pre>
+ * &#64;GroupListener(group = "billing", topics = "orders", workers = 8)
+ * void bill(Order order) { ... }
+ * </pre>
+ *
+ * <p>The method's only parameter is the record's value or a {@code ConsumerRecord<K, V>}. A {@code
+ * byte[]} is passed as it is, and a {@code String} is read as UTF-8. Any other type is read by the
+ * {@code Serde} bean for that type or, without one, as JSON.
+ *
+ * <p>A method that returns {@code void} is a {@link io.millrace.client.consumer.RecordHandler}, and
+ * one that returns a {@code CompletionStage} is an {@link
+ * io.millrace.client.consumer.AsyncRecordHandler}. Those describe the threading and the effect of
+ * an exception. Any other signature fails the startup. Strings may contain placeholders.
+ */
+@Documented
+@Target(ElementType.METHOD)
+@Retention(RetentionPolicy.RUNTIME)
+public @interface GroupListener {
+
+  /** The name of the consumer group. */
+  String group();
+
+  /** The topics to consume. They may be omitted if {@code topic.patterns} is set. */
+  String[] topics() default {};
+
+  /** How many records are handled at once. */
+  int workers() default 1;
+
+  /** The name of an {@code Executor} bean to run on. By default, each worker is a thread. */
+  String executor() default "";
+
+  /**
+   * Keys of {@link io.millrace.client.consumer.ConsumerConfig#builder(java.util.Properties)}, such
+   * as {@code "ordering=partition"}. They override {@code millrace.properties} and {@link
+   * #workers}.
+   */
+  String[] properties() default {};
+}

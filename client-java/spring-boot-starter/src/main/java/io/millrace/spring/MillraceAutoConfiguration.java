@@ -1,0 +1,128 @@
+package io.millrace.spring;
+
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.composite.CompositeMeterRegistry;
+import io.micrometer.observation.ObservationRegistry;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.metrics.ClientMetrics;
+import io.millrace.client.metrics.ClientTracing;
+import io.millrace.client.metrics.Instrumentation;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.serialization.Serde;
+import java.util.Properties;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.boot.actuate.health.Health;
+import org.springframework.boot.actuate.health.HealthIndicator;
+import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
+import org.springframework.boot.context.properties.EnableConfigurationProperties;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Configuration;
+import org.springframework.core.env.Environment;
+
+/**
+ * Provides a {@link MillraceClient}, a {@link Producer} for any key and value types, and the
+ * listeners. Health, metrics and tracing are added if their libraries are present. The application
+ * can replace the client, the producer, the metrics and the tracing with beans of the same type.
+ */
+@AutoConfiguration
+@EnableConfigurationProperties(MillraceProperties.class)
+public class MillraceAutoConfiguration {
+
+  private static final String HEALTH_ENABLED = "management.health.millrace.enabled";
+
+  @Bean
+  @ConditionalOnMissingBean
+  MillraceClient millraceClient(MillraceProperties properties, Environment environment) {
+    Properties settings = properties.toClientProperties();
+    settings.putIfAbsent("client.id", applicationName(environment));
+    return MillraceClient.connect(settings);
+  }
+
+  private static String applicationName(Environment environment) {
+    return environment.getProperty("spring.application.name", "application");
+  }
+
+  @Bean
+  @ConditionalOnMissingBean
+  Producer<?, ?> millraceProducer(
+      ConfigurableApplicationContext context,
+      MillraceClient client,
+      MillraceProperties properties,
+      ObjectProvider<Instrumentation> instrumentations) {
+    Serde<Object> serde = new SerdeResolver(context).writer();
+    Producer<Object, Object> producer =
+        client.producer(ProducerConfig.from(properties.toClientProperties()), serde, serde);
+    for (Instrumentation each : instrumentations) {
+      producer = each.producer(producer);
+    }
+    return producer;
+  }
+
+  @Bean
+  Listeners millraceListeners(
+      ConfigurableApplicationContext context,
+      MillraceClient client,
+      MillraceProperties properties,
+      ObjectProvider<Instrumentation> instrumentations) {
+    return new Listeners(context, client, properties, instrumentations.stream().toList());
+  }
+
+  /**
+   * The registries are looked up late. A condition on their beans would have to name the
+   * configurations that create them, which differ between the versions of Spring Boot.
+   */
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(name = "io.micrometer.core.instrument.MeterRegistry")
+  static class Metrics {
+    @Bean
+    @ConditionalOnMissingBean
+    ClientMetrics millraceMetrics(ObjectProvider<MeterRegistry> registry, Environment environment) {
+      return new ClientMetrics(
+          registry.getIfUnique(CompositeMeterRegistry::new), applicationName(environment));
+    }
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(name = "io.micrometer.tracing.Tracer")
+  static class Tracing {
+    @Bean
+    @ConditionalOnMissingBean
+    ClientTracing millraceTracing(ObjectProvider<ObservationRegistry> registry) {
+      return new ClientTracing(registry.getIfUnique(() -> ObservationRegistry.NOOP));
+    }
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(name = "org.springframework.boot.actuate.health.HealthIndicator")
+  @ConditionalOnProperty(name = HEALTH_ENABLED, matchIfMissing = true)
+  static class Boot3Health {
+    @Bean
+    HealthIndicator millraceHealthIndicator(MillraceClient client, Listeners listeners) {
+      return () -> {
+        HealthCheck check = HealthCheck.of(client, listeners);
+        return Health.status(check.status()).withDetails(check.details()).build();
+      };
+    }
+  }
+
+  @Configuration(proxyBeanMethods = false)
+  @ConditionalOnClass(name = "org.springframework.boot.health.contributor.HealthIndicator")
+  @ConditionalOnProperty(name = HEALTH_ENABLED, matchIfMissing = true)
+  static class Boot4Health {
+    @Bean
+    org.springframework.boot.health.contributor.HealthIndicator millraceHealthIndicator(
+        MillraceClient client, Listeners listeners) {
+      return () -> {
+        HealthCheck check = HealthCheck.of(client, listeners);
+        return org.springframework.boot.health.contributor.Health.status(check.status())
+            .withDetails(check.details())
+            .build();
+      };
+    }
+  }
+}

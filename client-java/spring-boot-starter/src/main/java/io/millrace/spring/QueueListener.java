@@ -1,0 +1,45 @@
+package io.millrace.spring;
+
+import java.lang.annotation.Documented;
+import java.lang.annotation.ElementType;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
+import java.lang.annotation.Target;
+
+/**
+ * Makes a bean's method a worker of a queue while the application runs.
+ *
+ * <pre>
+ * &#64;QueueListener(queue = "mailer", workers = 8)
+ * void send(Email email) { ... }
+ * </pre>
+ *
+ * <p>The method's only parameter is the record's value or a {@code QueueRecord<K, V>}. Types are
+ * read as for a {@link GroupListener}.
+ *
+ * <p>A method that returns {@code void} is a {@link io.millrace.client.queue.QueueHandler}, and one
+ * that returns a {@code CompletionStage} is an {@link io.millrace.client.queue.AsyncQueueHandler}.
+ * Those describe the threading and the effect of an exception. Any other signature fails the
+ * startup. Strings may contain placeholders.
+ */
+@Documented
+@Target(ElementType.METHOD)
+@Retention(RetentionPolicy.RUNTIME)
+public @interface QueueListener {
+
+  /** The name of a queue that exists or that a {@code QueueSpec} bean declares. */
+  String queue();
+
+  /** How many records are handled at once. */
+  int workers() default 1;
+
+  /** The name of an {@code Executor} bean to run on. By default, each worker is a thread. */
+  String executor() default "";
+
+  /**
+   * Keys of {@link io.millrace.client.queue.QueueConsumerConfig#builder(java.util.Properties)},
+   * such as {@code "prefetch.records=200"}. They override {@code millrace.properties} and {@link
+   * #workers}.
+   */
+  String[] properties() default {};
+}

@@ -1,0 +1,76 @@
+package io.millrace.spring;
+
+import io.millrace.client.serialization.JsonSerde;
+import io.millrace.client.serialization.Serde;
+import io.millrace.client.serialization.Serdes;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import org.springframework.context.ApplicationContext;
+import org.springframework.core.ResolvableType;
+import org.springframework.util.ClassUtils;
+
+/** Chooses the serde for a type: a built-in one, the application's bean, or JSON. Thread-safe. */
+final class SerdeResolver {
+
+  /** The mapper beans of Spring Boot 4 and 3. Each has only its own version of Jackson. */
+  private static final List<String> MAPPERS =
+      List.of(
+          "tools.jackson.databind.json.JsonMapper", "com.fasterxml.jackson.databind.ObjectMapper");
+
+  private final ApplicationContext context;
+  private final Map<Class<?>, Serde<Object>> writers = new ConcurrentHashMap<>();
+
+  SerdeResolver(ApplicationContext context) {
+    this.context = context;
+  }
+
+  /** Returns a serde for producers, which writes each object according to its class. */
+  Serde<Object> writer() {
+    return Serdes.of(value -> writerOf(value.getClass()).serialize(value), bytes -> bytes);
+  }
+
+  private Serde<Object> writerOf(Class<?> type) {
+    return writers.computeIfAbsent(type, key -> find(ResolvableType.forClass(type), false));
+  }
+
+  /** Returns the serde for a listener's key or value. A wildcard gets the bytes. */
+  Serde<Object> reader(ResolvableType type) {
+    return find(type, true);
+  }
+
+  @SuppressWarnings("unchecked") // The serde is used only for objects of this type.
+  private Serde<Object> find(ResolvableType type, boolean reads) {
+    Class<?> raw = type.toClass();
+    Object serde;
+    if (raw == byte[].class || raw == Object.class) {
+      serde = Serdes.bytes();
+    } else if (raw == String.class) {
+      serde = Serdes.string();
+    } else {
+      serde =
+          context
+              .getBeanProvider(ResolvableType.forClassWithGenerics(Serde.class, type))
+              .getIfAvailable(() -> json(type, reads));
+    }
+    return (Serde<Object>) serde;
+  }
+
+  private Serde<?> json(ResolvableType type, boolean reads) {
+    if (reads && type.hasGenerics()) {
+      // JsonSerde knows only the class, and would fill a List<Order> with maps.
+      throw new IllegalArgumentException(
+          "the generic type " + type + " cannot be read as JSON; define a Serde bean for it");
+    }
+    for (String name : MAPPERS) {
+      if (ClassUtils.isPresent(name, context.getClassLoader())) {
+        Class<?> mapperType = ClassUtils.resolveClassName(name, context.getClassLoader());
+        Object mapper = context.getBeanProvider(mapperType).getIfUnique();
+        if (mapper != null) {
+          return JsonSerde.of(mapper, type.toClass());
+        }
+      }
+    }
+    return JsonSerde.of(type.toClass());
+  }
+}

@@ -1,0 +1,268 @@
+package io.millrace.spring;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.QueueSpec;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.errors.DeclarationConflictException;
+import io.millrace.client.errors.PermanentFailureException;
+import io.millrace.client.producer.Producer;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.queue.QueueRecord;
+import io.millrace.client.serialization.Serde;
+import io.millrace.client.serialization.Serdes;
+import io.millrace.embedded.EmbeddedCluster;
+import io.millrace.embedded.EmbeddedMillrace;
+import java.util.List;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Future;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.aopalliance.intercept.MethodInterceptor;
+import org.junit.jupiter.api.Test;
+import org.springframework.aop.framework.ProxyFactory;
+import org.springframework.beans.factory.annotation.Autowired;
+import org.springframework.beans.factory.annotation.Value;
+import org.springframework.boot.actuate.health.Health;
+import org.springframework.boot.actuate.health.HealthIndicator;
+import org.springframework.boot.actuate.health.Status;
+import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.boot.builder.SpringApplicationBuilder;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.annotation.Bean;
+
+/** Starts small applications, each with its own topic, queue and group. */
+@EmbeddedMillrace(brokers = 1, kafka = false)
+class StarterIT {
+
+  private static final AtomicInteger NUMBER = new AtomicInteger();
+
+  record Order(String item, int count) {}
+
+  @EnableAutoConfiguration
+  static class Declared {
+    @Bean
+    TopicSpec topic(@Value("${topic}") String topic) {
+      return TopicSpec.of(topic, 1, 1);
+    }
+
+    @Bean
+    QueueSpec queue(@Value("${topic}") String topic) {
+      return QueueSpec.of(topic + "-jobs", topic);
+    }
+  }
+
+  private final String topic = "t" + NUMBER.incrementAndGet();
+  private final String servers;
+
+  StarterIT(EmbeddedCluster cluster) {
+    servers = cluster.bootstrapServers();
+  }
+
+  static class Shop {
+    final BlockingQueue<String> billed = new LinkedBlockingQueue<>();
+    final BlockingQueue<String> shipped = new LinkedBlockingQueue<>();
+
+    @Bean
+    MeterRegistry meters() {
+      return new SimpleMeterRegistry();
+    }
+
+    @Bean
+    Executor own() {
+      return task -> new Thread(task, "own").start();
+    }
+
+    @GroupListener(group = "${topic}-group", topics = "${topic}", executor = "own")
+    void bill(ConsumerRecord<String, Order> order) {
+      billed.add(
+          order.key() + " " + order.value().count() + " " + Thread.currentThread().getName());
+    }
+
+    @QueueListener(queue = "${topic}-jobs")
+    CompletionStage<Void> ship(QueueRecord<?, String> job) {
+      shipped.add(job.value());
+      return CompletableFuture.failedFuture(new PermanentFailureException("out of stock"));
+    }
+  }
+
+  @Test
+  void listenersReceiveWhatTheProducerSendsAndAreMeasured() throws Exception {
+    try (var context = start(Declared.class, Shop.class)) {
+      send(context, new Order("salt", 2));
+
+      assertThat(context.getBean(Shop.class).billed.take()).isEqualTo("anna 2 own");
+      assertThat(context.getBean(Shop.class).shipped.take())
+          .isEqualTo("{\"item\":\"salt\",\"count\":2}");
+      var queues = context.getBean(MillraceClient.class).admin().queues();
+      await().until(() -> queues.describe(topic + "-jobs").join().counts().deadLettered() == 1);
+      MeterRegistry meters = context.getBean(MeterRegistry.class);
+      var handled = meters.get("millrace.client.handled.records").functionCounter();
+      await().until(() -> handled.count() == 1);
+      var timers = meters.find("millrace.client.handler.duration");
+      await().until(() -> timers.timers().size() == 2);
+      assertThat(meters.get("millrace.client.send.duration").timer().count()).isEqualTo(1);
+      assertThat(health(context).getStatus()).isEqualTo(Status.UP);
+    }
+  }
+
+  static class Proxied {
+    static final List<Object> EVENTS = new CopyOnWriteArrayList<>();
+
+    static class Words {
+      @GroupListener(group = "${topic}-group", topics = "${topic}")
+      void read(List<String> words) {
+        EVENTS.add(words);
+      }
+    }
+
+    @Bean
+    Serde<List<String>> wordSerde() {
+      return Serdes.of(words -> new byte[0], bytes -> List.of(new String(bytes, UTF_8).split(" ")));
+    }
+
+    @Bean
+    Words words() {
+      var proxy = new ProxyFactory(new Words());
+      proxy.addAdvice(
+          (MethodInterceptor)
+              call -> {
+                EVENTS.add("advice");
+                return call.proceed();
+              });
+      return (Words) proxy.getProxy();
+    }
+  }
+
+  @Test
+  void listenerIsCalledThroughItsProxyWithTheApplicationsSerde() {
+    try (var context = start(Declared.class, Proxied.class)) {
+      send(context, "bread salt");
+      await().until(() -> Proxied.EVENTS.size() == 2);
+      assertThat(Proxied.EVENTS).containsExactly("advice", List.of("bread", "salt"));
+    }
+  }
+
+  static class Slow {
+    final CompletableFuture<Void> started = new CompletableFuture<>();
+    final CompletableFuture<Void> mayFinish = new CompletableFuture<>();
+    @Autowired Producer<String, String> producer;
+
+    @QueueListener(queue = "${topic}-jobs")
+    void work(QueueRecord<?, ?> job) throws Exception {
+      started.complete(null);
+      mayFinish.get();
+      producer.send(ProducerRecord.of(job.record().topic(), "result")).get();
+    }
+  }
+
+  @Test
+  void shutdownLetsARunningListenerFinishWithItsProducer() throws Exception {
+    var context = start(Declared.class, Slow.class);
+    Slow slow = context.getBean(Slow.class);
+    Listeners listeners = context.getBean(Listeners.class);
+    send(context, "job");
+    slow.started.get();
+
+    Thread shutdown = new Thread(context::close);
+    shutdown.start();
+    await().until(() -> !listeners.isRunning() && shutdown.getState() == Thread.State.WAITING);
+    slow.mayFinish.complete(null);
+    shutdown.join();
+
+    try (var client = MillraceClient.connect(servers)) {
+      assertThat(client.admin().queues().describe(topic + "-jobs").join().counts().acked())
+          .isPositive();
+    }
+  }
+
+  @Test
+  void healthIsDownOnceAListenerHasStopped() {
+    try (var context = start(Declared.class, Slow.class)) {
+      context.getBean(MillraceClient.class).admin().queues().delete(topic + "-jobs").join();
+      Health health = await().until(() -> health(context), h -> h.getStatus().equals(Status.DOWN));
+      assertThat(health.getDetails().toString()).contains(topic + "-jobs has stopped");
+    }
+  }
+
+  @EnableAutoConfiguration
+  static class Empty {}
+
+  @Test
+  void applicationWithoutDeclarationsStartsWithoutBrokersAndIsDown() {
+    try (var context =
+        new SpringApplicationBuilder(Empty.class)
+            .run(
+                "--millrace.bootstrap-servers=127.0.0.1:1",
+                "--millrace.properties.request.timeout.ms=50")) {
+      Health health = health(context);
+      assertThat(health.getStatus()).isEqualTo(Status.DOWN);
+      assertThat(health.getDetails().toString()).contains("within 50 ms");
+    }
+  }
+
+  static class ReturnsAFuture {
+    @QueueListener(queue = "${topic}-jobs")
+    Future<?> work(String job) {
+      return new CompletableFuture<>();
+    }
+  }
+
+  static class ReadsAList {
+    @QueueListener(queue = "${topic}-jobs")
+    void work(List<Order> orders) {}
+  }
+
+  static class AcksManually {
+    @GroupListener(group = "manual", topics = "${topic}", properties = "ack.mode=manual")
+    void work(String value) {}
+  }
+
+  static class Conflicts {
+    @Bean
+    TopicSpec larger(@Value("${topic}") String topic) {
+      return TopicSpec.of(topic, 2, 1);
+    }
+  }
+
+  @Test
+  void mistakesFailTheStartup() {
+    assertThatThrownBy(() -> start(Declared.class, ReturnsAFuture.class))
+        .hasStackTraceContaining("ReturnsAFuture.work(java.lang.String): a listener must");
+    assertThatThrownBy(() -> start(Declared.class, ReadsAList.class))
+        .hasStackTraceContaining("define a Serde bean");
+    assertThatThrownBy(() -> start(Declared.class, AcksManually.class))
+        .hasStackTraceContaining("cannot use ack.mode=manual");
+    assertThatThrownBy(() -> start(Empty.class, Conflicts.class))
+        .hasRootCauseInstanceOf(DeclarationConflictException.class);
+  }
+
+  private ConfigurableApplicationContext start(Class<?>... sources) {
+    return new SpringApplicationBuilder(sources)
+        .run(
+            "--millrace.bootstrap-servers=" + servers,
+            "--millrace.shutdown-timeout=3m",
+            "--topic=" + topic);
+  }
+
+  @SuppressWarnings("unchecked")
+  private void send(ConfigurableApplicationContext context, Object value) {
+    Producer<String, Object> producer = context.getBean(Producer.class);
+    producer.send(ProducerRecord.of(topic, "anna", value)).join();
+  }
+
+  private static Health health(ConfigurableApplicationContext context) {
+    return context.getBean(HealthIndicator.class).health();
+  }
+}
