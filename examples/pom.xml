@@ -24,6 +24,16 @@
     </dependency>
     <dependency>
       <groupId>io.millrace</groupId>
+      <artifactId>millrace-spring-boot-starter</artifactId>
+      <exclusions>
+        <exclusion>
+          <groupId>*</groupId>
+          <artifactId>*</artifactId>
+        </exclusion>
+      </exclusions>
+    </dependency>
+    <dependency>
+      <groupId>io.millrace</groupId>
       <artifactId>millrace-test</artifactId>
       <exclusions>
         <exclusion>
@@ -44,7 +54,6 @@
           <pomIncludes>
             <pomInclude>spring-boot/pom.xml</pomInclude>
           </pomIncludes>
-          <cloneProjectsTo>${project.build.directory}/projects</cloneProjectsTo>
           <goals>
             <goal>verify</goal>
           </goals>
@@ -55,8 +64,31 @@
           <execution>
             <goals>
               <goal>install</goal>
+            </goals>
+          </execution>
+          <execution>
+            <id>spring-boot-3</id>
+            <goals>
               <goal>run</goal>
             </goals>
+            <configuration>
+              <cloneProjectsTo>${project.build.directory}/spring-boot-3</cloneProjectsTo>
+              <properties>
+                <spring-boot.version>${spring-boot3.version}</spring-boot.version>
+              </properties>
+            </configuration>
+          </execution>
+          <execution>
+            <id>spring-boot-4</id>
+            <goals>
+              <goal>run</goal>
+            </goals>
+            <configuration>
+              <cloneProjectsTo>${project.build.directory}/spring-boot-4</cloneProjectsTo>
+              <properties>
+                <spring-boot.version>${spring-boot4.version}</spring-boot.version>
+              </properties>
+            </configuration>
           </execution>
         </executions>
       </plugin>

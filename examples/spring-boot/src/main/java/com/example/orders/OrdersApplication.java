@@ -1,16 +1,12 @@
 package com.example.orders;
 
-import io.millrace.client.MillraceClient;
-import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.consumer.Subscription;
-import io.millrace.client.producer.Producer;
-import io.millrace.client.serialization.Serdes;
-import org.springframework.beans.factory.annotation.Value;
+import io.millrace.client.admin.QueueSpec;
+import io.millrace.client.admin.TopicSpec;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
 
-/** Declares the Millrace beans. Spring closes them on shutdown. */
+/** The starter creates the topic and the queue if they are missing. */
 @SpringBootApplication
 public class OrdersApplication {
 
@@ -19,18 +15,12 @@ public class OrdersApplication {
   }
 
   @Bean
-  MillraceClient millrace(@Value("${millrace.bootstrap-servers}") String servers) {
-    return MillraceClient.connect(servers);
+  TopicSpec orders() {
+    return TopicSpec.of("shop-orders", 3, 3);
   }
 
   @Bean
-  Producer<String, String> producer(MillraceClient client) {
-    return client.producer(Serdes.string(), Serdes.string());
-  }
-
-  @Bean
-  Subscription shipping(MillraceClient client, OrderController orders) {
-    ConsumerConfig config = ConsumerConfig.builder("shipping", "orders").workers(4).build();
-    return client.subscribe(config, Serdes.string(), Serdes.string(), orders::ship);
+  QueueSpec shipping() {
+    return QueueSpec.builder("shop-shipping", "shop-orders").ordered(true).build();
   }
 }
