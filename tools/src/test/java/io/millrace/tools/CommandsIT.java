@@ -54,6 +54,27 @@ class CommandsIT {
     return perKey;
   }
 
+  @Test
+  void alteringTheReplicasWaitsUntilTheyHaveTheRecords() {
+    cluster.succeed("topic", "create", "resized", "--partitions", "2", "--replicas", "1");
+    cluster.succeedWith(text(100), "produce", "resized");
+
+    for (int replicas : List.of(3, 3, 1)) {
+      JsonObject topic =
+          cluster
+              .json("topic", "alter", "resized", "--replicas", "" + replicas, "--output", "json")
+              .getAsJsonObject();
+      assertThat(topic.get("replicas").getAsInt()).isEqualTo(replicas);
+      assertThat(topic.get("durability").getAsString()).startsWith("fsync=always");
+      for (JsonElement partition : topic.getAsJsonArray("partitions")) {
+        assertThat(partition.getAsJsonObject().getAsJsonArray("replicas")).hasSize(replicas);
+      }
+      assertThat(consumeCount("resized")).isEqualTo(100);
+    }
+    assertThat(cluster.fail("topic", "alter", "resized", "--replicas", "5"))
+        .contains("replicas 5 need as many running brokers, but 3 are in service");
+  }
+
   private static int leaderOf(String topic, int partition) {
     for (JsonElement each :
         cluster

@@ -14,6 +14,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.AlterPartitionReassignmentsOptions;
 import org.apache.kafka.clients.admin.NewPartitionReassignment;
 import org.apache.kafka.clients.admin.NewPartitions;
 import org.apache.kafka.clients.admin.NewTopic;
@@ -26,6 +27,7 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.ElectionType;
 import org.apache.kafka.common.Node;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.InvalidReplicationFactorException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.junit.jupiter.api.AfterAll;
@@ -104,11 +106,7 @@ class KafkaOperationsIT {
         .all()
         .get();
 
-    await()
-        .until(
-            () ->
-                replicasOf("moved").equals(List.of(List.of(2)))
-                    && admin.listPartitionReassignments().reassignments().get().isEmpty());
+    awaitReplicas("moved", List.of(2));
     var directory =
         admin.describeLogDirs(List.of(2)).allDescriptions().get().get(2).values().iterator().next();
     assertThat(directory.replicaInfos().get(partition).size()).isPositive();
@@ -119,6 +117,34 @@ class KafkaOperationsIT {
                 .get()
                 .offset())
         .isZero();
+  }
+
+  @Test
+  void aReassignmentChangesTheReplicationFactorUnlessTheRequestForbidsIt() throws Exception {
+    var partition = new TopicPartition("resized", 0);
+    admin.createTopics(List.of(new NewTopic("resized", Map.of(0, List.of(1))))).all().get();
+    send(partition);
+    var two = Map.of(partition, Optional.of(new NewPartitionReassignment(List.of(1, 2))));
+    var sameSize = new AlterPartitionReassignmentsOptions().allowReplicationFactorChange(false);
+    assertThatThrownBy(admin.alterPartitionReassignments(two, sameSize).all()::get)
+        .hasCauseInstanceOf(InvalidReplicationFactorException.class);
+
+    admin.alterPartitionReassignments(two).all().get();
+    awaitReplicas("resized", List.of(1, 2, 3));
+
+    var one = Map.of(partition, Optional.of(new NewPartitionReassignment(List.of(3))));
+    admin.alterPartitionReassignments(one).all().get();
+    awaitReplicas("resized", List.of(3));
+    var latest = admin.listOffsets(Map.of(partition, OffsetSpec.latest()));
+    assertThat(latest.partitionResult(partition).get().offset()).isEqualTo(1);
+  }
+
+  private static void awaitReplicas(String topic, List<Integer> brokers) {
+    await()
+        .until(
+            () ->
+                replicasOf(topic).equals(List.of(brokers))
+                    && admin.listPartitionReassignments().reassignments().get().isEmpty());
   }
 
   @Test

@@ -7,6 +7,8 @@ import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
@@ -253,6 +255,36 @@ class ReplicaSafetyIT {
     cluster.start(2);
     awaitReplaced(2);
     assertThat(produce("goes on", 1).offset()).isEqualTo(end);
+  }
+
+  /** It was once the only voter, but has since had others to vote for. */
+  @Test
+  @Tag("faults")
+  void firstReplicaOfAGrownGroupDoesNotStartWithoutHardStateEither() throws Exception {
+    int first;
+    try (MillraceClient client = connect()) {
+      Admin admin = client.admin();
+      admin.deleteTopic(TOPIC).get();
+      cluster.await(
+          "the removal of its directories",
+          () ->
+              cluster.broker(1).metadata().state().deleted().isEmpty()
+                  && cluster.broker(1).metadata().state().topic(TOPIC) == null);
+      var topic = admin.createTopic(TopicSpec.of(TOPIC, 1, 1)).get();
+      first = topic.partitions().get(0).replicas().get(0).broker();
+      admin.alterTopic(TOPIC, TopicChange.builder().replicas(3).build()).get();
+      cluster.await(
+          "three voters",
+          () -> !admin.describeTopic(TOPIC).join().partitions().get(0).reassigning());
+    }
+    cluster.stop(first);
+    loseHardState(first);
+    cluster.start(first);
+    cluster.await(
+        "report of the missing hard state",
+        () ->
+            cluster.broker(first).replicaStatus().stream()
+                .anyMatch(r -> isOfTopic(r) && r.getReason().contains("no hard state")));
   }
 
   private void loseDirectoryAndHardState(int broker) throws IOException {

@@ -5,6 +5,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.Deadlines;
+import io.millrace.broker.cluster.Placement;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
@@ -142,7 +143,7 @@ record ReplicaApis(BrokerServices broker) {
                 .thenCompose(
                     done ->
                         Changes.attempt(
-                            () -> move(topic.name(), item, request.data().timeoutMs()),
+                            () -> move(topic.name(), item, request.data()),
                             Errors.INVALID_REPLICA_ASSIGNMENT))
                 .thenAccept(
                     error ->
@@ -153,7 +154,8 @@ record ReplicaApis(BrokerServices broker) {
   }
 
   private CompletableFuture<ResponseContext> move(
-      String topic, ReassignablePartition item, int timeoutMillis) {
+      String topic, ReassignablePartition item, AlterPartitionReassignmentsRequestData request) {
+    int timeoutMillis = request.timeoutMs();
     MetadataState state = broker.metadata().state();
     RaftGroupId id = requirePartition(state, topic, item.partitionIndex());
     PartitionEntry partition = state.existingGroup(id);
@@ -163,10 +165,17 @@ record ReplicaApis(BrokerServices broker) {
       }
       return Changes.submit(broker, MetadataCommands.cancelTargets(List.of(id)), timeoutMillis);
     }
-    int replicas = state.existingTopic(topic).settings().getReplicas();
-    ReplicaAssignments.check(state, item.replicas(), replicas, partition.voterBrokers());
+    List<Integer> current = partition.voterBrokers();
+    List<Integer> brokers =
+        ReplicaAssignments.complete(
+            state, item.replicas(), current, Placement.Load.of(state.topics()));
+    if (brokers.size() != current.size() && !request.allowReplicationFactorChange()) { // KIP-860
+      throw Errors.INVALID_REPLICATION_FACTOR.exception(
+          "The replication factor would change from %d to %d, which the request does not allow"
+              .formatted(current.size(), brokers.size()));
+    }
     return Changes.submit(
-        broker, MetadataCommands.setTargets(state, Map.of(id, item.replicas())), timeoutMillis);
+        broker, MetadataCommands.resize(state, Map.of(id, brokers)), timeoutMillis);
   }
 
   private CompletableFuture<ListPartitionReassignmentsResponseData> listReassignments(

@@ -35,19 +35,10 @@ final class ReplicaAssignments {
     Placement.Load load = Placement.Load.of(state.topics());
     List<PartitionAssignment> assignments = new ArrayList<>();
     for (List<Integer> named : requested) {
-      check(state, named, replicas, List.of());
-      List<Integer> brokers = new ArrayList<>(named);
-      if (brokers.size() < replicas) {
-        brokers.add(
-            state.brokers().stream()
-                .filter(broker -> !broker.draining() && !named.contains(broker.id()))
-                .map(BrokerEntry::id)
-                .min(Comparator.comparingInt(load::replicas))
-                .orElseThrow(
-                    () ->
-                        invalid(
-                            named, "a majority needs an odd count, and there is no other broker")));
+      if (named.isEmpty() || oddCount(named.size()) != replicas) {
+        throw invalid(named, "each partition of the topic has " + replicas + " replicas");
       }
+      List<Integer> brokers = complete(state, named, List.of(), load);
       load.add(brokers);
       assignments.add(
           PartitionAssignment.newBuilder()
@@ -57,11 +48,35 @@ final class ReplicaAssignments {
     return assignments;
   }
 
-  /** Checks one list. The {@code current} brokers may stay while they are being decommissioned. */
-  static void check(
-      MetadataState state, List<Integer> brokers, int replicas, List<Integer> current) {
-    if (brokers.isEmpty() || oddCount(brokers.size()) != replicas) {
-      throw invalid(brokers, "each partition of the topic has " + replicas + " replicas");
+  /**
+   * Checks one list, and adds a follower if it has 2 or 4 brokers.
+   *
+   * @param current the partition's brokers. They are the first choice for that follower, and may
+   *     stay while they are being decommissioned.
+   */
+  static List<Integer> complete(
+      MetadataState state, List<Integer> named, List<Integer> current, Placement.Load load) {
+    check(state, named, current);
+    List<Integer> brokers = new ArrayList<>(named);
+    if (brokers.size() < oddCount(brokers.size())) {
+      brokers.add(
+          state.brokers().stream()
+              .filter(broker -> !broker.draining() && !named.contains(broker.id()))
+              .map(BrokerEntry::id)
+              .min(
+                  Comparator.<Integer, Boolean>comparing(id -> !current.contains(id))
+                      .thenComparingInt(load::replicas))
+              .orElseThrow(
+                  () ->
+                      invalid(
+                          named, "a majority needs an odd count, and there is no other broker")));
+    }
+    return brokers;
+  }
+
+  private static void check(MetadataState state, List<Integer> brokers, List<Integer> current) {
+    if (brokers.isEmpty() || brokers.size() > TopicApis.MAX_REPLICAS) {
+      throw invalid(brokers, "a partition has 1 to " + TopicApis.MAX_REPLICAS + " replicas");
     }
     if (Set.copyOf(brokers).size() < brokers.size()) {
       throw invalid(brokers, "a broker is named twice");

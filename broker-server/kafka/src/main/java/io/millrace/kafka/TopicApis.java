@@ -66,7 +66,7 @@ record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
   /** Requests the default number of partitions or replicas (KIP-464). */
   private static final int DEFAULT = -1;
 
-  private static final int MAX_REPLICAS = 5;
+  static final int MAX_REPLICAS = 5;
 
   /** Kafka keeps its own state in these. An empty topic of that name would mislead lag monitors. */
   static final Set<String> KAFKA_INTERNAL =

@@ -87,7 +87,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
   private final QueueService service;
   private final PartitionQueues owner;
   private final Partition partition;
-  private final int replicas;
+  private volatile int replicas;
   private final QueueThread thread;
   private final QueueLog log;
   private final ChangeBatcher batcher;
@@ -210,6 +210,11 @@ final class Dispatcher implements PartitionChooser.Candidate {
     long free = Math.min(service.memory.available(), service.ledDeliveries.available() / replicas);
     long allowance = state.deliveryBytes() + free / 8;
     engine.setMaxDeliveryBytes(Math.max(SCARCE_MEMORY_BYTES, Math.min(MEMORY_BYTES, allowance)));
+  }
+
+  /** Follows a change of the replication factor, since each replica stores the deliveries. */
+  void setReplicas(int replicas) {
+    this.replicas = replicas;
   }
 
   private void charge(long localBytes, long bytesOnAllReplicas) {

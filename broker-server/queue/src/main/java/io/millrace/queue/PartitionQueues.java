@@ -5,6 +5,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Parser;
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionExtension;
@@ -202,14 +203,17 @@ final class PartitionQueues implements PartitionExtension {
   }
 
   private void ensureRunning(QueueInfo queue, long term, MetadataState metadata) {
+    TopicEntry topic = metadata.topic(queue.getTopic());
+    int replicas = topic.existingPartition(partition.id().partition()).replicas().size();
     Dispatcher current = dispatchers.get(queue.getId());
     if (current == null || !current.isRunningIn(term)) {
       stopDispatcher(
           queue.getId(), new PartitionError(ErrorCode.NOT_READY, "a new term has begun"));
-      int replicas = metadata.topic(queue.getTopic()).partition(0).replicas().size();
       Dispatcher dispatcher = new Dispatcher(queue, replicas, service, this, term);
       dispatchers.put(queue.getId(), dispatcher);
       dispatcher.start();
+    } else {
+      current.setReplicas(replicas);
     }
   }
 

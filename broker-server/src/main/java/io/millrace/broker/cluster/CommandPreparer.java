@@ -6,12 +6,14 @@ import io.millrace.broker.cluster.message.DeleteTopic;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.PartitionAssignment;
 import io.millrace.broker.cluster.message.RegisterBroker;
+import io.millrace.broker.cluster.message.SetTargets;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataLimits;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.Uuids;
@@ -22,6 +24,7 @@ import io.millrace.protocol.message.TopicSettings;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
 import java.util.UUID;
 
 /**
@@ -198,10 +201,39 @@ final class CommandPreparer {
     }
     TopicChanges changes = alter.getChanges();
     TopicSettingsRules.checkChanges(topic.overrides(), changes);
-    alter.setId(Uuids.toBytes(topic.id())).clearOldChanges();
+    alter.setId(Uuids.toBytes(topic.id())).clearOldChanges().clearResized();
     if (changes.hasPartitions()) {
       prepareGrowth(topic, alter);
     }
+    int replicas = changes.getReplicas();
+    if (changes.hasReplicas() && topic.replicaCounts().anyMatch(count -> count != replicas)) {
+      alter.setResized(planResize(topic, replicas));
+    }
+  }
+
+  /** Requires all target brokers to be up, because a partition cannot finish without them. */
+  private SetTargets planResize(TopicEntry topic, int replicas) {
+    MetadataState state = group.state();
+    List<Integer> brokers = eligibleBrokers(state);
+    List<Integer> up = brokers.stream().filter(liveness::isReachable).toList();
+    if (up.size() < replicas) {
+      throw new CommandRejectedException(
+          ErrorCode.NOT_ENOUGH_BROKERS,
+          "replicas %d need as many running brokers, but %d are in service and %d of them"
+              + " reachable; add or start brokers first",
+          replicas,
+          brokers.size(),
+          up.size());
+    }
+    Placement.Load load = Placement.Load.of(state.topics());
+    Map<RaftGroupId, List<Integer>> plan = new TreeMap<>();
+    for (int p = 0; p < topic.partitions().size(); p++) {
+      List<Integer> current = topic.existingPartition(p).voterBrokers();
+      if (current.size() != replicas) {
+        plan.put(new RaftGroupId(topic.id(), p), Placement.resize(current, replicas, up, load));
+      }
+    }
+    return MetadataCommands.resize(state, plan).getSetTargets();
   }
 
   private void prepareGrowth(TopicEntry topic, AlterTopic.Builder alter) {

@@ -1,11 +1,19 @@
 package io.millrace.broker.cluster;
 
+import io.millrace.broker.cluster.metadata.PartitionEntry;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.protocol.message.TopicSettings;
 
 /** Explains a topic's durability guarantee to users, for {@code topic describe}. */
 public final class Durability {
 
   private Durability() {}
+
+  static String describe(TopicEntry topic) {
+    boolean resizing = topic.partitions().stream().anyMatch(PartitionEntry::isResizing);
+    return (resizing ? "Once the replication factor has finished changing: " : "")
+        + describe(topic.settings());
+  }
 
   public static String describe(TopicSettings settings) {
     int replicas = settings.getReplicas();

@@ -137,14 +137,15 @@ record MetadataDescriber(
             .setSettings(topic.settings())
             .setOverrides(topic.overrides().toBuilder().clearKafkaConfigs())
             .setPendingPartitions(topic.pendingPartitions())
-            .setDurability(Durability.describe(topic.settings()));
+            .setDurability(Durability.describe(topic));
     for (int p = 0; p < topic.settings().getPartitions(); p++) {
       LeaderDirectory.Leader leader = leaders.leader(topic.id(), p);
       PartitionInfo.Builder partition =
           PartitionInfo.newBuilder()
               .setPartition(p)
               .setLeader(leader.broker())
-              .setTerm(leader.term());
+              .setTerm(leader.term())
+              .setReassigning(topic.existingPartition(p).isChanging());
       for (ReplicaEntry replica : topic.partitions().get(p).replicas()) {
         partition.addReplicas(describe(replica));
       }

@@ -4,13 +4,14 @@ import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
 /**
- * Deterministically chooses brokers for the replicas of new partitions.
+ * Deterministically chooses brokers for new replicas.
  *
  * <p>The broker with the fewest preferred leaders becomes the preferred leader. Followers go to the
  * brokers with the fewest replicas. Ties go to brokers with more leaders, since the others will be
@@ -82,6 +83,39 @@ public final class Placement {
       placed.add(chosen);
     }
     return placed;
+  }
+
+  /**
+   * Changes the number of replicas of a partition, and updates the replica counts of {@code load}.
+   * The partition keeps as many of its brokers as it can, and gains the least loaded ones. If it
+   * must drop some, the unavailable ones go first and the preferred leader goes last.
+   *
+   * @param current its brokers, preferred leader first
+   * @param available at least {@code replicas} brokers that may take new replicas
+   * @return its new brokers, preferred leader first
+   */
+  static List<Integer> resize(
+      List<Integer> current, int replicas, List<Integer> available, Load load) {
+    List<Integer> brokers = new ArrayList<>(current);
+    while (brokers.size() < replicas) {
+      Integer added =
+          available.stream()
+              .filter(broker -> !brokers.contains(broker))
+              .min(Comparator.comparingInt(load::replicas))
+              .orElseThrow();
+      brokers.add(added);
+      load.replicas.merge(added, 1, Integer::sum);
+    }
+    Comparator<Integer> worthKeeping =
+        Comparator.<Integer, Boolean>comparing(available::contains)
+            .thenComparing(current.get(0)::equals)
+            .thenComparingInt(broker -> -load.replicas(broker));
+    while (brokers.size() > replicas) {
+      Integer dropped = Collections.min(brokers, worthKeeping);
+      brokers.remove(dropped);
+      load.replicas.merge(dropped, -1, Integer::sum);
+    }
+    return brokers;
   }
 
   private static List<Integer> placeOne(int replicas, Collection<Integer> brokers, Load load) {

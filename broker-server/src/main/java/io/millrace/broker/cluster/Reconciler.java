@@ -252,8 +252,7 @@ public final class Reconciler {
             }
             lost.add(id);
           }
-          markNotStarted(
-              target, lossMessage(directory, target.topic().settings().getReplicas() == 1));
+          markNotStarted(target, lossMessage(directory, target.partition().replicas().size() == 1));
         }
       } else if (current && !reported.containsKey(id)) {
         if (directory == DirectoryState.PRESENT) {

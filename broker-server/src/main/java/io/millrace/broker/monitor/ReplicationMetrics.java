@@ -70,7 +70,8 @@ public final class ReplicationMetrics {
     boolean ledElsewhere = livePeers.contains(leaders.leader(topic.id(), partition).broker());
     long inSync = leader != null ? 1 + livePeers.stream().filter(leader::canTransferTo).count() : 0;
     led.add(tags, ledHere ? 1 : 0);
-    underReplicated.add(tags, ledHere && inSync < topic.settings().getReplicas() ? 1 : 0);
+    int wanted = topic.existingPartition(partition).voters().size();
+    underReplicated.add(tags, ledHere && inSync < wanted ? 1 : 0);
     leaderless.add(tags, ledHere || ledElsewhere ? 0 : 1);
   }
 }

@@ -31,8 +31,10 @@ import org.slf4j.LoggerFactory;
  * happened, the replica is durably marked unhealthy and must be repaired first.
  *
  * @param rebooted whether the machine has rebooted since the broker last ran
+ * @param hasPeers whether the group has other replicas, for one of which this one may have voted
  */
-record ReplicaLoader(Disk disk, HardStateStore hardState, ReplicaSpec spec, boolean rebooted) {
+record ReplicaLoader(
+    Disk disk, HardStateStore hardState, ReplicaSpec spec, boolean rebooted, boolean hasPeers) {
 
   private static final Logger LOG = LoggerFactory.getLogger(ReplicaLoader.class);
 
@@ -123,7 +125,7 @@ record ReplicaLoader(Disk disk, HardStateStore hardState, ReplicaSpec spec, bool
 
   private void initializeHardState(PartitionLog log)
       throws IOException, ReplicaNotStartedException {
-    if (log.lastIndex() > 0 && spec.initialVoters().size() > 1) {
+    if (log.lastIndex() > 0 && hasPeers) {
       throw new ReplicaNotStartedException(
           "the replica has entries but no hard state; to replace it, stop the broker, move "
               + spec.directory()

@@ -359,7 +359,12 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   private Replica loadAndStart(ReplicaSlot slot) throws IOException, ReplicaNotStartedException {
-    var loader = new ReplicaLoader(context.disk(), hardState, slot.spec, context.rebooted());
+    // The assignment counts too, because a group that began with one replica may have grown.
+    boolean hasPeers =
+        slot.spec.initialVoters().size() > 1
+            || repairContext.locator().apply(slot.spec.name()).size() > 1;
+    var loader =
+        new ReplicaLoader(context.disk(), hardState, slot.spec, context.rebooted(), hasPeers);
     var listener =
         new ReplicaLogListener(hardState, slot.spec, slot.factory()::segmentClosed, fsyncs);
     ReplicaFiles files = loader.load(listener, context.rebooted() && !slot.powerLossHandled);

@@ -5,6 +5,9 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.PartitionAssignment;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.PartitionEntry;
+import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.cluster.metadata.RaftMember;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.Uuids;
@@ -84,5 +87,12 @@ public final class Commands {
     int limit = BrokerEntry.UNKNOWN_LIMIT;
     return new BrokerEntry(
         id, incarnation, host, port, version, maxFeatureLevel, false, null, limit);
+  }
+
+  /** The report of a leader whose Raft configuration matches the target. */
+  public static MetadataCommand reachedTarget(
+      int broker, RaftGroupId key, long term, PartitionEntry target) {
+    List<RaftMember> voters = target.voters().stream().map(RaftMember::of).toList();
+    return MetadataCommands.replicasLeft(broker, key, term, target.leaving(), voters);
   }
 }

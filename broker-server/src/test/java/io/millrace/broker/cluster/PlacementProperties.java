@@ -100,4 +100,27 @@ class PlacementProperties {
         .isInstanceOf(IllegalArgumentException.class)
         .hasMessage("cannot place 3 replicas on 2 available and 0 unavailable brokers");
   }
+
+  @Property
+  void resizingKeepsTheExistingReplicasAndThePreferredLeaders(
+      @ForAll @IntRange(min = 5, max = 8) int brokers,
+      @ForAll @IntRange(min = 1, max = 40) int partitions,
+      @ForAll @IntRange(max = 2) int from,
+      @ForAll @IntRange(max = 2) int to) {
+    List<Integer> ids = IntStream.rangeClosed(1, brokers).boxed().toList();
+    Placement.Load load = new Placement.Load();
+    for (List<Integer> before : Placement.place(partitions, 2 * from + 1, ids, List.of(), load)) {
+      List<Integer> after = Placement.resize(before, 2 * to + 1, ids, load);
+
+      assertThat(after).hasSize(2 * to + 1).doesNotHaveDuplicates().startsWith(before.get(0));
+      assertThat(from < to ? after : before).containsAll(from < to ? before : after);
+    }
+    assertThat(ids.stream().mapToInt(load::replicas).sum()).isEqualTo(partitions * (2 * to + 1));
+  }
+
+  @Example
+  void shrinkingDropsAnUnavailableBrokerEvenIfItIsThePreferredLeader() {
+    assertThat(Placement.resize(List.of(1, 2, 3), 1, List.of(3), new Placement.Load()))
+        .containsExactly(3);
+  }
 }

@@ -49,7 +49,7 @@ class ReplicaLoaderTest {
   private HardStateStore hardState;
 
   private ReplicaFiles open(boolean rebooted) throws IOException, ReplicaNotStartedException {
-    return new ReplicaLoader(disk, hardState, SPEC, rebooted)
+    return new ReplicaLoader(disk, hardState, SPEC, rebooted, false)
         .load(LogFixtures.NO_LISTENER, rebooted);
   }
 

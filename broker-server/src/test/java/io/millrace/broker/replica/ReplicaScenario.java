@@ -136,7 +136,7 @@ final class ReplicaScenario implements KillPoints.Scenario {
   private void open() throws IOException, ReplicaNotStartedException {
     boolean bootChanged = !disk.bootId().equals(recoveredBoot);
     files =
-        new ReplicaLoader(disk, hardState, spec, bootChanged)
+        new ReplicaLoader(disk, hardState, spec, bootChanged, spec.initialVoters().size() > 1)
             .load(
                 new ReplicaLogListener(
                     hardState, spec, () -> {}, new SimpleMeterRegistry().timer("fsync")),

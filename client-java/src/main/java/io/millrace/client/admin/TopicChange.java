@@ -17,11 +17,13 @@ import java.util.Set;
 public final class TopicChange {
 
   private final Integer partitions;
+  private final Integer replicas;
   private final Map<String, String> settings;
   private final Set<String> reset;
 
   private TopicChange(Builder builder) {
     partitions = builder.partitions;
+    replicas = builder.replicas;
     settings = Map.copyOf(builder.settings);
     reset = Set.copyOf(builder.reset);
   }
@@ -32,6 +34,10 @@ public final class TopicChange {
 
   public Optional<Integer> partitions() {
     return Optional.ofNullable(partitions);
+  }
+
+  public Optional<Integer> replicas() {
+    return Optional.ofNullable(replicas);
   }
 
   /** Returns the new values, by key. */
@@ -48,6 +54,7 @@ public final class TopicChange {
   public static final class Builder extends TopicSettingsBuilder<Builder> {
     private final Set<String> reset = new HashSet<>();
     private Integer partitions;
+    private Integer replicas;
 
     private Builder() {}
 
@@ -70,6 +77,20 @@ public final class TopicChange {
      */
     public Builder partitions(int partitions) {
       this.partitions = partitions;
+      return this;
+    }
+
+    /**
+     * Changes the replication factor to 1, 3 or 5, while the topic stays in use. The call returns
+     * once the cluster has recorded the new assignment. The brokers then copy the records, which is
+     * finished when no partition is {@linkplain TopicDescription.Partition#reassigning() being
+     * reassigned}. Repeating the change is safe.
+     *
+     * <p>It fails with the code NOT_ENOUGH_BROKERS unless that many brokers are running, and with
+     * INVALID_SETTING for another number or together with {@link #partitions}.
+     */
+    public Builder replicas(int replicas) {
+      this.replicas = replicas;
       return this;
     }
 

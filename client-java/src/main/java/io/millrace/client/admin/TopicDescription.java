@@ -12,6 +12,7 @@ import java.util.UUID;
  * of zero means unlimited.
  *
  * @param id distinguishes the topic from an earlier one with the same name
+ * @param replicas the replication factor; the smallest one if the partitions differ
  * @param settings the effective values by key, without those that have no effect on this topic
  * @param overridden the keys of the settings that were set; the others follow their default
  * @param durability a sentence that explains which failures acknowledged records survive
@@ -78,8 +79,10 @@ public record TopicDescription(
    *
    * @param leader the leader's broker id, or 0 if unknown
    * @param term the leader's Raft term
+   * @param reassigning whether replicas are still being added or removed. The list then has both.
    */
-  public record Partition(int partition, int leader, long term, List<Replica> replicas) {}
+  public record Partition(
+      int partition, int leader, long term, List<Replica> replicas, boolean reassigning) {}
 
   /**
    * One replica of a partition.

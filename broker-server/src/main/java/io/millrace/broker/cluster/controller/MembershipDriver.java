@@ -264,12 +264,14 @@ public final class MembershipDriver {
       transferLeadership(work, move.brokers());
     } else if (next instanceof MembershipPlan.Report report) {
       String failure =
-          submit(MetadataCommands.replicasLeft(self, key, leader.term(), report.left()));
+          submit(
+              MetadataCommands.replicasLeft(
+                  self, key, leader.term(), report.left(), leader.voters()));
       progress.put(
           key,
           failure.isEmpty()
-              ? "reported the removed replicas"
-              : "failed to report the removed replicas: " + failure);
+              ? "reported the new members"
+              : "failed to report the new members: " + failure);
       if (!failure.isEmpty()) {
         pausedUntil.put(key, nowMillis.getAsLong() + FAILED_PAUSE_MILLIS);
       }

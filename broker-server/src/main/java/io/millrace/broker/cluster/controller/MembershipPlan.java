@@ -18,6 +18,8 @@ import java.util.TreeSet;
  *   <li>One voter is swapped for another in a single joint-consensus change (Raft section 6), which
  *       keeps the number of voters constant. A group of one grows to two instead. Surplus voters
  *       are removed together.
+ *   <li>A group of one whose replication factor was raised gains two voters in one change. As a
+ *       group of two it would stop when either broker fails, which is worse than before.
  *   <li>A replica is added only after it has been resynced and is running.
  *   <li>A change starts only when all remaining voters have the previous configuration. A voter
  *       rejects pre-votes from unknown candidates, so one that is two changes behind could block an
@@ -61,9 +63,12 @@ final class MembershipPlan {
   /** Transfer leadership to one of these brokers, listed in order of preference. */
   record MoveLeader(List<Integer> brokers) implements Step {}
 
+  /**
+   * Report the configuration, because it lacks these leaving replicas or has reached the target.
+   */
   record Report(List<ReplicaEntry> left) implements Step {}
 
-  /** Returns whether the configuration differs from the target or a removal is still unreported. */
+  /** Returns whether the configuration differs from the target or a change is still unreported. */
   static boolean isNeeded(Set<RaftMember> voters, Set<RaftMember> learners, PartitionEntry target) {
     return target.isChanging()
         || !voters.equals(names(target, Role.VOTER))
@@ -114,7 +119,8 @@ final class MembershipPlan {
             .filter(r -> !view.voters().contains(RaftMember.of(r)))
             .filter(r -> !view.learners().contains(RaftMember.of(r)))
             .toList();
-    if (!left.isEmpty()) {
+    if (!left.isEmpty()
+        || (!target.previousBrokers().isEmpty() && view.voters().equals(targetVoters))) {
       return new Report(left);
     }
     return learnerStep(view, targetVoters).orElseGet(() -> voterStep(view, targetVoters));
@@ -169,6 +175,13 @@ final class MembershipPlan {
     List<RaftMember> remaining = new ArrayList<>(voters);
     remaining.retainAll(targetVoters);
 
+    if (voters.size() == 1
+        && targetVoters.size() > 1
+        && !view.target().previousBrokers().isEmpty()) {
+      return ready.size() < 2
+          ? new Wait("for " + missing + " to resync")
+          : change(with(with(voters, ready.get(0)), ready.get(1)), view.learners());
+    }
     if (!ready.isEmpty() && !toRemove.isEmpty()) {
       RaftMember added = ready.get(0);
       RaftMember removed =

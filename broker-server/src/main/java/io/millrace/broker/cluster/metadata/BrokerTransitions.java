@@ -175,12 +175,13 @@ final class BrokerTransitions {
   private static void requireEnoughBrokersWithout(MetadataState state, int id) {
     long remaining = state.brokers().stream().filter(b -> b.id() != id && !b.draining()).count();
     for (TopicEntry topic : state.topics()) {
-      if (topic.settings().getReplicas() > remaining) {
+      int replicas = topic.replicaCounts().max().orElseThrow();
+      if (replicas > remaining) {
         throw new CommandRejectedException(
             ErrorCode.NOT_ENOUGH_BROKERS,
-            "topic %s has %d replicas, but only %d brokers would remain; add a broker first",
+            "topic %s has %d replicas, but only %d brokers would remain; add a broker first, or lower the topic's replicas",
             topic.name(),
-            topic.settings().getReplicas(),
+            replicas,
             remaining);
       }
     }

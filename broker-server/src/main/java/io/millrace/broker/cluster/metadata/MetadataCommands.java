@@ -102,6 +102,14 @@ public final class MetadataCommands {
     return MetadataCommand.newBuilder().setSetTargets(targets).build();
   }
 
+  /** Like {@link #setTargets}, but a partition may also get another odd number of replicas. */
+  public static MetadataCommand resize(
+      MetadataState state, Map<RaftGroupId, List<Integer>> brokersByGroup) {
+    MetadataCommand.Builder command = setTargets(state, brokersByGroup).toBuilder();
+    command.getSetTargetsBuilder().setResize(true);
+    return command.build();
+  }
+
   /** Pairs each broker id with its registered data directory. */
   public static List<AssignedReplica> assign(MetadataState state, List<Integer> brokers) {
     List<AssignedReplica> replicas = new ArrayList<>();
@@ -132,13 +140,22 @@ public final class MetadataCommands {
     return MetadataCommand.newBuilder().setClaimChanges(claims).build();
   }
 
+  /** Reports the replicas that have left a Raft configuration, and the voters that it has now. */
   public static MetadataCommand replicasLeft(
-      int broker, RaftGroupId key, long term, Collection<ReplicaEntry> replicas) {
+      int broker,
+      RaftGroupId key,
+      long term,
+      Collection<ReplicaEntry> replicas,
+      Collection<RaftMember> voters) {
     ReplicasLeft.Builder left =
         ReplicasLeft.newBuilder().setBroker(broker).setGroup(groupTerm(key, term));
-    replicas.forEach(
-        r -> left.addReplicas(ReplicaName.newBuilder().setBroker(r.broker()).setIdx(r.idx())));
+    replicas.forEach(replica -> left.addReplicas(nameOf(RaftMember.of(replica))));
+    voters.forEach(voter -> left.addVoters(nameOf(voter)));
     return MetadataCommand.newBuilder().setReplicasLeft(left).build();
+  }
+
+  static ReplicaName nameOf(RaftMember member) {
+    return ReplicaName.newBuilder().setBroker(member.broker()).setIdx(member.idx()).build();
   }
 
   private static GroupTerm groupTerm(RaftGroupId key, long term) {

@@ -8,7 +8,6 @@ import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.PartitionImage;
 import io.millrace.broker.cluster.message.RemainingReplica;
 import io.millrace.broker.cluster.message.ReplicaImage;
-import io.millrace.broker.cluster.message.ReplicaName;
 import io.millrace.broker.cluster.message.TargetRole;
 import io.millrace.broker.cluster.message.TopicImage;
 import io.millrace.broker.cluster.metadata.ReplicaEntry.Role;
@@ -121,10 +120,7 @@ final class MetadataImages {
     }
     partition.removed().forEach(replica -> image.addRemoved(toImage(replica)));
     if (partition.soleSurvivor() != null) {
-      image.setSoleSurvivor(
-          ReplicaName.newBuilder()
-              .setBroker(partition.soleSurvivor().broker())
-              .setIdx(partition.soleSurvivor().idx()));
+      image.setSoleSurvivor(MetadataCommands.nameOf(partition.soleSurvivor()));
     }
     return image
         .setLastIdx(partition.lastIdx())

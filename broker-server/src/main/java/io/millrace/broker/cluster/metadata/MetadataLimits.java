@@ -84,10 +84,7 @@ public final class MetadataLimits {
     }
     long room = others.stream().mapToLong(BrokerEntry::maxPartitions).sum();
     for (var counted : replicaUsage(state).entrySet()) {
-      long replicas =
-          counted.getValue().stream()
-              .mapToLong(topic -> (long) topic.partitions().size() * topic.settings().getReplicas())
-              .sum();
+      long replicas = counted.getValue().stream().flatMapToInt(TopicEntry::replicaCounts).sum();
       if (replicas > room) {
         long perBroker = (replicas + others.size() - 1) / others.size();
         counted.getKey().check(perBroker, room / others.size(), " of the remaining brokers");

@@ -303,11 +303,6 @@ public record MetadataState(
     return id;
   }
 
-  /** Returns the replication factor of a partition. */
-  int replicasOf(RaftGroupId key) {
-    return existingTopic(key.topicId()).settings().getReplicas();
-  }
-
   /** Serializes the state. Equal states produce equal bytes. */
   public ByteString image() {
     return MetadataImages.toImage(this).toByteString();

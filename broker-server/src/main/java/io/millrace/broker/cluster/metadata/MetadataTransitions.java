@@ -154,6 +154,9 @@ final class MetadataTransitions {
           topic.name());
     }
     draft.putTopic(topic.with(settings));
+    if (command.hasResized()) {
+      ReassignmentTransitions.setTargets(state, draft, command.getResized());
+    }
     return command.getId();
   }
 

@@ -15,7 +15,8 @@ import org.jspecify.annotations.Nullable;
  *     bootstrap with exactly these, or it could form a separate group.
  * @param lastIdx highest idx assigned so far
  * @param changeTerm term of the leader that may change the membership; older leaders are fenced
- * @param previousBrokers the assignment that cancelling restores, or empty
+ * @param previousBrokers the assignment that cancelling restores, or empty. It is set until the
+ *     leader has reported that the Raft configuration matches the target.
  * @param removed replicas that have left the configuration and whose directories may be deleted
  * @param soleSurvivor the replica that must make itself the only voter in an unsafe recovery, or
  *     null
@@ -92,9 +93,14 @@ public record PartitionEntry(
     return idx <= lastIdx && replica(broker, idx) == null;
   }
 
-  /** Returns whether a replica is still waiting to be removed. */
+  /** Returns whether a replica is still waiting to be added or removed. */
   public boolean isChanging() {
-    return replicas.stream().anyMatch(ReplicaEntry::isLeaving);
+    return !previousBrokers.isEmpty() || replicas.stream().anyMatch(ReplicaEntry::isLeaving);
+  }
+
+  /** Returns whether the number of voters is still on its way up or down. */
+  public boolean isResizing() {
+    return !previousBrokers.isEmpty() && previousBrokers.size() != voters().size();
   }
 
   PartitionEntry with(ReplicaEntry changed) {

@@ -37,13 +37,24 @@ final class ReassignmentTransitions {
       if (command.getCancel()) {
         cancel(state, draft, id);
       } else {
-        draft.putGroup(id, reassign(state, id, validate(state, id, target)));
+        draft.putGroup(id, reassign(state, id, validate(state, id, target, command.getResize())));
+      }
+    }
+    updateReplicationFactors(draft);
+  }
+
+  /** A topic's replication factor is the number of replicas that all its partitions have. */
+  private static void updateReplicationFactors(Draft draft) {
+    for (TopicEntry topic : List.copyOf(draft.topics.values())) {
+      int replicas = topic.replicaCounts().min().orElseThrow();
+      if (replicas != topic.settings().getReplicas()) {
+        draft.putTopic(topic.with(topic.overrides().toBuilder().setReplicas(replicas).build()));
       }
     }
   }
 
   private static List<BrokerEntry> validate(
-      MetadataState state, RaftGroupId id, PartitionTarget target) {
+      MetadataState state, RaftGroupId id, PartitionTarget target, boolean resize) {
     List<BrokerEntry> brokers =
         MetadataTransitions.resolve(state, target.getReplicasList(), ErrorCode.REJECTED);
     for (BrokerEntry broker : brokers) {
@@ -52,8 +63,8 @@ final class ReassignmentTransitions {
             "broker %d is being decommissioned and takes no new replicas", broker.id());
       }
     }
-    // The metadata group may have any odd number of voters.
-    int required = id.isMetadata() ? brokers.size() | 1 : state.replicasOf(id);
+    int odd = brokers.size() | 1;
+    int required = id.isMetadata() || resize ? odd : state.existingGroup(id).voters().size();
     if (brokers.size() != required) {
       throw new CommandRejectedException(
           "%s: %d brokers are named for %d replicas", state.nameOf(id), brokers.size(), required);
@@ -96,10 +107,12 @@ final class ReassignmentTransitions {
       replicas.add(other.withRole(learner ? Role.LEARNER : Role.LEAVING));
     }
     PartitionEntry changed = group.withReplicas(replicas).withLastIdx(lastIdx);
-    if (!changed.isChanging() || id.isMetadata()) {
-      return changed.withPreviousBrokers(List.of());
+    if (id.isMetadata() || !group.previousBrokers().isEmpty()) {
+      return changed;
     }
-    return group.isChanging() ? changed : changed.withPreviousBrokers(group.voterBrokers());
+    boolean resized = brokers.size() != group.voters().size();
+    boolean moved = changed.isChanging() && !group.isChanging();
+    return resized || moved ? changed.withPreviousBrokers(group.voterBrokers()) : changed;
   }
 
   static void claimChanges(MetadataState state, Draft draft, ClaimChanges command) {
@@ -137,7 +150,16 @@ final class ReassignmentTransitions {
       }
     }
     PartitionEntry changed = group.withReplicas(replicas).withRemoved(removed);
-    draft.putGroup(id, changed.isChanging() ? changed : changed.withPreviousBrokers(List.of()));
+    draft.putGroup(
+        id, isAtTarget(changed, command) ? changed.withPreviousBrokers(List.of()) : changed);
+  }
+
+  /** Compares the voters too, because a partition that only gains replicas has none leaving. */
+  private static boolean isAtTarget(PartitionEntry group, ReplicasLeft report) {
+    List<ReplicaName> target =
+        group.voters().stream().map(RaftMember::of).map(MetadataCommands::nameOf).toList();
+    return group.leaving().isEmpty()
+        && (report.getVotersCount() == 0 || report.getVotersList().containsAll(target));
   }
 
   /** Starts an unsafe recovery from a single replica, or clears the warning about one. */

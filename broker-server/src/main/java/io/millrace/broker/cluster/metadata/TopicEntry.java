@@ -7,6 +7,7 @@ import io.millrace.protocol.topic.TopicSetting;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -58,6 +59,14 @@ public record TopicEntry(
   /** Returns a partition that the caller knows to exist. */
   public PartitionEntry existingPartition(int number) {
     return requireNonNull(partition(number));
+  }
+
+  /**
+   * Returns the number of voters of each partition. The numbers differ after a Kafka client has
+   * resized only some partitions. The setting {@code replicas} is then the smallest one.
+   */
+  public IntStream replicaCounts() {
+    return partitions.stream().mapToInt(partition -> partition.voters().size());
   }
 
   TopicEntry with(TopicSettings changedOverrides) {

@@ -53,15 +53,20 @@ public final class TopicSettingsRules {
     if (overrides.getPartitions() != 0) {
       checkPartitions(overrides.getPartitions(), 1);
     }
-    int replicas = overrides.getReplicas();
-    if (replicas != 0 && !REPLICAS.contains(replicas)) {
-      throw invalid(
-          "replicas %d must be 1, 3 or 5; an even number tolerates no additional failure",
-          replicas);
+    if (overrides.getReplicas() != 0) {
+      checkReplicas(overrides.getReplicas());
     }
     checkRanges(overrides);
     checkKafkaConfigs(overrides);
     checkCombination(overrides, TopicSetting.effective(overrides));
+  }
+
+  private static void checkReplicas(int replicas) {
+    if (!REPLICAS.contains(replicas)) {
+      throw invalid(
+          "replicas %d must be 1, 3 or 5; an even number tolerates no additional failure",
+          replicas);
+    }
   }
 
   private static void checkPartitions(int partitions, int min) {
@@ -142,6 +147,12 @@ public final class TopicSettingsRules {
     checkCombination(changes.getSet(), TopicSetting.effective(result));
     if (changes.hasPartitions()) {
       checkGrowth(result, changes.getPartitions());
+    }
+    if (changes.hasReplicas()) {
+      checkReplicas(changes.getReplicas());
+      if (changes.hasPartitions()) {
+        throw invalid("change the partitions and the replicas one after the other");
+      }
     }
   }
 

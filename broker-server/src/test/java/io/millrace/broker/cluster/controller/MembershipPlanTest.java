@@ -71,6 +71,24 @@ class MembershipPlanTest {
   }
 
   @Test
+  void aGroupOfOneBecomesAGroupOfThreeWithoutEverHavingTwoVoters() {
+    var target =
+        new PartitionEntry(
+            List.of(voter(1, 0), voter(2, 1), voter(3, 2)),
+            List.of(1),
+            2,
+            1,
+            List.of(1),
+            List.of(),
+            null);
+
+    assertThat(next(B1, set(B1), target, m(2, 1))).isInstanceOf(MembershipPlan.Wait.class);
+    assertVoters(next(B1, set(B1), target, m(2, 1), m(3, 2)), B1, m(2, 1), m(3, 2));
+    assertThat(next(B1, set(B1, m(2, 1), m(3, 2)), target))
+        .isEqualTo(new MembershipPlan.Report(List.of()));
+  }
+
+  @Test
   void aGroupAtItsTargetIsLeftAlone() {
     assertThat(next(B1, INITIAL_VOTERS, target(0, voter(1, 0), voter(2, 0), voter(3, 0))))
         .isInstanceOf(Done.class);

@@ -30,8 +30,9 @@ import java.util.concurrent.CompletableFuture;
 
 /**
  * Simulates the drivers of all brokers on one Raft group, with lagging metadata, leader changes,
- * deposed leaders and cancelled reassignments. A member's directory must never be deleted, the
- * voter count must never drop below the target, and the group must converge.
+ * deposed leaders, cancelled reassignments and, in half of the runs, changes of the replication
+ * factor. A member's directory must never be deleted, the voter count must never drop below the
+ * smallest target, and the group must converge.
  */
 final class MembershipSimulation {
 
@@ -43,6 +44,7 @@ final class MembershipSimulation {
   private final FakeMetadata truth = new FakeMetadata();
   private final Map<Integer, View> views = new TreeMap<>();
   private final Map<Integer, MembershipDriver> drivers = new TreeMap<>();
+  private final List<Integer> sizes;
   private long clock;
 
   // The committed configuration, and each replica's copy.
@@ -65,6 +67,7 @@ final class MembershipSimulation {
 
   MembershipSimulation(long seed) {
     random = new Random(seed);
+    sizes = seed % 2 == 0 ? List.of(1, 3, 5) : List.of(3);
   }
 
   /** One broker's copy of the metadata. */
@@ -178,7 +181,9 @@ final class MembershipSimulation {
   }
 
   private void commitConfiguration(Set<RaftMember> newVoters) {
-    assertThat(newVoters).as("voters of the next configuration").hasSizeGreaterThanOrEqualTo(3);
+    assertThat(newVoters)
+        .as("voters of the next configuration")
+        .hasSizeGreaterThanOrEqualTo(sizes.get(0));
     for (RaftMember voter : newVoters) {
       assertThat(deleted).as("a member without a directory").doesNotContain(voter);
     }
@@ -258,10 +263,11 @@ final class MembershipSimulation {
       brokers.add(id);
     }
     Collections.shuffle(brokers, random);
+    int size = sizes.get(random.nextInt(sizes.size()));
     truth.commit(
         random.nextInt(2) == 0
             ? MetadataCommands.cancelTargets(List.of())
-            : MetadataCommands.setTargets(truth.truth(), Map.of(KEY, brokers.subList(0, 3))));
+            : MetadataCommands.resize(truth.truth(), Map.of(KEY, brokers.subList(0, size))));
   }
 
   /** Reconciles a broker's directories from current metadata. */

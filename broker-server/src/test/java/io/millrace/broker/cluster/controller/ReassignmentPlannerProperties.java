@@ -100,7 +100,6 @@ class ReassignmentPlannerProperties {
   /** Completes a reassignment. */
   private static void finish(FakeMetadata metadata, RaftGroupId key) {
     metadata.commit(MetadataCommands.claimChanges(2, Map.of(key, 1L)));
-    metadata.commit(
-        MetadataCommands.replicasLeft(2, key, 1, metadata.truth().group(key).leaving()));
+    metadata.commit(Commands.reachedTarget(2, key, 1, metadata.truth().group(key)));
   }
 }

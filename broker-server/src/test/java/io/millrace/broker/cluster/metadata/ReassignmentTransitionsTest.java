@@ -78,12 +78,12 @@ class ReassignmentTransitionsTest {
             replica(3, 0, true, Role.LEAVING));
     assertThat(orders().previousBrokers()).containsExactly(1, 2, 3);
     assertThat(orders().initialVoters()).containsExactly(1, 2, 3);
-    MetadataCommand left = MetadataCommands.replicasLeft(1, KEY, 5, orders().leaving());
+    MetadataCommand left = Commands.reachedTarget(1, KEY, 5, orders());
     rejection(left, ErrorCode.STALE_TERM);
     commit(MetadataCommands.claimChanges(1, Map.of(KEY, 5L)));
     commit(MetadataCommands.claimChanges(2, Map.of(KEY, 6L)));
     assertThat(rejection(left, ErrorCode.STALE_TERM)).contains("term 5").contains("term 6");
-    commit(MetadataCommands.replicasLeft(2, KEY, 6, orders().leaving()));
+    commit(Commands.reachedTarget(2, KEY, 6, orders()));
     assertThat(orders().isChanging()).isFalse();
     assertThat(orders().previousBrokers()).isEmpty();
     assertThat(orders().removed()).containsExactly(replica(3, 0, true, Role.LEAVING));
@@ -96,7 +96,9 @@ class ReassignmentTransitionsTest {
   void reportCannotRemoveATargetVoter() {
     commit(target(1, 2, 4));
     commit(MetadataCommands.claimChanges(1, Map.of(KEY, 5L)));
-    commit(MetadataCommands.replicasLeft(1, KEY, 5, List.of(replica(4, 1, false, Role.VOTER))));
+    commit(
+        MetadataCommands.replicasLeft(
+            1, KEY, 5, List.of(replica(4, 1, false, Role.VOTER)), List.of()));
     assertThat(orders().replica(4, 1)).isNotNull();
   }
 
@@ -109,7 +111,7 @@ class ReassignmentTransitionsTest {
     assertThat(orders().replica(4, 1).role()).isEqualTo(Role.VOTER);
     assertThat(orders().replica(5, 2).role()).isEqualTo(Role.LEAVING);
     commit(MetadataCommands.claimChanges(1, Map.of(KEY, 5L)));
-    commit(MetadataCommands.replicasLeft(1, KEY, 5, orders().leaving()));
+    commit(Commands.reachedTarget(1, KEY, 5, orders()));
     commit(target(1, 2, 5));
     assertThat(orders().replica(5, 3).started()).isFalse();
   }
@@ -121,6 +123,71 @@ class ReassignmentTransitionsTest {
     commit(MetadataCommands.cancelTargets(List.of()));
     assertThat(orders().voters().stream().map(ReplicaEntry::broker)).containsExactly(1, 2, 3);
     assertThat(orders().leaving()).hasSize(2);
+  }
+
+  private MetadataCommand resize(Integer... brokers) {
+    return MetadataCommands.resize(metadata.truth(), Map.of(KEY, List.of(brokers)));
+  }
+
+  private int replicationFactor() {
+    return metadata.truth().topic(ORDERS).settings().getReplicas();
+  }
+
+  @Test
+  void gainingReplicasEndsOnlyWhenTheLeaderReportsAllOfThem() {
+    MetadataCommand beforeTheChange = Commands.reachedTarget(1, KEY, 5, orders());
+    commit(resize(1, 2, 3, 4, 5));
+    assertThat(replicationFactor()).isEqualTo(5);
+    assertThat(orders().leaving()).isEmpty();
+    commit(MetadataCommands.claimChanges(1, Map.of(KEY, 5L)));
+
+    commit(beforeTheChange);
+    assertThat(orders().isChanging()).isTrue();
+
+    commit(Commands.reachedTarget(1, KEY, 5, orders()));
+    assertThat(orders().isChanging()).isFalse();
+  }
+
+  @Test
+  void aReportFromAnOldLogEndsAMoveWithoutNamingTheVoters() {
+    commit(target(1, 2, 4));
+    commit(MetadataCommands.claimChanges(1, Map.of(KEY, 5L)));
+    commit(MetadataCommands.replicasLeft(1, KEY, 5, orders().leaving(), List.of()));
+    assertThat(orders().isChanging()).isFalse();
+  }
+
+  @Test
+  void aMoveThatWasPlannedBeforeAResizeCannotUndoIt() {
+    MetadataCommand planned = target(1, 2, 4);
+    commit(resize(2));
+    assertThat(rejection(planned, ErrorCode.REJECTED)).contains("3 brokers are named for 1");
+    rejection(resize(1, 2), ErrorCode.REJECTED);
+  }
+
+  /** The leader may have removed the other voters already, and must then add them again. */
+  @Test
+  void cancellingAShrinkRestoresTheReplicationFactorAndWaitsForTheLeader() {
+    commit(resize(2));
+    assertThat(replicationFactor()).isEqualTo(1);
+
+    commit(MetadataCommands.cancelTargets(List.of()));
+
+    assertThat(replicationFactor()).isEqualTo(3);
+    assertThat(orders().voterBrokers()).containsExactly(1, 2, 3);
+    assertThat(orders().isChanging()).isTrue();
+  }
+
+  @Test
+  void partitionsMayDifferInSize() {
+    UUID mixed = new UUID(7, 2);
+    commit(Commands.create("mixed", mixed, List.of(List.of(1), List.of(2))));
+    commit(
+        MetadataCommands.resize(
+            metadata.truth(), Map.of(new RaftGroupId(mixed, 1), List.of(1, 2, 3, 4, 5))));
+
+    assertThat(metadata.truth().topic(mixed).settings().getReplicas()).isEqualTo(1);
+    assertThat(rejection(MetadataCommands.setDraining(5, true), ErrorCode.NOT_ENOUGH_BROKERS))
+        .contains("topic mixed has 5 replicas");
   }
 
   @Test
@@ -139,7 +206,7 @@ class ReassignmentTransitionsTest {
   void aBrokerThatLostEverythingGetsNewReplicas() {
     commit(target(1, 2, 4));
     commit(MetadataCommands.claimChanges(1, Map.of(KEY, 5L)));
-    commit(MetadataCommands.replicasLeft(1, KEY, 5, orders().leaving()));
+    commit(Commands.reachedTarget(1, KEY, 5, orders()));
     UUID other = new UUID(9, 9);
     assertThat(rejection(register(2, other, false), ErrorCode.INCARNATION_MISMATCH))
         .contains("broker format --join");

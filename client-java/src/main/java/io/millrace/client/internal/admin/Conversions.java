@@ -73,6 +73,7 @@ public final class Conversions {
     var changes =
         TopicChanges.newBuilder().setSet(settings(change.settings())).addAllReset(change.reset());
     change.partitions().ifPresent(changes::setPartitions);
+    change.replicas().ifPresent(changes::setReplicas);
     return changes.build();
   }
 
@@ -95,7 +96,7 @@ public final class Conversions {
   private static TopicDescription.Partition partition(PartitionInfo info) {
     var replicas = info.getReplicasList().stream().map(Conversions::replica).toList();
     return new TopicDescription.Partition(
-        info.getPartition(), info.getLeader(), info.getTerm(), replicas);
+        info.getPartition(), info.getLeader(), info.getTerm(), replicas, info.getReassigning());
   }
 
   private static TopicDescription.Replica replica(ReplicaInfo info) {

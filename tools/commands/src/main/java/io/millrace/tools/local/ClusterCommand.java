@@ -133,7 +133,8 @@ public final class ClusterCommand extends BaseCommand {
       name = "add",
       description = {
         "Add a broker to the running cluster.",
-        "Move existing partitions to it with: bin/millrace partition reassign --rebalance --apply"
+        "Move existing partitions to it with: bin/millrace partition reassign --rebalance --apply",
+        "With three brokers, replicate older topics with: bin/millrace topic alter T --replicas 3"
       })
   void add(
       @Option(names = "--port", paramLabel = "PORT", description = "Default: the highest port + 1")

@@ -4,6 +4,7 @@ import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.DecommissionAction;
 import io.millrace.tools.cli.ClientCommand;
+import io.millrace.tools.cli.ReassignmentWait;
 import io.millrace.tools.cli.UsageException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -20,7 +21,7 @@ import picocli.CommandLine.Parameters;
     })
 public final class DecommissionCommand extends ClientCommand {
 
-  @Mixin private WaitOptions wait;
+  @Mixin private ReassignmentWait wait;
 
   @Parameters(paramLabel = "N", description = "Broker id.")
   private int broker;

@@ -10,6 +10,7 @@ import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.PartitionSelector;
+import io.millrace.tools.cli.ReassignmentWait;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.util.ArrayList;
@@ -31,7 +32,7 @@ import picocli.CommandLine.Parameters;
     })
 final class ReassignCommand extends ClientCommand {
 
-  @Mixin private WaitOptions wait;
+  @Mixin private ReassignmentWait wait;
 
   @Parameters(
       paramLabel = "TOPIC[/P]",
@@ -151,7 +152,9 @@ final class ReassignCommand extends ClientCommand {
               + topic.name()
               + " has "
               + Formats.count(topic.replicas(), "replica")
-              + "; list one broker per replica");
+              + "; list one broker per replica, or change their number with: bin/millrace topic alter "
+              + topic.name()
+              + " --replicas N");
     }
     List<Integer> known =
         await(admin().describeCluster()).brokers().stream()

@@ -37,15 +37,14 @@ final class Reassignments {
     List<Partition> changing = new ArrayList<>();
     for (TopicInfo topic : metadata.getTopicsList()) {
       for (PartitionInfo partition : topic.getPartitionsList()) {
-        List<Integer> leaving = brokers(partition, ReplicaMembership.REPLICA_LEAVING);
-        if (!leaving.isEmpty()) {
+        if (partition.getReassigning()) {
           changing.add(
               new Partition(
                   topic.getName(),
                   partition.getPartition(),
                   partition.getLeader(),
                   brokers(partition, ReplicaMembership.REPLICA_VOTER),
-                  leaving));
+                  brokers(partition, ReplicaMembership.REPLICA_LEAVING)));
         }
       }
     }

@@ -22,6 +22,11 @@ public enum Fault {
   LEADER_TRANSFER,
   /** Moves a partition to random brokers. With three brokers, only their order can change. */
   REASSIGN,
+  /**
+   * Lowers a topic's replication factor to one, and in half of the cases crashes the broker
+   * meanwhile. Ending the fault raises it to three again, which the next fault may interrupt.
+   */
+  RESIZE,
   /** Crashes the broker and replaces its disk with an empty one. */
   WIPE,
   /** Crashes the broker and flips a random bit in a random file. */

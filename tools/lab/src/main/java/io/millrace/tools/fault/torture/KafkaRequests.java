@@ -80,7 +80,7 @@ final class KafkaRequests {
       return struct;
     } else if (type instanceof TaggedFields) {
       return new TreeMap<>();
-    } else if (path.equals(".topics.assignments")) {
+    } else if (path.equals(".topics.assignments") || path.equals(".topics.partitions.replicas")) {
       return type.isNullable() ? null : new Object[0]; // They would set the number of replicas.
     } else if (type.isArray()) {
       Type element = type.arrayElementType().orElseThrow();

@@ -5,6 +5,8 @@ import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.TopicChange;
+import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.protocol.message.FaultsAction;
@@ -41,14 +43,22 @@ final class Nemesis {
   private static final FlowFaults SLOW =
       FlowFaults.newBuilder().setLatencyMillis(150).setJitterMillis(100).setLossPercent(1).build();
 
+  private static final List<String> RESIZED_TOPICS =
+      List.of(RecordWorkload.TOPIC, QueueWorkload.TOPIC, CompactionWorkload.TOPIC);
+
+  /** About the time that it takes to remove two replicas. */
+  private static final int MAX_SHRINK_MILLIS = 800;
+
   private final TestCluster cluster;
   private final ClientProxy proxy;
   private final Setup setup;
+  private final Admin admin;
   private final ClusterOperations operations;
   private final History history;
   private final List<Integer> brokers;
   private final Set<Integer> down = new TreeSet<>();
   private final Set<Integer> paused = new TreeSet<>();
+  private final Set<String> shrunkTopics = new TreeSet<>();
   private final List<TestCluster.Undo> undos = new ArrayList<>();
 
   /** The network and clock faults of each broker. A broker forgets them when it stops. */
@@ -58,6 +68,7 @@ final class Nemesis {
     this.proxy = proxy;
     this.setup = setup;
     this.cluster = cluster;
+    this.admin = admin;
     this.operations = ClusterOperations.of(admin);
     this.history = history;
     this.brokers = IntStream.rangeClosed(1, cluster.addresses().size()).boxed().toList();
@@ -95,6 +106,7 @@ final class Nemesis {
       case CLOCK_SKEW -> skewClock(broker, random);
       case LEADER_TRANSFER -> send(broker, faultsOf(broker).clone().setTransferLeadership(true));
       case REASSIGN -> reassign(List.of(broker, others.get(0), others.get(1)), random);
+      case RESIZE -> shrink(broker, random);
       case WIPE -> {
         kill(broker);
         cluster.wipe(broker);
@@ -137,6 +149,10 @@ final class Nemesis {
     requested.clear();
     cluster.start(List.copyOf(down));
     down.clear();
+    for (String topic : shrunkTopics) {
+      setReplicas(topic, 3);
+    }
+    shrunkTopics.clear();
     history.faultsEnded();
   }
 
@@ -208,6 +224,24 @@ final class Nemesis {
             .addAllTo(targets);
     history.call(
         "reassign", partition + " " + targets, () -> operations.reassign(List.of(move.build())));
+  }
+
+  private void shrink(int broker, Random random) throws IOException, InterruptedException {
+    String topic = RESIZED_TOPICS.get(random.nextInt(RESIZED_TOPICS.size()));
+    shrunkTopics.add(topic);
+    setReplicas(topic, 1);
+    if (random.nextBoolean()) {
+      Thread.sleep(random.nextInt(MAX_SHRINK_MILLIS));
+      kill(broker);
+    }
+  }
+
+  private void setReplicas(String topic, int replicas) throws InterruptedException {
+    var change = TopicChange.builder().replicas(replicas).build();
+    history.retry(
+        "resize",
+        topic + " " + replicas,
+        () -> admin.alterTopic(topic, change).thenApply(TopicDescription::replicas));
   }
 
   private void flipBit(int broker, Random random) throws IOException {

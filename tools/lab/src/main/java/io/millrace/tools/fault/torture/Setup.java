@@ -39,6 +39,7 @@ public record Setup(
   boolean losesData(Fault fault) {
     return switch (fault) {
       case WIPE, CORRUPT -> true;
+      case RESIZE -> true; // It deletes two of the three copies.
       case POWER_LOSS, FAILED_FSYNC -> fsync != FsyncPolicy.ALWAYS;
       default -> false;
     };

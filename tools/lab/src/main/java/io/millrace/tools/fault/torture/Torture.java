@@ -202,7 +202,9 @@ public final class Torture {
   private void apply(Step step) throws IOException, InterruptedException {
     if (setup.losesData(step.fault())) {
       // The guarantees cover data loss on a minority, which is one of three replicas.
-      if (repairPending) {
+      // A shrink that timed out could take effect after it was undone, so it needs a healthy
+      // cluster.
+      if (repairPending || step.fault() == Fault.RESIZE) {
         recover();
       }
       repairPending = true;

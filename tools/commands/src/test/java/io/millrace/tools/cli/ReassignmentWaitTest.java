@@ -1,12 +1,8 @@
-package io.millrace.tools.partition;
+package io.millrace.tools.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Progress;
-import io.millrace.tools.cli.Quantities;
-import io.millrace.tools.cli.Terminal;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.io.PrintStream;
@@ -18,7 +14,7 @@ import org.junit.jupiter.api.Test;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 
-class WaitOptionsTest {
+class ReassignmentWaitTest {
   private static final PrintStream NOWHERE = new PrintStream(OutputStream.nullOutputStream());
   private static final Progress PROGRESS =
       new Progress(
@@ -26,10 +22,10 @@ class WaitOptionsTest {
 
   @Command
   private static final class Any {
-    @CommandLine.Mixin private WaitOptions wait;
+    @CommandLine.Mixin private ReassignmentWait wait;
   }
 
-  private static WaitOptions parsed(String... args) {
+  private static ReassignmentWait parsed(String... args) {
     var any = new Any();
     new CommandLine(any).registerConverter(Duration.class, Quantities::duration).parseArgs(args);
     return any.wait;
@@ -45,14 +41,14 @@ class WaitOptionsTest {
 
   @Test
   void doesNotPollWithNoWait() throws InterruptedException {
-    WaitOptions wait = parsed("--no-wait");
+    ReassignmentWait wait = parsed("--no-wait");
 
     assertThat(wait.await(() -> "never ends", PROGRESS)).isFalse();
   }
 
   @Test
   void reportsRemainingWorkOnTimeout() {
-    WaitOptions wait = parsed("--timeout", "1ms");
+    ReassignmentWait wait = parsed("--timeout", "1ms");
 
     assertThatThrownBy(() -> wait.await(() -> "broker 1 still has 2 replicas", PROGRESS))
         .isInstanceOf(CommandException.class)

@@ -1,13 +1,11 @@
-package io.millrace.tools.partition;
+package io.millrace.tools.cli;
 
 import io.millrace.inspect.Formats;
-import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Progress;
 import java.time.Duration;
 import picocli.CommandLine.Option;
 
 /** Options for waiting on reassignments, which continue even if the command exits. */
-final class WaitOptions {
+public final class ReassignmentWait {
   private static final long POLL_MILLIS = 300;
 
   @Option(names = "--no-wait", description = "Start the reassignment without waiting for it.")
@@ -22,7 +20,7 @@ final class WaitOptions {
   private Duration timeout;
 
   /** Polls the cluster for progress. */
-  interface Check {
+  public interface Check {
     /** Describes the remaining work, or returns an empty string if there is none. */
     String remaining() throws InterruptedException;
   }
@@ -33,7 +31,7 @@ final class WaitOptions {
    * @return false if {@code --no-wait} was given
    * @throws CommandException on timeout
    */
-  boolean await(Check check, Progress progress) throws InterruptedException {
+  public boolean await(Check check, Progress progress) throws InterruptedException {
     if (noWait) {
       return false;
     }
