@@ -22,7 +22,10 @@ x-broker: &broker
   # Allows time for leadership transfers.
   stop_grace_period: 30s
   logging:
-    driver: local # Rotates, unlike the default.
+    driver: json-file # Podman does not have Docker's driver "local".
+    options:
+      max-size: 20m
+      max-file: "5"
   healthcheck:
     test: check-health 127.0.0.1 1990$$BROKER_ID
     interval: 5s
