@@ -24,6 +24,7 @@ import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.raft.JRaftRuntime;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.replica.BrokerStorage;
+import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.Gauge;
 import io.millrace.protocol.message.ReplicaStatus;
 import java.io.IOException;
@@ -237,7 +238,7 @@ public final class Broker implements AutoCloseable {
 
   /** Returns the status of every local replica. Takes Raft node locks. */
   public List<ReplicaStatus> replicaStatus() {
-    return api.status.replicas("");
+    return api.status.replicas(BrokerStatusRequest.getDefaultInstance());
   }
 
   /** Returns the recent events, newest first. */

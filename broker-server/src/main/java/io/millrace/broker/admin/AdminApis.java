@@ -39,11 +39,11 @@ public record AdminApis(
   }
 
   private void brokerStatus(RequestContext request, Responder responder) {
-    String segmentsOf = request.header(BrokerStatusRequest.parser()).getSegmentsOf();
-    responder.execute(readers, () -> responder.respond(collectStatus(segmentsOf)));
+    var header = request.header(BrokerStatusRequest.parser());
+    responder.execute(readers, () -> responder.respond(collectStatus(header)));
   }
 
-  private BrokerStatusResponse collectStatus(String segmentsOf) {
+  private BrokerStatusResponse collectStatus(BrokerStatusRequest request) {
     return BrokerStatusResponse.newBuilder()
         .setClusterId(self.clusterId())
         .setBrokerId(self.id())
@@ -52,7 +52,7 @@ public record AdminApis(
         .setPid(ProcessHandle.current().pid())
         .setUptimeMillis(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - startNanos))
         .setMetadataLeader(status.metadataLeader(self.id()))
-        .addAllReplicas(status.replicas(segmentsOf))
+        .addAllReplicas(status.replicas(request))
         .addAllGauges(status.gauges())
         .addAllNetworkFaults(NetworkFaultsHandler.toWire(faults.active()))
         .addAllUnreachablePeers(status.unreachedPeers())

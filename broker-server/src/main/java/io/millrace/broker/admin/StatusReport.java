@@ -9,11 +9,13 @@ import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.SegmentSummary;
+import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.replica.LocalPartitions;
 import io.millrace.broker.replica.ReplicaManager;
+import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.DiskLevel;
 import io.millrace.protocol.message.DiskStatus;
 import io.millrace.protocol.message.Gauge;
@@ -41,15 +43,19 @@ public record StatusReport(
     UnaryOperator<String> changes,
     MeterRegistry meters) {
 
+  private static final int MAX_TERMS = 32;
+
   /** Returns the metadata leader's broker id, or 0 if it is unknown. */
   public int metadataLeader(int localBrokerId) {
     return metadataGroup.isReady() ? localBrokerId : metadataGroup.leader();
   }
 
-  public List<ReplicaStatus> replicas(String segmentsOf) {
+  public List<ReplicaStatus> replicas(BrokerStatusRequest request) {
     List<ReplicaStatus> all = new ArrayList<>();
     for (ReplicaManager.View view : replicas.views()) {
-      all.add(describe(view, segmentsOf));
+      if (request.getHistoryOf().isEmpty() || request.getHistoryOf().equals(view.spec().name())) {
+        all.add(describe(view, request));
+      }
     }
     all.sort(
         Comparator.comparing(ReplicaStatus::getTopic)
@@ -57,7 +63,7 @@ public record StatusReport(
     return all;
   }
 
-  private ReplicaStatus describe(ReplicaManager.View view, String segmentsOf) {
+  private ReplicaStatus describe(ReplicaManager.View view, BrokerStatusRequest request) {
     LogConfig config =
         view.running() == null ? view.spec().logConfig() : view.running().log().config();
     ReplicaStatus.Builder status =
@@ -98,8 +104,11 @@ public record StatusReport(
       if (running.members().isLearner()) {
         status.setRole(ReplicaRole.ROLE_LEARNER);
       }
-      if (!segmentsOf.isEmpty() && segmentsOf.equals(topic)) {
+      if (!request.getSegmentsOf().isEmpty() && request.getSegmentsOf().equals(topic)) {
         addSegments(log, status);
+      }
+      if (!request.getHistoryOf().isEmpty()) {
+        addTerms(log.epochs(), status.addAllElections(running.elections().steps()));
       }
       Partition partition = partitions.byGroup(view.spec().name());
       if (partition != null) {
@@ -110,6 +119,13 @@ public record StatusReport(
       }
     }
     return status.build();
+  }
+
+  private static void addTerms(EpochTable terms, ReplicaStatus.Builder status) {
+    for (int i = terms.size() - 1; i >= 0 && status.getTermsCount() < MAX_TERMS; i--) {
+      var start = status.addTermsBuilder().setTerm(terms.term(i));
+      start.setFirstIndex(terms.firstIndex(i)).setFirstOffset(terms.firstOffset(i));
+    }
   }
 
   private static void addSegments(PartitionLog log, ReplicaStatus.Builder status) {

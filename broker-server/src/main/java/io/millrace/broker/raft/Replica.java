@@ -3,8 +3,11 @@ package io.millrace.broker.raft;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.State;
+import com.alipay.sofa.jraft.entity.LogId;
 import com.alipay.sofa.jraft.entity.Task;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteResponse;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
@@ -21,6 +24,7 @@ import io.millrace.broker.raft.transport.InstallSnapshotGuard;
 import io.millrace.broker.raft.transport.NodeMessages;
 import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.jraft.RaftPools;
+import io.millrace.protocol.message.ElectionStep.Kind;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
@@ -70,6 +74,7 @@ public final class Replica implements RaftGroup {
   private final LeaderPatience patience;
   private final QuorumRounds rounds;
   private final StateMachineFactory factory;
+  private final ElectionHistory elections = new ElectionHistory();
 
   @SuppressWarnings("NullAway.Init") // Set by startNode.
   private ReplicaStateMachine stateMachine;
@@ -186,6 +191,7 @@ public final class Replica implements RaftGroup {
             new InstallSnapshotGuard(new GuardView()),
             context.diskSpace(),
             this::preVoteRequested,
+            this::voteAnswered,
             log::requireFsyncUpTo);
     context.requests().add(spec.groupId(), messages);
     LOG.info(
@@ -210,6 +216,7 @@ public final class Replica implements RaftGroup {
             members::setReplicators,
             this::appendResponseExecutor,
             patience::followerResponded,
+            this::campaigned,
             () -> log.config().fsync() == FsyncPolicy.ALWAYS);
     GroupNodeOptions options = new GroupNodeOptions(group);
     NodeOptionsFactory.apply(options, context.settings());
@@ -241,6 +248,31 @@ public final class Replica implements RaftGroup {
     if (candidate == leader && nextTerm > term()) {
       patience.leaderResigned(term());
     }
+  }
+
+  private void campaigned(RequestVoteRequest request) {
+    Kind kind = request.getPreVote() ? Kind.ASKED_PRE_VOTES : Kind.ASKED_VOTES;
+    elections.add(kind, request.getTerm(), 0, "");
+  }
+
+  private void voteAnswered(RequestVoteRequest request, RequestVoteResponse response) {
+    Kind kind = request.getPreVote() ? Kind.ANSWERED_PRE_VOTE : Kind.ANSWERED_VOTE;
+    int candidate = PeerIds.brokerOf(PeerIds.parse(request.getServerId()));
+    elections.add(kind, request.getTerm(), candidate, response.getGranted() ? "" : whyNot(request));
+  }
+
+  /** JRaft gives no reason for a rejection, so this names a rule that forbids the vote. */
+  private String whyNot(RequestVoteRequest request) {
+    LogId candidateLog = new LogId(request.getLastLogIndex(), request.getLastLogTerm());
+    int votedFor = PeerIds.brokerOf(metaStorage.getVotedFor());
+    if (term() > request.getTerm()) {
+      return "it is already in term " + term();
+    } else if (NodeLogManager.of(node).getLastLogId(false).compareTo(candidateLog) > 0) {
+      return "its own log is more up to date";
+    } else if (!request.getPreVote() && votedFor != 0) {
+      return "it has already voted for broker " + votedFor;
+    }
+    return request.getPreVote() && leader != 0 ? "the leader is still broker " + leader : "unknown";
   }
 
   private Executor appendResponseExecutor(int follower, AppendEntriesRequest request) {
@@ -374,11 +406,13 @@ public final class Replica implements RaftGroup {
       storageFailed(e);
     }
     hasLed = true;
+    elections.add(Kind.STARTED_LEADING, term, 0, "");
     leaderTerm = failure.hasOccurred() ? 0 : term;
     return leaderTerm != 0;
   }
 
-  void onLeaderStop() {
+  void onLeaderStop(String reason) {
+    elections.add(Kind.STOPPED_LEADING, leaderTerm == 0 ? term() : leaderTerm, 0, reason);
     leaderTerm = 0;
   }
 
@@ -470,6 +504,10 @@ public final class Replica implements RaftGroup {
 
   public ReplicaMembers members() {
     return members;
+  }
+
+  public ElectionHistory elections() {
+    return elections;
   }
 
   public ReplicaRetention retention() {

@@ -11,6 +11,7 @@ import com.alipay.sofa.jraft.storage.snapshot.SnapshotReader;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.protocol.message.ElectionStep.Kind;
 import java.nio.ByteBuffer;
 
 /**
@@ -124,7 +125,7 @@ final class StateMachineBridge extends StateMachineAdapter {
   public void onLeaderStop(Status status) {
     boolean transfer = status.getRaftError() == RaftError.ETRANSFERLEADERSHIP;
     replica.setLeader(0);
-    replica.onLeaderStop();
+    replica.onLeaderStop(status.getErrorMsg());
     stateMachine.leaderStopped(transfer);
     observer.leaderStopped();
   }
@@ -133,11 +134,15 @@ final class StateMachineBridge extends StateMachineAdapter {
   public void onStartFollowing(LeaderChangeContext context) {
     int leader = PeerIds.brokerOf(context.getLeaderId());
     replica.setLeader(leader);
+    replica.elections().add(Kind.STARTED_FOLLOWING, context.getTerm(), leader, "");
     stateMachine.leaderChanged(leader, context.getTerm());
   }
 
   @Override
   public void onStopFollowing(LeaderChangeContext context) {
+    int leader = PeerIds.brokerOf(context.getLeaderId());
+    String reason = context.getStatus().getErrorMsg();
+    replica.elections().add(Kind.STOPPED_FOLLOWING, context.getTerm(), leader, reason);
     replica.setLeader(0);
     stateMachine.leaderChanged(0, context.getTerm());
   }

@@ -88,6 +88,15 @@ public final class ClusterOperations {
     return toBroker(brokerId, Api.BROKER_STATUS, ctx -> request.setContext(ctx).build());
   }
 
+  /**
+   * Returns the status of one replica, including its recent terms and elections. The response lists
+   * no replica if the broker has none in that Raft group, or the user may not describe its topic.
+   */
+  public CompletableFuture<BrokerStatusResponse> replicaHistory(int brokerId, String raftGroup) {
+    var request = BrokerStatusRequest.newBuilder().setHistoryOf(raftGroup);
+    return toBroker(brokerId, Api.BROKER_STATUS, ctx -> request.setContext(ctx).build());
+  }
+
   /** Returns one broker's view of all brokers and topics, even if it is older than the client's. */
   public CompletableFuture<MetadataResponse> brokerMetadata(int brokerId) {
     var request = MetadataRequest.newBuilder();

@@ -4,6 +4,7 @@ import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.option.NodeOptions;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import io.millrace.broker.peer.PeerNetwork;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
@@ -34,6 +35,7 @@ public final class GroupNodeOptions extends NodeOptions {
    *
    * @param members supplies the current configuration
    * @param replicators receives the node's replicator group before the node can become leader
+   * @param campaigns observes each request for a vote or pre-vote that the replica sends
    * @param requiresFsync whether a leader makes its followers fsync
    */
   public record Group(
@@ -44,6 +46,7 @@ public final class GroupNodeOptions extends NodeOptions {
       Consumer<ReplicatorGroup> replicators,
       AppendResponses appendResponses,
       HeartbeatResponses heartbeatResponses,
+      Consumer<RequestVoteRequest> campaigns,
       BooleanSupplier requiresFsync) {}
 
   final Group group;

@@ -12,10 +12,12 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
 import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteResponse;
 import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowResponse;
 import com.google.protobuf.Message;
 import io.millrace.broker.io.DiskSpace;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
@@ -34,6 +36,7 @@ public record NodeMessages(
     InstallSnapshotGuard snapshots,
     DiskSpace diskSpace,
     PreVoteListener preVotes,
+    BiConsumer<RequestVoteRequest, RequestVoteResponse> answeredVotes,
     LongConsumer fsyncUpTo)
     implements RaftMessageHandler {
 
@@ -52,10 +55,15 @@ public record NodeMessages(
       if (accepts(sender, vote.getServerId(), vote.getPeerId(), responder)) {
         if (vote.getPreVote()) {
           preVotes.requested(sender, vote.getTerm());
-          responder.accept(node.handlePreVoteRequest(vote));
-        } else {
-          responder.accept(node.handleRequestVoteRequest(vote));
         }
+        Message response =
+            vote.getPreVote()
+                ? node.handlePreVoteRequest(vote)
+                : node.handleRequestVoteRequest(vote);
+        if (response instanceof RequestVoteResponse answer) {
+          answeredVotes.accept(vote, answer);
+        }
+        responder.accept(response);
       }
     } else if (request instanceof TimeoutNowRequest timeoutNow) {
       if (accepts(sender, timeoutNow.getServerId(), timeoutNow.getPeerId(), responder)) {

@@ -154,7 +154,9 @@ final class PeerRpcClient implements RpcClient {
   private void send(int brokerId, Object request, InvokeCallback callback, long timeoutMs)
       throws PeerRequestException {
     RaftMessageType type = RaftMessageType.of(request);
-
+    if (request instanceof RequestVoteRequest vote) {
+      group.campaigns().accept(vote);
+    }
     if (!group.network().isConnected(brokerId)) {
       throw PeerRequestException.notSent("not connected to broker " + brokerId);
     }

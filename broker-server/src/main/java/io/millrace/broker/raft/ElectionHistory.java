@@ -1,0 +1,45 @@
+package io.millrace.broker.raft;
+
+import io.millrace.protocol.message.ElectionStep;
+import io.millrace.protocol.message.ElectionStep.Kind;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.List;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Remembers what a replica did in its latest elections, so that the console can show it. Raft never
+ * reads it. Thread-safe, and may be called under the node lock.
+ */
+public final class ElectionHistory {
+
+  static final int MAX_STEPS = 32;
+
+  private final Deque<ElectionStep> steps = new ArrayDeque<>();
+
+  /**
+   * Adds a step, unless it has already happened since the leader last changed. While it is denied,
+   * a replica asks for the same pre-votes forever, which would evict the steps that explain why.
+   */
+  synchronized void add(Kind kind, long term, int peer, @Nullable String reason) {
+    var step = ElectionStep.newBuilder().setKind(kind).setTerm(term).setPeer(peer);
+    step.setReason(Objects.requireNonNullElse(reason, "")); // A JRaft status may have no message.
+    for (ElectionStep earlier : steps) {
+      if (earlier.equals(step.setTimeMillis(earlier.getTimeMillis()).build())) {
+        return;
+      } else if (earlier.getKind().compareTo(Kind.STARTED_FOLLOWING) >= 0) {
+        break;
+      }
+    }
+    steps.addFirst(step.setTimeMillis(System.currentTimeMillis()).build());
+    if (steps.size() > MAX_STEPS) {
+      steps.removeLast();
+    }
+  }
+
+  /** Returns the steps, newest first. */
+  public synchronized List<ElectionStep> steps() {
+    return List.copyOf(steps);
+  }
+}
