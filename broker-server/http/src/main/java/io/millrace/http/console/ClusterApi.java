@@ -3,6 +3,7 @@ package io.millrace.http.console;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.internal.admin.Conversions;
 import io.millrace.client.internal.util.Deadline;
+import io.millrace.http.server.HttpException;
 import io.millrace.inspect.ClusterHealth;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.RaftGroupView;
@@ -20,6 +21,8 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
 
 /**
  * Describes all brokers and replicas, like {@code millrace cluster status}. Each broker reports its
@@ -63,7 +66,8 @@ final class ClusterApi {
       long term,
       Long highWatermark,
       List<Replica> replicas,
-      List<String> problems) {}
+      List<String> problems,
+      String whyNoLeader) {}
 
   record Replica(int broker, Long lag, boolean healthy, Log log) {}
 
@@ -79,7 +83,7 @@ final class ClusterApi {
 
   private final Admin admin;
   private final int localBroker;
-  private ClusterHealth health;
+  private volatile ClusterHealth health;
 
   /** A probe that is old enough for judging progress, or null just after a page was opened. */
   private ClusterHealth baseline;
@@ -127,6 +131,41 @@ final class ClusterApi {
       baselineExpiry = Deadline.after(BASELINE_MILLIS);
     }
     return cached;
+  }
+
+  /**
+   * Asks the replicas of a Raft group for their history. Those that fail to respond are omitted.
+   */
+  List<Elections.History> history(String topic, int partition) throws InterruptedException {
+    RaftGroupView group = find(topic, partition);
+    Map<Integer, CompletableFuture<List<ReplicaStatus>>> calls = new TreeMap<>();
+    for (int broker : group.brokers()) {
+      group
+          .replica(broker)
+          .map(replica -> ClusterOperations.of(admin).replicaHistory(broker, replica.getGroup()))
+          .map(
+              call ->
+                  call.handle(
+                      (status, failure) ->
+                          failure == null ? status.getReplicasList() : List.<ReplicaStatus>of()))
+          .ifPresent(call -> calls.put(broker, call));
+    }
+    List<Elections.History> histories = new ArrayList<>();
+    for (var call : calls.entrySet()) {
+      for (ReplicaStatus replica : Calls.await(call.getValue())) {
+        histories.add(Elections.history(call.getKey(), replica, group.isMetadata()));
+      }
+    }
+    return histories;
+  }
+
+  private RaftGroupView find(String topic, int partition) throws InterruptedException {
+    describe();
+    return health.groups().stream()
+        .filter(group -> group.topic().equals(topic) && group.partition() == partition)
+        .findAny()
+        .orElseThrow(
+            () -> new HttpException(404, "The partition does not exist, or you may not see it"));
   }
 
   private Cluster cluster(long timeMillis) {
@@ -199,8 +238,15 @@ final class ClusterApi {
       replicas.add(new Replica(broker, lags.next(), healthy, log.orElse(null)));
     }
     Long highWatermark = group.leader().map(leader -> log(group, leader).committed()).orElse(null);
+    String whyNoLeader = group.leaderId() == null ? Elections.whyNoLeader(group, health) : null;
     return new Partition(
-        group.partition(), group.leaderId(), group.term(), highWatermark, replicas, problems);
+        group.partition(),
+        group.leaderId(),
+        group.term(),
+        highWatermark,
+        replicas,
+        problems,
+        whyNoLeader);
   }
 
   private static Log log(RaftGroupView group, ReplicaStatus replica) {

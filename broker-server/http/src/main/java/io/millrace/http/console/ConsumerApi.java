@@ -4,6 +4,7 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.admin.QueueAdmin;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.internal.admin.Conversions;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.ClusterOperations;
@@ -14,6 +15,8 @@ import io.millrace.protocol.message.OffsetFetchResult;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 
 /** Describes consumer groups and queues, and explains their lag. Thread-safe. */
 final class ConsumerApi {
@@ -46,13 +49,28 @@ final class ConsumerApi {
 
   List<QueueView> queues() throws InterruptedException {
     QueueAdmin admin = client.admin().queues();
-    var calls =
-        Calls.await(admin.list()).stream().map(spec -> admin.describe(spec.name())).toList();
+    List<QueueSpec> specs = Calls.await(admin.list());
+    // Describing a queue on a hidden topic would be denied, and audited, on every poll.
+    Set<String> visible = Set.copyOf(Calls.await(client.admin().listTopics()));
+    List<CompletableFuture<QueueView>> calls = new ArrayList<>();
+    for (QueueSpec spec : specs) {
+      calls.add(
+          visible.contains(spec.topic())
+              ? admin
+                  .describe(spec.name())
+                  .thenApply(queue -> QueueView.of(queue, MAX_DEAD_RECORDS))
+              : CompletableFuture.completedFuture(withHiddenTopic(spec)));
+    }
     List<QueueView> queues = new ArrayList<>();
     for (var call : calls) {
-      queues.add(QueueView.of(Calls.await(call), MAX_DEAD_RECORDS));
+      queues.add(Calls.await(call));
     }
     return queues;
+  }
+
+  private static QueueView withHiddenTopic(QueueSpec spec) {
+    String error = "the counts need a permission on the topic " + spec.topic();
+    return new QueueView(spec.name(), spec, null, null, List.of(), List.of(), List.of(error));
   }
 
   List<Position> positions(TopicPartition partition) throws InterruptedException {

@@ -8,13 +8,18 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.Prefetch;
+import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
+import io.millrace.client.internal.produce.Murmur2;
+import io.millrace.client.internal.util.Deadline;
 import io.millrace.common.Header;
 import io.millrace.common.TopicPartition;
 import io.millrace.http.server.HttpException;
 import io.millrace.inspect.DeadLetterTopics;
 import io.millrace.inspect.RecordScanner;
+import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -23,32 +28,56 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
 /**
- * Reads pages of records and counts dead letters. Records are decoded on the broker's heap, so only
- * one request reads at a time and keeps only a {@link Preview} of each record. Thread-safe.
+ * Reads pages of records, searches for keys and counts dead letters. Records are decoded on the
+ * broker's heap, so only one request reads at a time and keeps only a {@link Preview} of each
+ * record. Thread-safe.
  */
 final class RecordApi {
 
-  /** An offset that selects the last page. */
-  static final long LATEST = Long.MAX_VALUE;
+  /** The displayed length of a key or header, and the longest key that can be searched for. */
+  static final int MAX_FIELD_BYTES = 512;
+
+  /** One request searches this many records, or for {@link #SEARCH_MILLIS} if that ends sooner. */
+  private static final int SEARCH_RECORDS = 100_000;
+
+  private static final long SEARCH_MILLIS = 500;
 
   private static final int PAGE_RECORDS = 10;
   private static final int MAX_VALUE_BYTES = 4096;
-  private static final int MAX_FIELD_BYTES = 512;
   private static final int MAX_HEADERS = 32;
 
   /** A batch of empty headers takes about 40 times its size once it is decoded. */
   private static final int MAX_BATCH_BYTES =
       (int) Math.min(32 << 20, Runtime.getRuntime().maxMemory() / 128);
 
-  private static final ReaderConfig READER =
-      ReaderConfig.builder()
-          .prefetch(Prefetch.of(PAGE_RECORDS).withBytes(1 << 20).withMaxPollRecords(1))
-          .maxDecompressedBytes(MAX_BATCH_BYTES)
-          .dataLossPolicy(DataLossPolicy.SKIP)
-          .build();
+  /**
+   * Selects records. Everything but the partition may be null.
+   *
+   * @param offset where to begin. By default a search begins at the log start, and a page is the
+   *     last one.
+   * @param timeMillis begins at the first record with at least this timestamp instead
+   * @param end an offset at which to stop, although the log may have grown beyond it
+   * @param key searches for the records with exactly this key
+   */
+  record Query(TopicPartition partition, Long offset, Long timeMillis, Long end, byte[] key) {}
 
-  /** {@code older} and {@code newer} are the offsets of the adjacent pages, or null. */
-  record Page(List<Row> records, long start, long end, Long older, Long newer) {}
+  /**
+   * {@code older} and {@code newer} are the offsets of the adjacent pages, or null. A search
+   * continues at {@code newer}.
+   *
+   * @param heldBack whether readers must stop below the end that the query asked for
+   */
+  record Page(
+      List<Row> records,
+      long start,
+      long end,
+      boolean heldBack,
+      Long older,
+      Long newer,
+      Search search) {}
+
+  /** The offsets that were searched, and the partition that producers choose for the key. */
+  record Search(long from, long to, int keyPartition) {}
 
   record Row(
       long offset,
@@ -69,6 +98,7 @@ final class RecordApi {
   private final MillraceClient client;
   private final Admin admin;
   private final Semaphore reading;
+  private final Semaphore searching = new Semaphore(1);
 
   /** The instances of all users share the single permit of {@code reading}. */
   RecordApi(MillraceClient client, Semaphore reading) {
@@ -77,10 +107,64 @@ final class RecordApi {
     this.admin = client.admin();
   }
 
+  Page query(Query query) throws InterruptedException {
+    TopicPartition partition = query.partition();
+    long start = lookUp(partition, OffsetSpec.earliest());
+    long latest = lookUp(partition, OffsetSpec.latest());
+    long end = query.end() == null ? latest : Math.max(start, Math.min(latest, query.end()));
+    long offset =
+        query.timeMillis() != null
+            ? lookUp(partition, OffsetSpec.atTime(query.timeMillis()))
+            : Objects.requireNonNullElse(query.offset(), query.key() == null ? end : start);
+    if (query.key() == null) {
+      return page(partition, start, offset, end, query.end() != null && latest < query.end());
+    }
+    // Readers take turns, so a user with one search at a time delays the others by one search.
+    if (!searching.tryAcquire()) {
+      throw new HttpException(503, "You can run one search at a time. Retry when it has ended");
+    }
+    try {
+      return search(partition, query.key(), start, Math.max(start, Math.min(offset, end)), end);
+    } finally {
+      searching.release();
+    }
+  }
+
+  /**
+   * Scans forward until it has a page of matches, reaches {@code end} or has used up its limits.
+   */
+  private Page search(TopicPartition partition, byte[] key, long start, long from, long end)
+      throws InterruptedException {
+    int partitions = Calls.await(admin.describeTopic(partition.topic())).partitions().size();
+    List<Row> rows = new ArrayList<>();
+    long to;
+    acquireTurn();
+    try (var reader = newReader(SEARCH_RECORDS);
+        var scanner = new RecordScanner(reader, Map.of(partition, from), Map.of(partition, end))) {
+      var record = scanner.poll(Calls.TIMEOUT);
+      Deadline deadline = Deadline.after(SEARCH_MILLIS);
+      for (int read = 1; record != null; read++) {
+        if (Arrays.equals(key, record.key())) {
+          rows.add(row(record));
+        }
+        boolean more = read < SEARCH_RECORDS && rows.size() < PAGE_RECORDS;
+        record = more ? scanner.poll(Duration.ofMillis(deadline.remainingMillis())) : null;
+      }
+      // The position also passes aborted records, so a long run of them cannot stall the search.
+      to = scanner.isDone() ? end : reader.position(partition);
+      if (to == from && from < end) {
+        throw new HttpException(503, "No record arrived in time: " + reader.health());
+      }
+    } finally {
+      reading.release();
+    }
+    var search = new Search(from, to, Murmur2.partition(key, partitions));
+    return new Page(rows, start, end, false, null, to < end ? to : null, search);
+  }
+
   /** Reads from an offset. One outside the log selects the first or last page. */
-  Page page(TopicPartition partition, long offset) throws InterruptedException {
-    long start = lookUp(List.of(partition), OffsetSpec.earliest()).get(partition).offset();
-    long end = lookUp(List.of(partition), OffsetSpec.latest()).get(partition).offset();
+  private Page page(TopicPartition partition, long start, long offset, long end, boolean heldBack)
+      throws InterruptedException {
     long from = Math.max(start, offset < end ? offset : end - PAGE_RECORDS);
     List<Row> rows = read(partition, from, end);
     boolean gaps = hasGaps(rows, from, end) || isCompacted(partition);
@@ -90,7 +174,7 @@ final class RecordApi {
     }
     long next = rows.size() < PAGE_RECORDS ? end : rows.get(rows.size() - 1).offset() + 1;
     Long older = from > start ? pageBefore(partition, start, from, gaps) : null;
-    return new Page(rows, start, end, older, next < end ? next : null);
+    return new Page(rows, start, end, heldBack, older, next < end ? next : null, null);
   }
 
   private static boolean hasGaps(List<Row> page, long from, long end) {
@@ -114,10 +198,10 @@ final class RecordApi {
     if (!gaps) {
       return high;
     }
-    // A log cannot be read backwards, so this is a binary search.
+    // A log cannot be read backwards, so this is a binary search. It tries the end first, which
+    // usually has no gaps and which a page that follows the log asks for every second.
     long low = start;
-    while (low < high) {
-      long middle = (low + high + 1) / 2;
+    for (long middle = high; low < high; middle = (low + high + 1) / 2) {
       List<Row> rows = read(partition, middle, end);
       if (rows.size() == PAGE_RECORDS) {
         low = rows.get(0).offset();
@@ -130,11 +214,10 @@ final class RecordApi {
 
   private List<Row> read(TopicPartition partition, long from, long end)
       throws InterruptedException {
-    if (!reading.tryAcquire(Calls.TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)) {
-      throw new HttpException(503, "The console is busy reading other records");
-    }
+    acquireTurn();
     try (var scanner =
-        new RecordScanner(client.reader(READER), Map.of(partition, from), Map.of(partition, end))) {
+        new RecordScanner(
+            newReader(PAGE_RECORDS), Map.of(partition, from), Map.of(partition, end))) {
       return Stream.generate(() -> scanner.next(Calls.TIMEOUT))
           .limit(PAGE_RECORDS)
           .takeWhile(Objects::nonNull)
@@ -143,6 +226,21 @@ final class RecordApi {
     } finally {
       reading.release();
     }
+  }
+
+  private void acquireTurn() throws InterruptedException {
+    if (!reading.tryAcquire(Calls.TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)) {
+      throw new HttpException(503, "The console is busy reading other records");
+    }
+  }
+
+  private Reader<byte[], byte[]> newReader(int records) {
+    return client.reader(
+        ReaderConfig.builder()
+            .prefetch(Prefetch.of(records).withBytes(1 << 20).withMaxPollRecords(1))
+            .maxDecompressedBytes(MAX_BATCH_BYTES)
+            .dataLossPolicy(DataLossPolicy.SKIP)
+            .build());
   }
 
   private static Row row(ConsumerRecord<byte[], byte[]> record) {
@@ -198,6 +296,10 @@ final class RecordApi {
       }
     }
     return partitions;
+  }
+
+  private long lookUp(TopicPartition partition, OffsetSpec spec) throws InterruptedException {
+    return lookUp(List.of(partition), spec).get(partition).offset();
   }
 
   private Map<TopicPartition, Admin.OffsetAndTime> lookUp(

@@ -1,5 +1,7 @@
 package io.millrace.http.console;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import io.millrace.auth.AuthExtension;
 import io.millrace.auth.Authorizer;
 import io.millrace.auth.Principal;
@@ -12,7 +14,10 @@ import io.millrace.http.server.HttpLogin;
 import io.millrace.http.server.Request;
 import io.millrace.http.server.Response;
 import io.millrace.http.server.Route;
+import io.millrace.inspect.ClusterHealth;
 import java.io.IOException;
+import java.util.HexFormat;
+import java.util.function.Function;
 
 /**
  * Serves the console's files and its JSON endpoints. Connects to the cluster on first use.
@@ -65,7 +70,11 @@ public final class WebConsole implements Route, AutoCloseable {
       case "/api/queues" -> session.consumers().queues();
       case "/api/positions" -> session.consumers().positions(partition(request));
       case "/api/dead-letters" -> session.records().deadLetters();
-      case "/api/records" -> session.records().page(partition(request), offset(request));
+      case "/api/records" -> session.records().query(recordQuery(request));
+      case "/api/history" ->
+          has(request, "topic")
+              ? session.cluster().history(text(request, "topic"), partition(request).partition())
+              : session.cluster().history(ClusterHealth.METADATA, 0);
       default -> throw new HttpException(404, "Not found");
     };
   }
@@ -101,10 +110,38 @@ public final class WebConsole implements Route, AutoCloseable {
     return new TopicPartition(text(request, "topic"), (int) number(request, "partition", 9));
   }
 
-  private static long offset(Request request) {
-    return request.parameters().getOrDefault("offset", "").isEmpty()
-        ? RecordApi.LATEST
-        : number(request, "offset", 18);
+  private static boolean has(Request request, String name) {
+    return !request.parameters().getOrDefault(name, "").isEmpty();
+  }
+
+  private static RecordApi.Query recordQuery(Request request) {
+    if (has(request, "offset") && has(request, "time")) {
+      throw new HttpException(400, "Both an offset and a time are given. Clear one of them");
+    }
+    Function<String, Long> optional = name -> has(request, name) ? number(request, name, 18) : null;
+    return new RecordApi.Query(
+        partition(request),
+        optional.apply("offset"),
+        optional.apply("time"),
+        optional.apply("end"),
+        has(request, "key") ? key(text(request, "key"), has(request, "hex")) : null);
+  }
+
+  private static byte[] key(String text, boolean hex) {
+    String digits = text.replace(" ", "");
+    if (hex && (digits.length() % 2 != 0 || !digits.matches("\\p{XDigit}*"))) {
+      throw new HttpException(
+          400,
+          "The key '%s' is not hex. Use two digits for each byte, as in 00 ff".formatted(text));
+    }
+    byte[] key = hex ? HexFormat.of().parseHex(digits) : text.getBytes(UTF_8);
+    if (key.length > RecordApi.MAX_FIELD_BYTES) {
+      throw new HttpException(
+          400,
+          "The key has %s bytes, but the limit is %s. Look for it in the output of: millrace consume"
+              .formatted(key.length, RecordApi.MAX_FIELD_BYTES));
+    }
+    return key;
   }
 
   @Override

@@ -25,8 +25,8 @@ final class Workers {
   private static final int RESERVED = 8;
 
   /**
-   * More than one user can occupy. Without a quorum, each open console page has up to three
-   * requests that wait for a timeout.
+   * More than one user can occupy. Without a quorum, each open console page has up to four requests
+   * that wait for a timeout.
    */
   private static final int THREADS = MAX_PENDING / 2 + RESERVED;
 

@@ -1,4 +1,4 @@
-import { useEffect, useState } from './preact.js';
+import { useEffect, useRef, useState } from './preact.js';
 
 const TIMEOUT_MILLIS = 10_000;
 const RETRY_MILLIS = 1000;
@@ -18,14 +18,20 @@ async function get(url) {
 /**
  * Polls an endpoint, one request at a time, and returns a feed: `{ data, time, error, status }`.
  * After a failure, `data` and `time` still belong to the last success.
+ *
+ * Other `params` start a new feed. Other `liveParams` only apply to the next request, and null
+ * suspends the polling.
  */
-export function useApi(endpoint, params = {}, intervalMillis = 1000) {
+export function useApi(endpoint, params = {}, intervalMillis = 1000, liveParams = {}) {
   const url = `api/${endpoint}?${new URLSearchParams(params)}`;
   const [feed, setFeed] = useState({});
+  const live = useRef();
+  live.current = liveParams;
   useEffect(() => {
     let active = true;
     async function poll(previous) {
-      const next = await get(url).then(
+      if (!live.current) return void setTimeout(() => active && poll(previous), RETRY_MILLIS);
+      const next = await get(`${url}&${new URLSearchParams(live.current)}`).then(
         data => ({ url, data, time: Date.now() }),
         error => ({ ...previous, url, error: error.message, status: error.status }));
       if (active) setFeed(next);

@@ -6,7 +6,7 @@
 import { html, render, useEffect, useState } from './preact.js';
 import { useApi } from './api.js';
 import { ConsumersPage, DeadLettersPage, GroupPage, QueuePage } from './consumers.js';
-import { plural, time } from './format.js';
+import { plural, sum, time } from './format.js';
 import { useBacklog, useThroughput } from './history.js';
 import { EventsPage, OverviewPage } from './overview.js';
 import { PartitionPage } from './partition.js';
@@ -43,7 +43,15 @@ function health({ brokers, metadata, topics }) {
   return metadata.problems.length ? ['warn', 'Metadata degraded'] : ['good', 'Healthy'];
 }
 
-function Header({ page, cluster: { data, error } }) {
+/** Dead letters count as processed, so no lag and no broker's health reveals them. */
+function DeadLetterBadge({ feed: { data, error } }) {
+  if (error) return html`<span class="badge" title=${error}>Dead letters unknown</span>`;
+  const open = sum(data ?? [], row => row.open);
+  return open > 0 && html`
+    <a class="badge warn" href=${link('dead-letters')}>${plural(open, 'open dead letter')}</a>`;
+}
+
+function Header({ page, cluster: { data, error }, deadLetters }) {
   const [level, text] = data && !error ? health(data) : ['', 'Status unknown'];
   return html`
     <header>
@@ -53,7 +61,9 @@ function Header({ page, cluster: { data, error } }) {
           <a href=${link(Object.keys(pages)[0])} aria-current=${page in pages}>${label}</a>`)}
       </nav>
       ${data && html`<span class="muted">served by broker ${data.servedBy}</span>`}
-      <span role="status"><${Badge} level=${level}>${text}<//></span>
+      <span role="status">
+        <${Badge} level=${level}>${text}<//><${DeadLetterBadge} feed=${deadLetters} />
+      </span>
     </header>`;
 }
 
@@ -63,13 +73,15 @@ function App() {
   const cluster = useApi('cluster');
   const groups = useApi('groups');
   const queues = useApi('queues', {}, 2000);
+  const deadLetters = useApi('dead-letters', {}, 2000);
   const throughput = useThroughput(cluster);
   const backlog = useBacklog(cluster, groups, queues);
 
   const Page = PAGES.get(page) ?? (() => html`<${Empty}>This page does not exist.<//>`);
-  const props = { params, cluster: cluster.data, groups, queues, throughput, backlog };
+  const feeds = { groups, queues, deadLetters };
+  const props = { params, cluster: cluster.data, ...feeds, throughput, backlog };
   return html`
-    <${Header} page=${page} cluster=${cluster} />
+    <${Header} page=${page} cluster=${cluster} deadLetters=${deadLetters} />
     ${cluster.error && html`
       <p class="notice bad" role="alert">
         ${cluster.error}. ${cluster.data && `Showing the state at ${time(cluster.time)}. `}

@@ -3,13 +3,16 @@
 import { html } from './preact.js';
 import { useApi } from './api.js';
 import { Chart } from './chart.js';
-import { count, duration, plural, sum } from './format.js';
-import { isLagComplete } from './history.js';
+import { compact, count, duration, plural, sum } from './format.js';
+import { isLagComplete, rate, useSeries } from './history.js';
 import { Records } from './records.js';
 import {
   Badge, Card, column, Empty, Facts, Feed, link, nameLink, numberColumn, partitionLink,
   recordLink, Table, Warnings,
 } from './widgets.js';
+
+/** Less lag than this is normal, because consumers commit only every few seconds. */
+const NORMAL_LAG_MILLIS = 10_000;
 
 const lines = texts => texts.map(text => html`<p>${text}</p>`);
 
@@ -21,15 +24,58 @@ function groupState(state) {
 const LagChart = ({ backlog, names }) => html`
   <${Chart} title="Consumer lag" unit="unprocessed records" series=${backlog} names=${names} />`;
 
-export function Groups({ cluster, groups }) {
+/**
+ * Says where the lag of a group or partition is heading. The rates are records per second, and NaN
+ * until they are measured. The list of groups knows only `growth`.
+ */
+function trend({ lag, lagMillis, members, written, finished, growth = written - finished }) {
+  const perSecond = value => `${compact(Number(value.toPrecision(2)))}/s`;
+  if (!lag) return 'up to date';
+  if (members === 0 && !(finished > 0 || growth < 0)) return 'the group has no members';
+  if (lagMillis < NORMAL_LAG_MILLIS) return `only ${duration(lagMillis)} behind`;
+  if (Number.isNaN(growth)) return 'measuring the rates…';
+  if (finished < 0) return 'the group was recently moved back to earlier offsets';
+  if (finished === 0) {
+    return `stuck: producers write ${perSecond(written)} and the group commits nothing`;
+  }
+  const cause = finished === undefined ? ''
+    : `producers write ${perSecond(written)} and the group finishes ${perSecond(finished)}, so `;
+  if (growth >= 0) return `${cause}the lag ${growth ? `grows by ${perSecond(growth)}` : 'stays'}`;
+  return `${cause}it is catching up, done in about ${duration((1000 * lag) / -growth)}`;
+}
+
+/** Links to the open dead letters of a group or queue. Without a visible topic for them, a dash. */
+function openDeadLetters(name, cluster, { data, error }) {
+  const topics = new Set(cluster.topics.map(topic => topic.name));
+  const own = [...topics].map(topic => `${topic}.${name}.dlq`).filter(topic => topics.has(topic));
+  if (!data || error || !own.length) return count(undefined);
+  const rows = data.filter(row => row.open > 0 && own.includes(row.topic));
+  if (!rows.length) return count(0);
+  const target = link('dead-letters', { topic: rows[0].topic, partition: rows[0].partition });
+  return html`<a class="badge warn" href=${target}>${count(sum(rows, row => row.open))}</a>`;
+}
+
+const deadLetterColumn = (cluster, feed) =>
+  column('Open dead letters', row => openDeadLetters(row.name, cluster, feed), 'number');
+
+export function Groups({ cluster, groups, deadLetters, backlog }) {
+  const members = group => (group.state === 'UNKNOWN' ? undefined : group.members);
+  const why = group => (!isLagComplete(cluster, groups.data) ? 'unknown' : trend({
+    lag: group.lagRecords,
+    lagMillis: group.lagTime,
+    members: members(group),
+    growth: rate(backlog, group.name),
+  }));
   const columns = [
     column('Group', group => nameLink('group', group.name)),
     column('State', group => groupState(group.state)),
-    numberColumn('Members', group => (group.state === 'UNKNOWN' ? undefined : group.members)),
+    numberColumn('Members', members),
     numberColumn('Partitions', group => group.partitions),
     numberColumn('Lag', group => group.lagRecords),
     numberColumn('Oldest unprocessed', group => group.lagTime || undefined, duration),
     numberColumn('Retention left', group => group.retentionLeft, duration),
+    deadLetterColumn(cluster, deadLetters),
+    column('Why', why, 'wrap'),
   ];
   return html`
     <${Card} title="Consumer groups">
@@ -59,15 +105,16 @@ const QUEUE_COLUMNS = [
   numberColumn('In flight', row => row.counts?.inFlight),
   numberColumn('Delayed', row => row.counts?.delayed),
   numberColumn('Blocked', row => row.counts?.blocked),
-  numberColumn('Dead', row => row.counts?.dead),
+  numberColumn('Failed, still queued', row => row.counts?.dead),
   numberColumn('Oldest', row => row.counts?.oldestAge || undefined, duration),
 ];
 
-export function Queues({ queues }) {
+export function Queues({ cluster, queues, deadLetters }) {
   const columns = [
     column('Queue', queue => nameLink('queue', queue.name)),
     column('Topic', queue => nameLink('topic', queue.spec.topic)),
     ...QUEUE_COLUMNS,
+    deadLetterColumn(cluster, deadLetters),
     column('Why', queueReason, 'wrap'),
   ];
   return html`
@@ -78,12 +125,46 @@ export function Queues({ queues }) {
     <//>`;
 }
 
-export const ConsumersPage = ({ cluster, groups, queues, backlog }) => html`
+export const ConsumersPage = ({ cluster, groups, queues, deadLetters, backlog }) => html`
   <${LagChart} backlog=${backlog} />
-  <${Groups} cluster=${cluster} groups=${groups} />
-  <${Queues} queues=${queues} />`;
+  <${Groups} ...${{ cluster, groups, deadLetters, backlog }} />
+  <${Queues} ...${{ cluster, queues, deadLetters }} />`;
 
-export function GroupPage({ params: { name }, backlog }) {
+/** Finds leaderless partitions in a group's topics. They may be missing from its own list. */
+function leaderless({ partitions, members }, cluster) {
+  const assigned = members.flatMap(member => member.assigned).map(each => each.split('/')[0]);
+  const topics = new Set([...partitions.map(row => row.topic), ...assigned]);
+  return cluster.topics.filter(topic => topics.has(topic.name)).flatMap(topic => topic.partitions
+    .filter(each => !each.leader)
+    .map(each => ({ topic: topic.name, ...each })));
+}
+
+export function GroupPage({ params: { name }, cluster, backlog }) {
+  const feed = useApi('group', { name }, 2000);
+  const measured = (feed.data?.partitions ?? []).filter(row => row.lagRecords !== undefined);
+  const line = (kind, row) => `${kind} ${row.topic}/${row.partition}`;
+  const progress = useSeries(feed, () => (feed.error ? [] : measured).flatMap(row => [
+    [line('written', row), row.highWatermark],
+    [line('finished', row), row.highWatermark - row.lagRecords - row.recordsLost],
+  ]));
+  const trendOf = rows => trend({
+    lag: sum(rows, row => row.lagRecords),
+    lagMillis: Math.max(...rows.map(row => row.lagMillis)),
+    members: feed.data.members.length,
+    written: sum(rows, row => rate(progress, line('written', row))),
+    finished: sum(rows, row => rate(progress, line('finished', row))),
+  });
+  const why = row => [...(row.holder && row.lagRecords ? [trendOf([row])] : []), ...row.reasons];
+  function summary(group) {
+    const [first, ...others] = leaderless(group, cluster);
+    if (!first) return measured.length > 0 && html`<p class="summary">${trendOf(measured)}.</p>`;
+    return html`
+      <p class="notice bad">
+        The group cannot read ${partitionLink(first.topic, first.partition)}, which has no
+        ${' '}leader. ${first.whyNoLeader}
+        ${others.length > 0 && ` The same goes for ${plural(others.length, 'other partition')}.`}
+      </p>`;
+  }
   const offsetLink = ({ topic, partition, committed: offset = '' }) =>
     html`<a href=${link('partition', { topic, partition, offset })}>${count(offset)}</a>`;
   const partitionColumns = [
@@ -91,7 +172,7 @@ export function GroupPage({ params: { name }, backlog }) {
     column('Committed offset', offsetLink, 'number'),
     numberColumn('Lag', row => row.lagRecords),
     numberColumn('Oldest unprocessed', row => row.lagMillis || undefined, duration),
-    column('Why', row => lines(row.reasons), 'content'),
+    column('Why', row => lines(why(row)), 'content'),
   ];
   const memberColumns = [
     column('Member', member => member.member, 'wrap'),
@@ -100,12 +181,13 @@ export function GroupPage({ params: { name }, backlog }) {
     numberColumn('Partitions', member => member.assigned.length),
     column('Notes', member => lines(member.reasons), 'wrap'),
   ];
-  // Stuck partitions come first. Lag below ten seconds is ignored, so that rows keep their order.
-  const isStuck = row => row.committed === undefined || row.lagMillis > 10_000;
+  // Stuck partitions come first. Normal lag is ignored, so that rows keep their order.
+  const isStuck = row => row.committed === undefined || row.lagMillis > NORMAL_LAG_MILLIS;
   return html`
-    <${Feed} feed=${useApi('group', { name }, 2000)}>${group => html`
+    <${Feed} feed=${feed}>${group => html`
       <h1>Group ${name} ${groupState(group.state)}
         ${group.protocol === 'kafka' && html`<${Badge}>Kafka<//>`}</h1>
+      ${summary(group)}
       <${Warnings} messages=${group.errors} />
       <${LagChart} backlog=${backlog} names=${[name]} />
       <${Card} title="Partitions">
@@ -150,7 +232,9 @@ function Queue({ queue: { name, spec, counts, partitions, dead, errors }, backlo
   return html`
     <div class="heading"><h1>Queue ${name}</h1><${Facts} facts=${settings} /></div>
     ${errors.length > 0 && html`
-      <p class="notice warn">${plural(errors.length, 'partition')} missing. ${errors[0]}</p>`}
+      <p class="notice warn">
+        Incomplete: ${errors[0]}${errors.length > 1 && ` (and ${errors.length - 1} more)`}
+      </p>`}
     <div class="columns">
       <${Card} title="Totals" aside="since the queue was created"><${Facts} facts=${totals} /><//>
       <${LagChart} backlog=${backlog} names=${[name]} />
@@ -169,7 +253,7 @@ export const QueuePage = ({ params, queues, backlog }) => html`
     return html`<${Queue} queue=${queue} backlog=${backlog} />`;
   }}<//>`;
 
-export function DeadLettersPage({ params, cluster }) {
+export function DeadLettersPage({ params, cluster, deadLetters }) {
   const columns = [
     column('Topic', ({ topic, partition }) =>
       html`<a href=${link('dead-letters', { topic, partition })}>${topic}</a>`),
@@ -178,7 +262,7 @@ export function DeadLettersPage({ params, cluster }) {
     numberColumn('Stored', row => row.stored),
   ];
   return html`
-    <${Feed} feed=${useApi('dead-letters', {}, 2000)}>${rows => {
+    <${Feed} feed=${deadLetters}>${rows => {
       const selected = rows.find(row => (params.topic
         ? row.topic === params.topic && row.partition === Number(params.partition)
         : row.open > 0));

@@ -27,5 +27,7 @@ export const time = orDash(millis => {
   return date.toLocaleString('en-GB', { dateStyle, timeStyle: 'medium' });
 });
 
+export const preciseTime = millis => `${time(millis)}.${String(millis % 1000).padStart(3, '0')}`;
+
 /** Adds up a value of each item. The result is NaN, shown as a dash, if any is undefined. */
 export const sum = (items, value) => items.reduce((total, item) => total + value(item), 0);

@@ -6,6 +6,10 @@ import { sum } from './format.js';
 
 const MAX_SAMPLES = 300;
 
+/** A rate needs more than the five seconds between two commits of a Kafka consumer. */
+const MIN_RATE_MILLIS = 6000;
+const MAX_RATE_MILLIS = 30_000;
+
 /** Appends the `[name, value]` pairs that `measure` returns whenever `trigger` changes. */
 export function useSeries(trigger, measure) {
   const series = useRef([]);
@@ -14,6 +18,15 @@ export function useSeries(trigger, measure) {
     series.current = [...series.current, { time: Date.now(), values }].slice(-MAX_SAMPLES);
     return series.current;
   }, [trigger]);
+}
+
+/** Returns how much a line has recently risen per second, or NaN if it is too short to tell. */
+export function rate(series, name) {
+  const since = Date.now() - MAX_RATE_MILLIS;
+  const recent = series.filter(({ time, values }) => time >= since && values.has(name));
+  const [first, last] = [recent[0], recent.at(-1)];
+  if (!first || last.time - first.time < MIN_RATE_MILLIS) return NaN;
+  return (1000 * (last.values.get(name) - first.values.get(name))) / (last.time - first.time);
 }
 
 /** Samples each topic's committed records per second, from the growth of its high watermarks. */

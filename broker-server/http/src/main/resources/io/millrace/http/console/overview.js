@@ -26,11 +26,11 @@ function Broker({ broker: { id, address, problem, status }, cluster }) {
     <//>`;
 }
 
-export const OverviewPage = ({ cluster, groups, queues, throughput, backlog }) => html`
+export const OverviewPage = ({ cluster, groups, queues, deadLetters, throughput, backlog }) => html`
   ${!cluster.metadata.leader && html`
     <p class="notice bad">
-      The <a href=${link('partition')}>metadata group</a> has no leader. Topics and group members
-      ${' '}cannot change until a majority of its voters can reach each other.
+      The <a href=${link('partition')}>metadata group</a> has no leader, so topics and group
+      ${' '}members cannot change. ${cluster.metadata.whyNoLeader}
     </p>`}
   <${Warnings} messages=${cluster.warnings} />
   <div class="columns">
@@ -41,8 +41,8 @@ export const OverviewPage = ({ cluster, groups, queues, throughput, backlog }) =
     <${Chart} title="Consumer lag" unit="unprocessed records" series=${backlog} />
   </div>
   <${ReplicaGrid} topics=${cluster.topics} brokers=${cluster.brokers} />
-  <${Groups} cluster=${cluster} groups=${groups} />
-  ${queues.data?.length > 0 && html`<${Queues} queues=${queues} />`}
+  <${Groups} ...${{ cluster, groups, deadLetters, backlog }} />
+  ${queues.data?.length > 0 && html`<${Queues} ...${{ cluster, queues, deadLetters }} />`}
   <${Events} limit=${6} />`;
 
 export const EventsPage = () => html`<${Events} limit=${100} />`;

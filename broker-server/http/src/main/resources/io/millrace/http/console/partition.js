@@ -3,6 +3,7 @@
 import { html, useRef, useState } from './preact.js';
 import { useApi } from './api.js';
 import { Chart } from './chart.js';
+import { Elections, useHistories } from './elections.js';
 import { bytes, constant, count } from './format.js';
 import { stateOf } from './grid.js';
 import { useSeries } from './history.js';
@@ -27,8 +28,19 @@ function axisFor(logs, highWatermark, zoomed) {
   return { first, highWatermark, percent };
 }
 
+/** Marks where each of `terms`, newest first, begins. An older term without entries is left out. */
+function termMarks({ percent }, terms, log) {
+  return terms.map(({ term, start }, i) => {
+    const left = percent(Math.max(start, log.start));
+    const right = i ? percent(terms[i - 1].start) : 100;
+    return left < right && html`
+      <span key=${term} class="term" style=${{ left: `${left}%`, right: `${100 - right}%` }}
+        title="term ${term} from ${count(start)}">term ${term}</span>`;
+  });
+}
+
 /** Draws `ranges`, each of them `[from, to, CSS class]`, and the line of the high watermark. */
-function Lane({ axis: { percent, highWatermark }, label, ranges, children }) {
+function Lane({ axis: { percent, highWatermark }, label, ranges, marks, children }) {
   return html`
     <div class="lane">
       <div class="wrap">${label}</div>
@@ -36,28 +48,30 @@ function Lane({ axis: { percent, highWatermark }, label, ranges, children }) {
         ${ranges.map(([from, to, style]) => html`
           <i class=${style}
             style=${{ left: `${percent(from)}%`, right: `${100 - percent(to)}%` }} />`)}
+        ${marks}
         ${highWatermark >= 0 && html`<b style=${{ left: `${percent(highWatermark)}%` }} />`}
       </div>
       <div>${children}</div>
     </div>`;
 }
 
-function ReplicaLane({ axis, partition, replica, lastSeen }) {
+function ReplicaLane({ axis, partition, replica, lastSeen, terms = [] }) {
   const { broker, log, lag } = replica;
+  const marks = lastSeen && termMarks(axis, terms, lastSeen);
   const label = html`
     <strong>Broker ${broker} </strong>
     <${Badge} level=${stateOf(partition, replica)}>${log ? constant(log.role) : 'offline'}<//>`;
   if (!log) {
     const ranges = lastSeen ? [[lastSeen.start, lastSeen.end, 'offline']] : [];
     return html`
-      <${Lane} ...${{ axis, label, ranges }}>
+      <${Lane} ...${{ axis, label, ranges, marks }}>
         ${lastSeen ? `last seen at ${count(lastSeen.end)}` : 'unknown'}
         ${lastSeen && html`<small>term ${lastSeen.term}</small>`}
       <//>`;
   }
   const ranges = [[log.start, log.committed, 'leader'], [log.committed, log.end, 'behind']];
   return html`
-    <${Lane} ...${{ axis, label, ranges }}>
+    <${Lane} ...${{ axis, label, ranges, marks }}>
       ends at ${count(log.end)}${lag > 0 && `, ${count(lag)} behind`}
       <small>term ${log.term} · Raft index ${count(log.lastIndex)} · ${bytes(log.bytes)}</small>
     <//>`;
@@ -83,7 +97,7 @@ function ConsumerLanes({ axis, topic, partition, queues }) {
     <${Feed} feed=${queues}>${all => html`<div>${queueLanes(all)}</div>`}<//>`;
 }
 
-function Logs({ topic, partition, queues }) {
+function Logs({ topic, partition, queues, histories }) {
   const [zoomed, setZoomed] = useState(false);
   const seen = useRef(new Map()).current;
   partition.replicas.forEach(({ broker, log }) => log && seen.set(broker, log));
@@ -105,7 +119,8 @@ function Logs({ topic, partition, queues }) {
         </div>
         ${partition.replicas.map(replica => html`
           <${ReplicaLane} ...${{ axis, partition, replica }}
-            lastSeen=${seen.get(replica.broker)} />`)}
+            lastSeen=${seen.get(replica.broker)}
+            terms=${histories.data?.get(replica.broker)?.terms} />`)}
         ${topic && partition.leader && html`
           <${ConsumerLanes} ...${{ axis, queues }} topic=${topic.name}
             partition=${partition.partition} />`}
@@ -118,6 +133,7 @@ function RaftGroup({ topic, partition, queues, offset }) {
   const { leader, term, replicas } = partition;
   const name = topic ? `${topic.name}-${partition.partition}` : 'metadata';
   const ends = useSeries(partition, () => replicas.map(r => [`broker ${r.broker}`, r.log?.end]));
+  const histories = useHistories(topic, partition.partition);
   const inSync = replicas.filter(r => ['leader', 'follower'].includes(stateOf(partition, r)));
   const facts = {
     'Leader': leader ? `broker ${leader}` : 'none',
@@ -135,7 +151,9 @@ function RaftGroup({ topic, partition, queues, offset }) {
       </h1>
       <${Facts} facts=${facts} />
     </div>
-    <${Logs} ...${{ topic, partition, queues }} />
+    ${!leader && html`<p class="notice bad">There is no leader. ${partition.whyNoLeader}</p>`}
+    <${Logs} ...${{ topic, partition, queues, histories }} />
+    <${Elections} histories=${histories} />
     <div class="columns">
       <${Chart} title="Log end" unit=${topic ? 'offset' : 'Raft index'} series=${ends} absolute />
       <${Events} limit=${4} filter=${isRelevant} />
