@@ -26,7 +26,7 @@ final class Browser implements AutoCloseable {
   private static final Pattern STARTED = Pattern.compile("successfully on port (\\d+)\\.");
   private static final String FLAGS =
       "--headless --disable-gpu --disable-quic --no-first-run --disable-sync"
-          + " --disable-background-networking --disable-component-update --window-size=1280,1100";
+          + " --disable-background-networking --disable-component-update --window-size=1280,1400";
 
   private final ObjectMapper json = new ObjectMapper();
   private final HttpClient http =
@@ -47,7 +47,9 @@ final class Browser implements AutoCloseable {
     if (System.getProperty("user.name").equals("root")) {
       flags.add("--no-sandbox"); // Chromium does not start as root otherwise.
     }
-    var options = Map.of("alwaysMatch", Map.of("goog:chromeOptions", Map.of("args", flags)));
+    // A secured test cluster has its own certificate authority.
+    var chrome = Map.of("goog:chromeOptions", Map.of("args", flags), "acceptInsecureCerts", true);
+    var options = Map.of("alwaysMatch", chrome);
     session = "http://127.0.0.1:" + started.group(1) + "/session";
     session += "/" + send("POST", "", Map.of("capabilities", options)).get("sessionId").asText();
   }
@@ -63,23 +65,53 @@ final class Browser implements AutoCloseable {
   }
 
   void awaitText(String selector, String regex) {
+    awaitText(selector, regex, () -> {});
+  }
+
+  /** Runs {@code step} before each look at the page, which is about four times per second. */
+  void awaitText(String selector, String regex, Runnable step) {
     await()
         .pollInterval(Duration.ofMillis(250))
         .untilAsserted(
-            () ->
-                assertThat(String.join("\n", texts(selector))).as(selector).containsPattern(regex));
+            () -> {
+              step.run();
+              assertThat(String.join("\n", texts(selector))).as(selector).containsPattern(regex);
+            });
   }
 
-  /** Clicks the first link or button with the given text, once it exists. */
+  /** Clicks the first link, button or record with the given text, once it exists. */
   void click(String text) {
     String script =
         """
-        const all = [...document.querySelectorAll('a, button')];
+        const all = [...document.querySelectorAll('a, button, summary')];
         const target = all.find(e => e.textContent === arguments[0]);
         target?.click();
         return Boolean(target);
         """;
     await(text).until(() -> run(script, text).asBoolean());
+  }
+
+  /**
+   * Sets the named fields of the page's form and clears the others. Any value checks a checkbox.
+   */
+  void fill(Map<String, String> fields) throws IOException, InterruptedException {
+    String script =
+        """
+        const form = document.querySelector('form');
+        form.querySelectorAll('input').forEach(input => {
+          const value = arguments[0][input.name];
+          if (input.type === 'checkbox') input.checked = Boolean(value);
+          else input.value = value ?? '';
+        });
+        """;
+    run(script, fields);
+  }
+
+  /** Saves the window in {@code target/screenshots}, for reviews and for the guide. */
+  void screenshot(String name) throws IOException, InterruptedException {
+    Path directory = Files.createDirectories(Path.of("target", "screenshots"));
+    Files.write(
+        directory.resolve(name + ".png"), send("GET", "/screenshot", Map.of()).binaryValue());
   }
 
   /** Returns script errors and violations of the content security policy since the last call. */
@@ -92,7 +124,7 @@ final class Browser implements AutoCloseable {
         .toList();
   }
 
-  private JsonNode run(String script, String argument) throws IOException, InterruptedException {
+  private JsonNode run(String script, Object argument) throws IOException, InterruptedException {
     return send("POST", "/execute/sync", Map.of("script", script, "args", List.of(argument)));
   }
 

@@ -122,7 +122,13 @@ class ConsoleIT {
     "400, /api/records?topic=orders&partition=-1",
     "400, /api/records?topic=orders&partition=4294967296",
     "400, /api/records?topic=orders&partition=0&offset=%3Cb%3E",
+    "400, /api/records?topic=orders&partition=0&time=yesterday",
+    "400, /api/records?topic=orders&partition=0&time=1&offset=1",
+    "400, /api/records?topic=orders&partition=0&hex=on&key=abc",
+    "400, /api/records?topic=orders&partition=0&hex=on&key=%3Cb%3E0",
     "404, /api/records?topic=orders&partition=1",
+    "404, /api/records?topic=orders&partition=1&key=k",
+    "404, /api/history?topic=orders&partition=1",
     "404, /api/positions?topic=missing&partition=0"
   })
   void rejectsBadRequestsInPlainText(int status, String path) {
@@ -170,6 +176,7 @@ class ConsoleIT {
     assertThat(latest.at("/records/0/key/text").asText()).isEqualTo("k15");
     JsonNode older = api(cluster, endpoint + latest.get("older"));
     assertThat(older.at("/records/0/key/text").asText()).isEqualTo("k5");
+    assertThat(search("prices", "key=k7")).containsExactly(799L);
   }
 
   @Test
@@ -194,6 +201,123 @@ class ConsoleIT {
     JsonNode inside = api(cluster, endpoint + 30);
     assertThat(inside.get("records")).isEmpty();
     assertThat(inside.get("older").asLong()).isEqualTo(5);
+    assertThat(search("torn", "key=aborted")).isEmpty();
+  }
+
+  /** Continues a search to the end of the log, and returns the offsets that it has found. */
+  private static List<Long> search(String topic, String parameters) throws IOException {
+    List<Long> found = new ArrayList<>();
+    String offset = "";
+    do {
+      JsonNode page =
+          api(
+              cluster,
+              "records?topic=%s&partition=0&%s&offset=%s".formatted(topic, parameters, offset));
+      page.get("records").forEach(record -> found.add(record.get("offset").asLong()));
+      assertThat(page.at("/search/to").asLong() - page.at("/search/from").asLong())
+          .isBetween(0L, 100_000L);
+      offset = page.path("newer").asText();
+    } while (!offset.isEmpty());
+    return found;
+  }
+
+  @Test
+  void searchesALongLogInBoundedSteps() throws IOException {
+    createTopic("long", 0);
+    assertThat(search("long", "key=k")).isEmpty();
+    try (var producer = client.producer()) {
+      for (int i = 0; i < 120_000; i++) {
+        byte[] key = i < 25 || i == 119_999 ? new byte[] {0, -1} : null;
+        producer.send(ProducerRecord.of("long", key, new byte[0]));
+      }
+    }
+    assertThat(search("long", "key=00+FF&hex=on")).hasSize(26).isSorted().endsWith(24L, 119_999L);
+    client.admin().deleteRecords(new TopicPartition("long", 0), 24).join();
+    assertThat(search("long", "key=00ff&hex=on")).containsExactly(24L, 119_999L);
+    assertThat(get(cluster, "/api/records?topic=long&partition=0&key=" + "k".repeat(513)).body())
+        .contains("513 bytes", "the limit is 512", "millrace consume");
+  }
+
+  @Test
+  void findsTheFirstRecordAtOrAfterATime() throws IOException {
+    createTopic("timed", 0);
+    long now = System.currentTimeMillis();
+    try (var producer = client.producer(Serdes.string(), Serdes.string())) {
+      for (int i = 0; i < 30; i++) {
+        producer.send(ProducerRecord.of("timed", "k" + i % 2, "v").withTimestamp(now + 10 * i));
+      }
+    }
+    String endpoint = "records?topic=timed&partition=0&time=";
+    assertThat(api(cluster, endpoint + (now + 41)).at("/records/0/offset").asInt()).isEqualTo(5);
+    assertThat(api(cluster, endpoint + (now + 999)).at("/records/0/offset").asInt()).isEqualTo(20);
+    assertThat(search("timed", "key=k0&time=" + (now + 241))).containsExactly(26L, 28L);
+  }
+
+  @Test
+  void tailEndsAtTheGivenHighWatermarkOrAnOpenTransaction() throws IOException {
+    createTopic("tail", 15);
+    String endpoint = "records?topic=tail&partition=0&end=";
+    JsonNode page = api(cluster, endpoint + 12);
+    assertThat(page.at("/records/9/offset").asInt()).isEqualTo(11);
+    assertThat(page.get("heldBack").asBoolean()).isFalse();
+    try (var producer = client.transactionalProducer("tail", Serdes.string(), Serdes.string())) {
+      producer.transact(
+          tx -> {
+            tx.send(ProducerRecord.of("tail", "open", "v")).join();
+            assertThat(get(cluster, "/api/" + endpoint + 16).body())
+                .contains("\"heldBack\":true", "\"end\":15")
+                .doesNotContain("open");
+          });
+    }
+  }
+
+  @Test
+  void tellsWhoVotedAndWhereTheNewTermBegins() throws IOException {
+    try (var three = EmbeddedCluster.builder().brokers(3).http().start();
+        var writer = MillraceClient.connect(three.bootstrapServers())) {
+      writer.admin().createTopic(TopicSpec.of("orders", 1, 3)).join();
+      writer.producer().send(ProducerRecord.of("orders", new byte[1])).join();
+      int old = three.leaderOf("orders", 0);
+      three.kill(old);
+      int winner = await().until(() -> three.leaderOf("orders", 0), id -> id != 0);
+      int voter = 6 - old - winner;
+      three.start(old);
+      await()
+          .untilAsserted(
+              () -> {
+                JsonNode replicas = api(three, "history?topic=orders&partition=0");
+                assertThat(replicas.findValuesAsText("text"))
+                    .contains(
+                        "Broker %s asks for pre-votes".formatted(winner),
+                        "Broker %s grants broker %s its pre-vote".formatted(voter, winner),
+                        "Broker %s votes for broker %s".formatted(voter, winner),
+                        "Broker %s follows broker %s".formatted(old, winner));
+                assertThat(replicas)
+                    .map(each -> each.at("/terms/0/start").asInt())
+                    .containsExactly(1, 1, 1);
+              });
+      assertThat(api(three, "history").findValuesAsText("kind")).contains("STARTED_FOLLOWING");
+    }
+  }
+
+  @Test
+  void explainsAnElectionThatTheNetworkPrevents() throws IOException {
+    try (var three = EmbeddedCluster.builder().brokers(3).stableLeaders(false).http().start()) {
+      three.isolate(1);
+      three.isolate(2);
+      await()
+          .untilAsserted(
+              () ->
+                  assertThat(api(three, "cluster").at("/metadata/whyNoLeader").asText())
+                      .endsWith("2 of 3 votes, but the network separates brokers 1, 2 and 3."));
+      await()
+          .untilAsserted(
+              () ->
+                  assertThat(api(three, "history").findValuesAsText("text"))
+                      .anyMatch(
+                          text ->
+                              text.endsWith("steps down: it has lost contact with a majority")));
+    }
   }
 
   @Test
@@ -259,6 +383,8 @@ class ConsoleIT {
                       .map(JsonNode::asText)
                       .containsExactly(
                           "no leader", "broker 2 does not respond", "broker 3 does not respond"));
+      assertThat(api(three, "cluster").at("/metadata/whyNoLeader").asText())
+          .startsWith("A leader needs 2 of 3 votes, but only broker 1 is reachable");
     }
   }
 }

@@ -12,6 +12,7 @@ import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.common.TopicPartition;
+import io.millrace.inspect.ClusterOperations;
 import java.io.IOException;
 import java.net.URI;
 import java.net.http.HttpClient;
@@ -101,6 +102,11 @@ class HttpSecurityIT {
       case "/api/group", "/api/positions" -> assertDenied(path, "stranger", "owner");
       case "/api/cluster", "/api/groups", "/api/queues", "/api/dead-letters" ->
           assertFiltered(path);
+      case "/api/history" -> {
+        assertNeedsLogin(path);
+        assertThat(expect(200, path, "owner")).contains("has won");
+        expect(404, path, "stranger");
+      }
       default -> throw new AssertionError(path + " has no rule. Authorize it and add it here");
     }
   }
@@ -137,6 +143,30 @@ class HttpSecurityIT {
       })
   void malformedCredentialsAreRejected(String header) {
     assertThat(get(http, "/metrics", header).statusCode()).isEqualTo(401);
+  }
+
+  @Test
+  void brokerHidesTheHistoryOfAHiddenTopic() {
+    var operations = ClusterOperations.of(secure.admin().admin());
+    String group =
+        operations.brokerStatus(1).join().getReplicasList().stream()
+            .filter(replica -> replica.getTopic().equals("payroll"))
+            .findAny()
+            .orElseThrow()
+            .getGroup();
+    assertThat(operations.replicaHistory(1, group).join().getReplicasList()).hasSize(1);
+    try (var stranger = secure.connect("stranger")) {
+      var status = ClusterOperations.of(stranger.admin()).replicaHistory(1, group).join();
+      assertThat(status.getReplicasList()).isEmpty();
+    }
+  }
+
+  @Test
+  void queueOnAHiddenTopicIsListedWithoutCounts() {
+    secure.addUser("clerk", Acl.group("clerk", READ, "payroll-jobs"));
+    assertThat(expect(200, "/api/queues", "clerk"))
+        .contains("payroll-jobs", "need a permission on the topic")
+        .doesNotContain("inFlight");
   }
 
   @Test
