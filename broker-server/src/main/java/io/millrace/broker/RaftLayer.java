@@ -23,9 +23,11 @@ import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.broker.replica.MetadataReplica;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.NameResolver;
 import io.millrace.protocol.message.PeerHelloRequest;
 import io.netty.channel.EventLoopGroup;
 import java.io.IOException;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.util.Collection;
 import java.util.function.Function;
@@ -75,6 +77,8 @@ final class RaftLayer {
                 this::isJoining,
                 knownPeers::registrationIndex),
             addresses,
+            new NameResolver(
+                task -> context.executors.newThread("resolve", task), InetAddress::getByName),
             knownPeers,
             context.credentials,
             peerLoops,

@@ -33,7 +33,7 @@ public final class BrokerAddresses implements PeerNetwork.AddressBook {
       return null;
     }
     HostPort address = candidates.get(Math.floorMod(attempt, candidates.size()));
-    return new InetSocketAddress(address.host(), address.port());
+    return InetSocketAddress.createUnresolved(address.host(), address.port());
   }
 
   /** Records an address from a handshake, and returns whether it changed. */

@@ -10,6 +10,7 @@ import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.FrameDecoder;
 import io.millrace.protocol.frame.Frames;
+import io.millrace.protocol.frame.NameResolver;
 import io.millrace.protocol.message.PeerChannel;
 import io.netty.bootstrap.Bootstrap;
 import io.netty.buffer.ByteBuf;
@@ -68,6 +69,7 @@ final class PeerConnection {
   record Context(
       PeerNetwork.LocalIdentity identity,
       PeerNetwork.AddressBook addresses,
+      NameResolver names,
       PeerNetwork.PeerCheck check,
       PeerCredentials credentials,
       HashedWheelTimer timer,
@@ -262,6 +264,24 @@ final class PeerConnection {
     }
     transitionTo(State.CONNECTING, address.toString());
     lastFailure = "";
+    shared
+        .names()
+        .resolve(address.getHostString())
+        .whenComplete(
+            (host, unknown) -> {
+              // After a shutdown, the event loop rejects this, and nothing is left to do.
+              eventLoop.execute(
+                  () -> {
+                    if (unknown == null) {
+                      open(new InetSocketAddress(host, address.getPort()), secret);
+                    } else {
+                      connectFailed(unknown);
+                    }
+                  });
+            });
+  }
+
+  private void open(InetSocketAddress address, ClusterSecret secret) {
     Bootstrap bootstrap =
         new Bootstrap()
             .group(eventLoop)
@@ -275,19 +295,22 @@ final class PeerConnection {
         .addListener(
             (ChannelFuture connected) -> {
               if (!connected.isSuccess()) {
-                transitionTo(State.DISCONNECTED, "connect failed");
-                if (channelType == PeerChannel.PEER_CONTROL
-                    && isConnectionRefused(connected.cause())) {
-                  shared.detector().refused(brokerId);
-                }
-                failedAttempts++;
-                retryLater(String.valueOf(connected.cause().getMessage()));
+                connectFailed(connected.cause());
               } else if (state == State.CLOSED) {
                 connected.channel().close();
               } else {
                 handshake(connected.channel(), secret);
               }
             });
+  }
+
+  private void connectFailed(Throwable cause) {
+    transitionTo(State.DISCONNECTED, "connect failed");
+    if (channelType == PeerChannel.PEER_CONTROL && isConnectionRefused(cause)) {
+      shared.detector().refused(brokerId);
+    }
+    failedAttempts++;
+    retryLater(String.valueOf(cause.getMessage()));
   }
 
   /**

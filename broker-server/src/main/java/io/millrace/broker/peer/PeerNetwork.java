@@ -4,6 +4,7 @@ import com.google.protobuf.Message;
 import io.millrace.broker.credentials.PeerCredentials;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
+import io.millrace.protocol.frame.NameResolver;
 import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.PeerPingRequest;
 import io.netty.buffer.ByteBuf;
@@ -39,7 +40,10 @@ public final class PeerNetwork implements AutoCloseable {
 
   /** Looks up where a broker listens. */
   public interface AddressBook {
-    /** Returns the address to try after the given number of failures, or null if none is known. */
+    /**
+     * Returns the address to try after the given number of failures, or null if none is known. It
+     * must not block, so the address may be unresolved.
+     */
     @Nullable InetSocketAddress addressOf(int brokerId, int attempt);
   }
 
@@ -97,6 +101,7 @@ public final class PeerNetwork implements AutoCloseable {
   public PeerNetwork(
       LocalIdentity identity,
       AddressBook addresses,
+      NameResolver names,
       PeerCheck check,
       PeerCredentials credentials,
       EventLoopGroup eventLoops,
@@ -107,7 +112,7 @@ public final class PeerNetwork implements AutoCloseable {
     this.detector = new FailureDetector(new Pinger(), System::nanoTime, silenceMillis);
     this.context =
         new PeerConnection.Context(
-            identity, addresses, check, credentials, timer, faults, maxFrameBytes, detector);
+            identity, addresses, names, check, credentials, timer, faults, maxFrameBytes, detector);
     this.eventLoops = eventLoops;
     this.controlLoop = eventLoops.next();
 

@@ -11,6 +11,7 @@ import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.NameResolver;
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
@@ -18,7 +19,9 @@ import io.netty.channel.nio.NioIoHandler;
 import io.netty.util.HashedWheelTimer;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.UnknownHostException;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
@@ -27,9 +30,20 @@ class PeerNetworkTest {
 
   private static final LocalBroker OTHER = new LocalBroker("shop", 1, new UUID(1, 2));
 
-  /** Simulates a firewall that silently drops an open connection. */
+  /**
+   * Simulates a firewall that silently drops an open connection to broker 1. Meanwhile the lookup
+   * of broker 3's name hangs, which must not block the only event loop.
+   */
   @Test
-  void reopensASilentDataConnection() throws Exception {
+  void reopensASilentDataConnectionWhileALookupHangs() throws Exception {
+    var dnsTimeout = new CompletableFuture<Void>();
+    var names =
+        new NameResolver(
+            Thread::new,
+            host -> {
+              dnsTimeout.join();
+              throw new UnknownHostException(host);
+            });
     PeerCredentials credentials = new PeerCredentials(ClusterSecret.random(), null);
     // Two initial connections, plus the reopened data connection.
     CountDownLatch opened = new CountDownLatch(3);
@@ -53,7 +67,8 @@ class PeerNetworkTest {
       try (PeerNetwork network =
           new PeerNetwork(
               new PeerNetwork.LocalIdentity("shop", 2, "here", () -> address, () -> false, () -> 0),
-              (id, attempt) -> address,
+              (id, attempt) -> id == 1 ? address : InetSocketAddress.createUnresolved("removed", 1),
+              names,
               (id, incarnation) -> null,
               credentials,
               loops,
@@ -61,10 +76,12 @@ class PeerNetworkTest {
               new NetworkFaults(),
               config.maxFrameBytes(),
               800)) {
+        network.addPeer(3);
         network.addPeer(1);
         opened.await();
       }
     } finally {
+      dnsTimeout.complete(null);
       timer.stop();
       loops.shutdownGracefully(0, 1, TimeUnit.SECONDS);
     }

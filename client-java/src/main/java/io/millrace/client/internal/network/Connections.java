@@ -159,7 +159,6 @@ public final class Connections {
     }
     // Queued, so that requests submitted earlier are still written, such as a final heartbeat.
     loop.submit(() -> errors.run(this::closeConnections)).awaitUninterruptibly(SHUTDOWN_MILLIS);
-    connector.close();
     loop.shutdownGracefully(0, SHUTDOWN_MILLIS, TimeUnit.MILLISECONDS)
         .awaitUninterruptibly(SHUTDOWN_MILLIS);
   }

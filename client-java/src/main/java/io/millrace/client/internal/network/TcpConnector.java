@@ -2,6 +2,7 @@ package io.millrace.client.internal.network;
 
 import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.protocol.frame.FrameDecoder;
+import io.millrace.protocol.frame.NameResolver;
 import io.netty.bootstrap.Bootstrap;
 import io.netty.buffer.PooledByteBufAllocator;
 import io.netty.channel.Channel;
@@ -12,22 +13,14 @@ import io.netty.channel.ChannelOption;
 import io.netty.channel.EventLoop;
 import io.netty.channel.WriteBufferWaterMark;
 import io.netty.channel.socket.nio.NioSocketChannel;
-import io.netty.util.NetUtil;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import io.netty.util.concurrent.Future;
 import io.netty.util.concurrent.Promise;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.net.UnknownHostException;
-import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.ThreadPoolExecutor;
-import java.util.concurrent.TimeUnit;
 
-/**
- * Opens TCP connections and installs the frame decoder. DNS lookups block, so they run on a
- * short-lived thread instead of the event loop.
- */
+/** Opens TCP connections and installs the frame decoder. */
 final class TcpConnector implements BrokerConnection.Connector {
 
   private static final int WRITE_LOW_BYTES = 1 << 20;
@@ -35,42 +28,43 @@ final class TcpConnector implements BrokerConnection.Connector {
 
   private final ClientSettings config;
   private final FatalErrorHandler errors;
-  private final ThreadPoolExecutor resolver;
+  private final NameResolver resolver;
 
   TcpConnector(ClientSettings config, FatalErrorHandler errors) {
     this.errors = errors;
     this.config = config;
+    var threads = new DefaultThreadFactory("millrace-resolve", true);
     this.resolver =
-        new ThreadPoolExecutor(
-            1,
-            1,
-            1,
-            TimeUnit.SECONDS,
-            new LinkedBlockingQueue<>(),
-            new DefaultThreadFactory("millrace-resolve", true));
-    resolver.allowCoreThreadTimeOut(true);
+        new NameResolver(task -> threads.newThread(() -> errors.run(task)), InetAddress::getByName);
   }
 
   @Override
   public Future<Channel> connect(BrokerAddress address, EventLoop loop, ChannelHandler handler) {
     Promise<Channel> promise = loop.newPromise();
-    if (NetUtil.createByteArrayFromIpAddressString(address.host()) != null) {
-      resolve(address, loop, handler, promise); // An IP address resolves without blocking.
-    } else {
-      resolver.execute(() -> errors.run(() -> resolve(address, loop, handler, promise)));
-    }
+    resolver
+        .resolve(address.host())
+        .whenComplete(
+            (host, unknown) ->
+                errors.run(
+                    () -> {
+                      if (unknown != null) {
+                        promise.tryFailure(unknown);
+                        return;
+                      }
+                      try {
+                        open(
+                            address,
+                            new InetSocketAddress(host, address.port()),
+                            loop,
+                            handler,
+                            promise);
+                      } catch (RejectedExecutionException e) {
+                        // The event loop rejects the connection if the client was closed during the
+                        // lookup.
+                        promise.tryFailure(e);
+                      }
+                    }));
     return promise;
-  }
-
-  private void resolve(
-      BrokerAddress address, EventLoop loop, ChannelHandler handler, Promise<Channel> promise) {
-    try {
-      InetAddress resolved = InetAddress.getByName(address.host());
-      open(address, new InetSocketAddress(resolved, address.port()), loop, handler, promise);
-    } catch (UnknownHostException | RejectedExecutionException e) {
-      // The event loop rejects the connection if the client was closed during the lookup.
-      promise.tryFailure(e);
-    }
   }
 
   private void open(
@@ -115,9 +109,5 @@ final class TcpConnector implements BrokerConnection.Connector {
             promise.setFailure(done.cause());
           }
         });
-  }
-
-  void close() {
-    resolver.shutdownNow();
   }
 }
