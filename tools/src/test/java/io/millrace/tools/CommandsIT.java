@@ -72,7 +72,7 @@ class CommandsIT {
       assertThat(consumeCount("resized")).isEqualTo(100);
     }
     assertThat(cluster.fail("topic", "alter", "resized", "--replicas", "5"))
-        .contains("replicas 5 need as many running brokers, but 3 are in service");
+        .contains("replicas 5 need as many running brokers, but the cluster has 3 in service");
   }
 
   private static int leaderOf(String topic, int partition) {

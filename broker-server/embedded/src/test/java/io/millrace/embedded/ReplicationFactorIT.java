@@ -9,9 +9,13 @@ import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.util.List;
+import java.util.Map;
+import org.apache.kafka.clients.admin.AdminClient;
+import org.apache.kafka.common.Node;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -105,6 +109,42 @@ class ReplicationFactorIT {
         load.stop(cluster);
         load.verify(client);
       }
+    }
+  }
+
+  /** The resync is too slow to finish, so the new replicas stay incomplete. */
+  @Test
+  void aReplicaThatIsStillCopyingIsNeitherReportedAsInSyncNorKept() throws Exception {
+    var builder = EmbeddedCluster.builder().brokers(3).kafka();
+    try (EmbeddedCluster cluster = builder.setting("resync.bytes.per.second", 65_536).start();
+        MillraceClient client = MillraceClient.connect(cluster.bootstrapServers());
+        var kafka =
+            AdminClient.create(Map.of("bootstrap.servers", cluster.kafkaBootstrapServers()))) {
+      Admin admin = client.admin();
+      admin.createTopic(TopicSpec.of(TOPIC, 1, 1)).join();
+      int first = awaitReplicas(admin, 1).get(0);
+      var producer = client.producer();
+      for (int i = 0; i < 40; i++) {
+        producer.send(ProducerRecord.of(TOPIC, new byte[900_000])).join();
+      }
+
+      assertThat(setReplicas(admin, 3).durability()).startsWith("Once the replication factor");
+      var partition =
+          await()
+              .until(
+                  () ->
+                      kafka
+                          .describeTopics(List.of(TOPIC))
+                          .allTopicNames()
+                          .get()
+                          .get(TOPIC)
+                          .partitions()
+                          .get(0),
+                  described -> described.replicas().size() == 3);
+      assertThat(partition.isr()).extracting(Node::id).containsExactly(first);
+
+      setReplicas(admin, 1);
+      assertThat(awaitReplicas(admin, 1)).containsExactly(first);
     }
   }
 

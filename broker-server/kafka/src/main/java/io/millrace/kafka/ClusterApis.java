@@ -5,6 +5,7 @@ import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.config.HostPort;
 import io.millrace.kafka.protocol.ApiTable;
@@ -221,10 +222,18 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
                   .setLeaderId(led ? leaderId : -1)
                   .setLeaderEpoch(leader.term() == 0 ? NO_EPOCH : (int) leader.term())
                   .setReplicaNodes(replicas)
-                  .setIsrNodes(up)
+                  .setIsrNodes(inSync(topic.existingPartition(number), up, leaderId))
                   .setOfflineReplicas(replicas.stream().filter(id -> !live.contains(id)).toList()));
     }
     return result;
+  }
+
+  /** Leaves out the brokers that a reassignment adds, because they may still be copying the log. */
+  private static List<Integer> inSync(PartitionEntry partition, List<Integer> up, int leader) {
+    List<Integer> previous = partition.previousBrokers();
+    return up.stream()
+        .filter(id -> previous.isEmpty() || previous.contains(id) || id == leader)
+        .toList();
   }
 
   /**

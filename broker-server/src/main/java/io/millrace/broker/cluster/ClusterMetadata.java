@@ -72,7 +72,7 @@ public final class ClusterMetadata implements MetadataService {
     this.scheduler = scheduler;
     this.topicIds = topicIds;
     describer = new MetadataDescriber(self, group, leaders, liveness);
-    submitter = new CommandSubmitter(group, self.id(), liveness, forwarder, scheduler);
+    submitter = new CommandSubmitter(group, self.id(), liveness, leaders, forwarder, scheduler);
     group.addListener(this::checkWaiters);
     leaders.addListener(this::checkWaiters);
     scheduler.schedule(SWEEP_MILLIS, this::sweep);

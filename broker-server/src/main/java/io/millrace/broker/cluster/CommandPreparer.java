@@ -36,14 +36,16 @@ final class CommandPreparer {
 
   private final MetadataGroup group;
   private final BrokerLiveness liveness;
+  private final LeaderDirectory leaders;
   private final MetadataLimits limits;
 
   /** Uncommitted placements, so that concurrently created topics are spread out too. */
   private final Map<UUID, List<List<Integer>>> inFlight = new HashMap<>();
 
-  CommandPreparer(MetadataGroup group, BrokerLiveness liveness) {
+  CommandPreparer(MetadataGroup group, BrokerLiveness liveness, LeaderDirectory leaders) {
     this.group = group;
     this.liveness = liveness;
+    this.leaders = leaders;
     this.limits = new MetadataLimits(group::state);
   }
 
@@ -219,8 +221,7 @@ final class CommandPreparer {
     if (up.size() < replicas) {
       throw new CommandRejectedException(
           ErrorCode.NOT_ENOUGH_BROKERS,
-          "replicas %d need as many running brokers, but %d are in service and %d of them"
-              + " reachable; add or start brokers first",
+          "replicas %d need as many running brokers, but the cluster has %d in service and %d running; add or start brokers first",
           replicas,
           brokers.size(),
           up.size());
@@ -229,8 +230,17 @@ final class CommandPreparer {
     Map<RaftGroupId, List<Integer>> plan = new TreeMap<>();
     for (int p = 0; p < topic.partitions().size(); p++) {
       List<Integer> current = topic.existingPartition(p).voterBrokers();
+      int leader = leaders.leader(topic.id(), p).broker();
+      if (current.size() > replicas && (leader == 0 || !liveness.isReachable(leader))) {
+        throw new CommandRejectedException(
+            ErrorCode.NOT_READY,
+            "partition %d of %s has no leader, so it is unknown which replica has all records; see `cluster status`",
+            p,
+            topic.name());
+      }
       if (current.size() != replicas) {
-        plan.put(new RaftGroupId(topic.id(), p), Placement.resize(current, replicas, up, load));
+        plan.put(
+            new RaftGroupId(topic.id(), p), Placement.resize(current, leader, replicas, up, load));
       }
     }
     return MetadataCommands.resize(state, plan).getSetTargets();

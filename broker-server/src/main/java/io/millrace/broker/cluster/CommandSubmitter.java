@@ -50,12 +50,13 @@ final class CommandSubmitter {
       MetadataGroup group,
       int self,
       BrokerLiveness liveness,
+      LeaderDirectory leaders,
       MetadataForwarder forwarder,
       Scheduler scheduler) {
     this.group = group;
     this.self = self;
     this.liveness = liveness;
-    this.preparer = new CommandPreparer(group, liveness);
+    this.preparer = new CommandPreparer(group, liveness, leaders);
     this.forwarder = forwarder;
     this.scheduler = scheduler;
   }

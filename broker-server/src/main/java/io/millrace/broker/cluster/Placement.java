@@ -88,14 +88,16 @@ public final class Placement {
   /**
    * Changes the number of replicas of a partition, and updates the replica counts of {@code load}.
    * The partition keeps as many of its brokers as it can, and gains the least loaded ones. If it
-   * must drop some, the unavailable ones go first and the preferred leader goes last.
+   * must drop some, the unavailable ones go first. The leader always stays, because it is the only
+   * one that is known to have all records.
    *
    * @param current its brokers, preferred leader first
+   * @param leader its current leader, which may be another broker
    * @param available at least {@code replicas} brokers that may take new replicas
    * @return its new brokers, preferred leader first
    */
   static List<Integer> resize(
-      List<Integer> current, int replicas, List<Integer> available, Load load) {
+      List<Integer> current, int leader, int replicas, List<Integer> available, Load load) {
     List<Integer> brokers = new ArrayList<>(current);
     while (brokers.size() < replicas) {
       Integer added =
@@ -107,7 +109,8 @@ public final class Placement {
       load.replicas.merge(added, 1, Integer::sum);
     }
     Comparator<Integer> worthKeeping =
-        Comparator.<Integer, Boolean>comparing(available::contains)
+        Comparator.<Integer, Boolean>comparing(broker -> broker == leader)
+            .thenComparing(available::contains)
             .thenComparing(current.get(0)::equals)
             .thenComparingInt(broker -> -load.replicas(broker));
     while (brokers.size() > replicas) {

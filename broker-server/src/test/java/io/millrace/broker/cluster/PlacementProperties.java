@@ -110,7 +110,7 @@ class PlacementProperties {
     List<Integer> ids = IntStream.rangeClosed(1, brokers).boxed().toList();
     Placement.Load load = new Placement.Load();
     for (List<Integer> before : Placement.place(partitions, 2 * from + 1, ids, List.of(), load)) {
-      List<Integer> after = Placement.resize(before, 2 * to + 1, ids, load);
+      List<Integer> after = Placement.resize(before, before.get(0), 2 * to + 1, ids, load);
 
       assertThat(after).hasSize(2 * to + 1).doesNotHaveDuplicates().startsWith(before.get(0));
       assertThat(from < to ? after : before).containsAll(from < to ? before : after);
@@ -119,8 +119,11 @@ class PlacementProperties {
   }
 
   @Example
-  void shrinkingDropsAnUnavailableBrokerEvenIfItIsThePreferredLeader() {
-    assertThat(Placement.resize(List.of(1, 2, 3), 1, List.of(3), new Placement.Load()))
-        .containsExactly(3);
+  void shrinkingKeepsTheLeaderAndDropsUnavailableBrokersFirst() {
+    List<Integer> five = List.of(1, 2, 3, 4, 5);
+    // The preferred leader may be running with an empty disk.
+    assertThat(Placement.resize(five, 4, 1, five, new Placement.Load())).containsExactly(4);
+    assertThat(Placement.resize(five, 4, 3, List.of(2, 4, 5), new Placement.Load()))
+        .containsExactly(2, 4, 5);
   }
 }

@@ -151,7 +151,9 @@ public final class TopicSettingsRules {
     if (changes.hasReplicas()) {
       checkReplicas(changes.getReplicas());
       if (changes.hasPartitions()) {
-        throw invalid("change the partitions and the replicas one after the other");
+        throw invalid(
+            "set partitions %d and replicas %d one after the other",
+            changes.getPartitions(), changes.getReplicas());
       }
     }
   }

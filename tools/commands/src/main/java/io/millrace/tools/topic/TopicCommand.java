@@ -61,6 +61,13 @@ public final class TopicCommand {
       for (TopicDescription topic : await(Topics.all(admin()))) {
         rows.add(
             topic.name(), topic.partitions().size(), topic.replicas(), Formats.of(topic.fsync()));
+        if (topic.partitions().stream().anyMatch(TopicDescription.Partition::reassigning)) {
+          progress()
+              .step(
+                  "the replicas of "
+                      + topic.name()
+                      + " are still changing; see: bin/millrace partition reassign --progress");
+        }
       }
       output().rows(rows);
     }
