@@ -57,7 +57,9 @@ class CoreAloneIT {
     }
 
     try (MillraceClient client = connect()) {
-      client.admin().createTopic(TopicSpec.of("greetings", 12, 3)).join();
+      // The first metadata leader may step down while the brokers are still starting. That leaves
+      // the outcome of createTopic unknown, whereas a declaration is retried.
+      client.admin().declareTopic(TopicSpec.of("greetings", 12, 3)).join();
       var producer = client.producer(Serdes.string(), Serdes.string());
       producer.send(ProducerRecord.of("greetings", "anna", "hello")).join();
 
