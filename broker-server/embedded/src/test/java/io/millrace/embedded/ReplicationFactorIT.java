@@ -14,8 +14,13 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Stream;
 import org.apache.kafka.clients.admin.AdminClient;
+import org.apache.kafka.clients.admin.NewPartitionReassignment;
+import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.common.Node;
+import org.apache.kafka.common.TopicPartition;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -145,6 +150,33 @@ class ReplicationFactorIT {
 
       setReplicas(admin, 1);
       assertThat(awaitReplicas(admin, 1)).containsExactly(first);
+    }
+  }
+
+  /** The move replaces the leader with a replica that needs several seconds to copy the log. */
+  @Test
+  void loweringTheFactorWhileTheLeaderIsBeingMovedAwayLosesNothing() throws Exception {
+    var builder = EmbeddedCluster.builder().brokers(5).kafka();
+    try (EmbeddedCluster cluster = builder.setting("resync.bytes.per.second", 262_144).start();
+        MillraceClient client = MillraceClient.connect(cluster.bootstrapServers());
+        var kafka =
+            AdminClient.create(Map.of("bootstrap.servers", cluster.kafkaBootstrapServers()))) {
+      Admin admin = client.admin();
+      kafka.createTopics(List.of(new NewTopic(TOPIC, Map.of(0, List.of(1, 2, 3))))).all().get();
+      var producer = client.producer();
+      for (int i = 0; i < 3; i++) {
+        producer.send(ProducerRecord.of(TOPIC, new byte[900_000])).join();
+      }
+      int leader = admin.describeTopic(TOPIC).join().partitions().get(0).leader();
+      var target = Stream.of(4, 1, 2, 3).filter(broker -> broker != leader).toList();
+      var partition = new TopicPartition(TOPIC, 0);
+      var move = Map.of(partition, Optional.of(new NewPartitionReassignment(target)));
+      kafka.alterPartitionReassignments(move).all().get();
+
+      setReplicas(admin, 1);
+
+      assertThat(awaitReplicas(admin, 1)).isSubsetOf(target);
+      assertThat(producer.send(ProducerRecord.of(TOPIC, new byte[1])).join().offset()).isEqualTo(3);
     }
   }
 

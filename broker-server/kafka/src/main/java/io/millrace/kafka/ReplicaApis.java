@@ -214,8 +214,7 @@ record ReplicaApis(BrokerServices broker) {
     List<Integer> all = brokersOf(partition);
     List<Integer> target = partition.voterBrokers();
     // A replica that is replaced on its own broker has no previous assignment.
-    List<Integer> previous =
-        partition.previousBrokers().isEmpty() ? all : partition.previousBrokers();
+    List<Integer> previous = partition.isReassigning() ? partition.previousBrokers() : all;
     return new OngoingPartitionReassignment()
         .setReplicas(all)
         .setAddingReplicas(target.stream().filter(id -> !previous.contains(id)).toList())

@@ -221,7 +221,8 @@ final class CommandPreparer {
     if (up.size() < replicas) {
       throw new CommandRejectedException(
           ErrorCode.NOT_ENOUGH_BROKERS,
-          "replicas %d need as many running brokers, but the cluster has %d in service and %d running; add or start brokers first",
+          "replicas %d need as many running brokers, but the cluster has %d in service and %d"
+              + " running; add or start brokers first",
           replicas,
           brokers.size(),
           up.size());
@@ -234,7 +235,8 @@ final class CommandPreparer {
       if (current.size() > replicas && (leader == 0 || !liveness.isReachable(leader))) {
         throw new CommandRejectedException(
             ErrorCode.NOT_READY,
-            "partition %d of %s has no leader, so it is unknown which replica has all records; see `cluster status`",
+            "partition %d of %s has no leader, so it is unknown which replica has all"
+                + " records; see `cluster status`",
             p,
             topic.name());
       }

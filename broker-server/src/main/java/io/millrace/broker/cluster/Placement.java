@@ -88,8 +88,9 @@ public final class Placement {
   /**
    * Changes the number of replicas of a partition, and updates the replica counts of {@code load}.
    * The partition keeps as many of its brokers as it can, and gains the least loaded ones. If it
-   * must drop some, the unavailable ones go first. The leader always stays, because it is the only
-   * one that is known to have all records.
+   * must drop some, the unavailable ones go first. The leader stays, because it is the only one
+   * that is known to have all records. If an unfinished move has already taken the leader out of
+   * {@code current}, it still leads until a remaining replica has caught up.
    *
    * @param current its brokers, preferred leader first
    * @param leader its current leader, which may be another broker

@@ -119,8 +119,7 @@ final class MembershipPlan {
             .filter(r -> !view.voters().contains(RaftMember.of(r)))
             .filter(r -> !view.learners().contains(RaftMember.of(r)))
             .toList();
-    if (!left.isEmpty()
-        || (!target.previousBrokers().isEmpty() && view.voters().equals(targetVoters))) {
+    if (!left.isEmpty() || (target.isReassigning() && view.voters().equals(targetVoters))) {
       return new Report(left);
     }
     return learnerStep(view, targetVoters).orElseGet(() -> voterStep(view, targetVoters));
@@ -175,9 +174,7 @@ final class MembershipPlan {
     List<RaftMember> remaining = new ArrayList<>(voters);
     remaining.retainAll(targetVoters);
 
-    if (voters.size() == 1
-        && targetVoters.size() > 1
-        && !view.target().previousBrokers().isEmpty()) {
+    if (voters.size() == 1 && targetVoters.size() > 1 && view.target().isReassigning()) {
       return ready.size() < 2
           ? new Wait("for " + missing + " to resync")
           : change(with(with(voters, ready.get(0)), ready.get(1)), view.learners());

@@ -179,7 +179,8 @@ final class BrokerTransitions {
       if (replicas > remaining) {
         throw new CommandRejectedException(
             ErrorCode.NOT_ENOUGH_BROKERS,
-            "topic %s has %d replicas, but only %d brokers would remain; add a broker first, or lower the topic's replicas",
+            "topic %s has %d replicas, but only %d brokers would remain; add a broker first, or"
+                + " lower the topic's replicas",
             topic.name(),
             replicas,
             remaining);

@@ -93,14 +93,22 @@ public record PartitionEntry(
     return idx <= lastIdx && replica(broker, idx) == null;
   }
 
-  /** Returns whether a replica is still waiting to be added or removed. */
+  /** Returns whether a change of the assigned brokers is unfinished, and can be cancelled. */
+  public boolean isReassigning() {
+    return !previousBrokers.isEmpty();
+  }
+
+  /**
+   * Returns whether a replica is still waiting to be added or removed, because of a reassignment or
+   * because its data directory was replaced.
+   */
   public boolean isChanging() {
-    return !previousBrokers.isEmpty() || replicas.stream().anyMatch(ReplicaEntry::isLeaving);
+    return isReassigning() || !leaving().isEmpty();
   }
 
   /** Returns whether the number of voters is still on its way up or down. */
   public boolean isResizing() {
-    return !previousBrokers.isEmpty() && previousBrokers.size() != voters().size();
+    return isReassigning() && previousBrokers.size() != voters().size();
   }
 
   PartitionEntry with(ReplicaEntry changed) {

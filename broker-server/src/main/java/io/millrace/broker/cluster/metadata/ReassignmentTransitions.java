@@ -1,5 +1,7 @@
 package io.millrace.broker.cluster.metadata;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.cluster.message.ClaimChanges;
 import io.millrace.broker.cluster.message.GroupTerm;
 import io.millrace.broker.cluster.message.LossAccepted;
@@ -37,15 +39,17 @@ final class ReassignmentTransitions {
       if (command.getCancel()) {
         cancel(state, draft, id);
       } else {
-        draft.putGroup(id, reassign(state, id, validate(state, id, target, command.getResize())));
+        setTarget(state, draft, id, validate(state, id, target, command.getResize()));
       }
     }
-    updateReplicationFactors(draft);
   }
 
-  /** A topic's replication factor is the number of replicas that all its partitions have. */
-  private static void updateReplicationFactors(Draft draft) {
-    for (TopicEntry topic : List.copyOf(draft.topics.values())) {
+  /** Also updates the topic's replication factor, which is that of its smallest partition. */
+  private static void setTarget(
+      MetadataState state, Draft draft, RaftGroupId id, List<BrokerEntry> brokers) {
+    draft.putGroup(id, reassign(state, id, brokers));
+    if (!id.isMetadata()) {
+      TopicEntry topic = requireNonNull(draft.topic(id.topicId()));
       int replicas = topic.replicaCounts().min().orElseThrow();
       if (replicas != topic.settings().getReplicas()) {
         draft.putTopic(topic.with(topic.overrides().toBuilder().setReplicas(replicas).build()));
@@ -81,8 +85,7 @@ final class ReassignmentTransitions {
   private static void cancel(MetadataState state, Draft draft, RaftGroupId id) {
     List<Integer> previous = state.existingGroup(id).previousBrokers();
     if (!previous.isEmpty() && previous.stream().allMatch(b -> state.broker(b) != null)) {
-      List<BrokerEntry> brokers = previous.stream().map(state::existingBroker).toList();
-      draft.putGroup(id, reassign(state, id, brokers));
+      setTarget(state, draft, id, previous.stream().map(state::existingBroker).toList());
     }
   }
 
@@ -107,7 +110,7 @@ final class ReassignmentTransitions {
       replicas.add(other.withRole(learner ? Role.LEARNER : Role.LEAVING));
     }
     PartitionEntry changed = group.withReplicas(replicas).withLastIdx(lastIdx);
-    if (id.isMetadata() || !group.previousBrokers().isEmpty()) {
+    if (id.isMetadata() || group.isReassigning()) {
       return changed;
     }
     boolean resized = brokers.size() != group.voters().size();
@@ -154,7 +157,11 @@ final class ReassignmentTransitions {
         id, isAtTarget(changed, command) ? changed.withPreviousBrokers(List.of()) : changed);
   }
 
-  /** Compares the voters too, because a partition that only gains replicas has none leaving. */
+  /**
+   * Returns whether a report ends the reassignment. It compares the voters too, because a partition
+   * that only gains replicas has none leaving. A report without voters is replayed from the log of
+   * an older version, in which every reassignment removed a replica.
+   */
   private static boolean isAtTarget(PartitionEntry group, ReplicasLeft report) {
     List<ReplicaName> target =
         group.voters().stream().map(RaftMember::of).map(MetadataCommands::nameOf).toList();
