@@ -1,10 +1,14 @@
 package io.millrace.spring;
 
+import static org.springframework.core.annotation.AnnotatedElementUtils.hasAnnotation;
+
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
 import java.util.concurrent.CompletionStage;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.ResolvableType;
+import org.springframework.scheduling.annotation.Async;
 import org.springframework.util.ReflectionUtils;
 
 /** An annotated method with a valid signature. Calls pass through the bean's proxy, if any. */
@@ -19,6 +23,7 @@ final class ListenerMethod {
    * @param recordType the class of the whole record, which the method may take instead of the value
    */
   ListenerMethod(Object bean, Method declared, Class<?> recordType) {
+    Class<?> target = AopUtils.getTargetClass(bean);
     this.bean = bean;
     this.method = AopUtils.selectInvocableMethod(declared, bean.getClass());
     // Ignoring another result, such as a Mono, would acknowledge work that has not been done.
@@ -26,7 +31,17 @@ final class ListenerMethod {
       throw new IllegalArgumentException(
           "a listener must have one parameter, and must return void or a CompletionStage");
     }
-    this.parameter = ResolvableType.forMethodParameter(declared, 0, AopUtils.getTargetClass(bean));
+    if (!isAsync()
+        && (hasAnnotation(declared, Async.class) || hasAnnotation(target, Async.class))) {
+      throw new IllegalArgumentException(
+          "an @Async listener must return a CompletableFuture, or its record would be"
+              + " acknowledged before the work is done");
+    }
+    // A proxy cannot override a final method, which would run on the proxy's own null fields.
+    if (AopUtils.isCglibProxy(bean) && Modifier.isFinal(method.getModifiers())) {
+      throw new IllegalArgumentException("a listener of a proxied bean must not be final");
+    }
+    this.parameter = ResolvableType.forMethodParameter(declared, 0, target);
     this.takesRecord = parameter.toClass() == recordType;
     ReflectionUtils.makeAccessible(method);
   }

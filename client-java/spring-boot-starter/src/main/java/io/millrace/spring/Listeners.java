@@ -30,6 +30,7 @@ import java.util.concurrent.Executor;
 import java.util.function.BiFunction;
 import java.util.function.Consumer;
 import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
+import org.springframework.aop.scope.ScopedProxyUtils;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.SmartLifecycle;
 import org.springframework.core.MethodIntrospector;
@@ -82,9 +83,16 @@ final class Listeners implements SmartLifecycle {
   public void start() {
     context.getBeanProvider(TopicSpec.class).forEach(t -> client.admin().declareTopic(t).join());
     context.getBeanProvider(QueueSpec.class).forEach(q -> client.admin().declareQueue(q).join());
-    for (String bean : context.getBeanNamesForType(Object.class)) {
-      startAll(bean, GroupListener.class, ConsumerRecord.class, this::subscribe);
-      startAll(bean, QueueListener.class, QueueRecord.class, this::subscribeQueue);
+    try {
+      for (String bean : context.getBeanNamesForType(Object.class)) {
+        startAll(bean, GroupListener.class, ConsumerRecord.class, this::subscribe);
+        startAll(bean, QueueListener.class, QueueRecord.class, this::subscribeQueue);
+      }
+    } catch (RuntimeException e) {
+      // Spring does not stop what has failed to start. The earlier listeners would run on while
+      // their beans are destroyed, and send good records to the dead-letter topic.
+      stop();
+      throw e;
     }
     running = true;
   }
@@ -95,6 +103,9 @@ final class Listeners implements SmartLifecycle {
       Class<A> annotation,
       Class<?> recordType,
       BiFunction<A, ListenerMethod, Listener> subscribe) {
+    if (ScopedProxyUtils.isScopedTarget(bean)) {
+      return; // Its proxy is a bean too, and has the same listeners.
+    }
     Class<?> type = AutoProxyUtils.determineTargetClass(context.getBeanFactory(), bean);
     if (type == null || type.getName().startsWith("org.springframework.")) {
       return;
@@ -171,7 +182,9 @@ final class Listeners implements SmartLifecycle {
 
   private Properties settings(int workers, String[] overrides) {
     Properties settings = properties.toClientProperties();
-    settings.put("workers", workers);
+    if (workers != 0) {
+      settings.put("workers", workers);
+    }
     for (String override : overrides) {
       String[] keyAndValue = resolve(override).split("=", 2);
       if (keyAndValue.length < 2) {

@@ -32,6 +32,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.junit.jupiter.api.Test;
 import org.springframework.aop.framework.ProxyFactory;
+import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.actuate.health.Health;
@@ -41,6 +42,9 @@ import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Scope;
+import org.springframework.context.annotation.ScopedProxyMode;
+import org.springframework.scheduling.annotation.Async;
 
 /** Starts small applications, each with its own topic, queue and group. */
 @EmbeddedMillrace(brokers = 1, kafka = false)
@@ -229,6 +233,18 @@ class StarterIT {
     void work(String value) {}
   }
 
+  static class RunsAsync {
+    @Async
+    @QueueListener(queue = "${topic}-jobs")
+    void work(String job) {}
+  }
+
+  @Scope(proxyMode = ScopedProxyMode.TARGET_CLASS)
+  static class IsFinal {
+    @QueueListener(queue = "${topic}-jobs")
+    final void work(String job) {}
+  }
+
   static class Conflicts {
     @Bean
     TopicSpec larger(@Value("${topic}") String topic) {
@@ -244,16 +260,60 @@ class StarterIT {
         .hasStackTraceContaining("define a Serde bean");
     assertThatThrownBy(() -> start(Declared.class, AcksManually.class))
         .hasStackTraceContaining("cannot use ack.mode=manual");
+    assertThatThrownBy(() -> start(Declared.class, RunsAsync.class))
+        .hasStackTraceContaining("an @Async listener must return a CompletableFuture");
+    assertThatThrownBy(() -> start(Declared.class, IsFinal.class))
+        .hasStackTraceContaining("must not be final");
     assertThatThrownBy(() -> start(Empty.class, Conflicts.class))
         .hasRootCauseInstanceOf(DeclarationConflictException.class);
   }
 
+  static class StartsFirst implements DisposableBean {
+    static volatile List<?> listenersAtDestruction;
+    @Autowired Listeners listeners;
+
+    @QueueListener(queue = "${topic}-jobs")
+    void work(String job) {}
+
+    @Override
+    public void destroy() {
+      listenersAtDestruction = List.copyOf(listeners.all());
+    }
+  }
+
+  @Test
+  void failedStartupStopsTheEarlierListenersBeforeTheirBeansAreDestroyed() {
+    assertThatThrownBy(() -> start(Declared.class, StartsFirst.class, ReturnsAFuture.class))
+        .hasStackTraceContaining("a listener must");
+    assertThat(StartsFirst.listenersAtDestruction).isEmpty();
+  }
+
+  @Scope(proxyMode = ScopedProxyMode.TARGET_CLASS)
+  static class Scoped {
+    @QueueListener(queue = "${topic}-jobs")
+    void work(String job) {}
+  }
+
+  @Test
+  void scopedBeanSubscribesOnceWithTheApplicationsNumberOfWorkers() {
+    var application = new SpringApplicationBuilder(Declared.class, Scoped.class);
+    try (var context = start(application.properties("millrace.properties.workers=3"))) {
+      assertThat(context.getBean(Listeners.class).all()).hasSize(1);
+      assertThat(Thread.getAllStackTraces().keySet())
+          .filteredOn(thread -> thread.getName().startsWith("millrace-" + topic + "-jobs-worker"))
+          .hasSize(3);
+    }
+  }
+
   private ConfigurableApplicationContext start(Class<?>... sources) {
-    return new SpringApplicationBuilder(sources)
-        .run(
-            "--millrace.bootstrap-servers=" + servers,
-            "--millrace.shutdown-timeout=3m",
-            "--topic=" + topic);
+    return start(new SpringApplicationBuilder(sources));
+  }
+
+  private ConfigurableApplicationContext start(SpringApplicationBuilder application) {
+    return application.run(
+        "--millrace.bootstrap-servers=" + servers,
+        "--millrace.shutdown-timeout=3m",
+        "--topic=" + topic);
   }
 
   @SuppressWarnings("unchecked")
