@@ -221,6 +221,59 @@ class AsyncHandlersIT extends ConsumerGroupFixture {
 
   @ParameterizedTest
   @EnumSource
+  void executorThatWasShutDownFailsTheSubscriptionAndItsRecordsMoveOn(Kind kind) throws Exception {
+    create(kind);
+    produce(0, 4, 4);
+    ExecutorService shutDown = Executors.newSingleThreadExecutor();
+    shutDown.shutdown();
+    Member member = subscribe(kind, 4, shutDown, this::see);
+    assertThatThrownBy(member.isTerminated()::call).hasMessageContaining("has been shut down");
+
+    subscribe(kind, 1, threads, this::see);
+    await().until(() -> finished(kind) == 4);
+    assertThat(seen).containsExactlyInAnyOrder("v0", "v1", "v2", "v3");
+  }
+
+  @ParameterizedTest
+  @EnumSource
+  void noRecordStartsAfterACloseOnADirectExecutor(Kind kind) throws Exception {
+    create(kind);
+    produce(0, 8, 8);
+    var self = new CompletableFuture<Member>();
+    self.complete(
+        subscribe(
+            kind,
+            8,
+            Runnable::run,
+            record -> {
+              see(record);
+              self.get().close().accept(LONG);
+            }));
+
+    await().until(self.get().isTerminated());
+    assertThat(seen).hasSize(1);
+  }
+
+  @Test
+  void jobThatWaitedInTheExecutorIsSkippedOnceItsLeaseHasEnded() throws Exception {
+    createTopic(1);
+    Duration brief = Duration.ofSeconds(1);
+    var spec = QueueSpec.builder(group, topic).ordered(true).lease(brief).backoff(brief, brief);
+    client.admin().queues().create(spec.build()).get();
+    produce(0, 2, 1);
+    var tasks = new LinkedBlockingQueue<Runnable>();
+    var stalled = QueueConsumerConfig.builder(group).prefetch(1).maxLeaseExtension(brief);
+    client.subscribeQueue(stalled.executor(tasks::add).build(), job -> seen.add("late"));
+    Runnable stale = tasks.take();
+    subscribe(Kind.QUEUE, 1, threads, this::see);
+    await().until(() -> finished(Kind.QUEUE) == 2);
+
+    stale.run();
+    assertThat(seen).doesNotContain("late");
+  }
+
+  @ParameterizedTest
+  @EnumSource
   void closeInterruptsARunningTaskAndSkipsAWaitingOne(Kind kind) throws Exception {
     create(kind);
     produce(0, 2, 2);

@@ -40,6 +40,19 @@ class DeclarationIT extends ConsumerGroupFixture {
     assertThat(queues).allMatch(each -> each.spec().equals(queue) && each.errors().isEmpty());
   }
 
+  @Test
+  void theOrderOfFiltersIsNoConflict() {
+    Admin admin = client.admin();
+    admin.declareTopic(spec().build()).join();
+    QueueSpec first =
+        QueueSpec.builder(group, topic).filterKey("a", "b").filterHeader("h", "c").build();
+    QueueSpec second =
+        QueueSpec.builder(group, topic).filterHeader("h", "c").filterKey("b", "a").build();
+
+    admin.declareQueue(first).join();
+    assertThat(admin.declareQueue(second).join().spec()).isEqualTo(first);
+  }
+
   private static <T> List<T> race(List<Admin> admins, Function<Admin, CompletableFuture<T>> call) {
     return admins.stream().map(call).toList().stream().map(CompletableFuture::join).toList();
   }

@@ -81,8 +81,9 @@ public record QueueConsumerConfig(
      * Runs the serdes and the handler on an executor, such as one of virtual threads. It gets at
      * most {@link #workers} tasks at a time, so raise that too. A record that waits in its queue
      * counts as running, and is hidden from other consumers. A rejected task is submitted again
-     * until it is accepted, and uses up no attempt. Shut the executor down only after closing the
-     * subscription. Default: the subscription's own threads.
+     * until it is accepted, and uses up no attempt. The subscription fails if an {@code
+     * ExecutorService} has been shut down, so close the subscription first. Default: the
+     * subscription's own threads.
      */
     public Builder executor(Executor executor) {
       this.executor = Checks.notNull("executor", executor);

@@ -21,7 +21,8 @@ import java.time.Duration;
 public interface QueueSubscription extends QueueMember {
 
   /**
-   * Blocks until the subscription has been closed or has failed.
+   * Blocks until the subscription has been closed or has failed. A failure does not interrupt the
+   * running jobs, so this waits for them. The error listener is told at once.
    *
    * @throws MillraceException after a fatal error, such as UNKNOWN_QUEUE or WRONG_GROUP_TYPE
    */

@@ -10,7 +10,9 @@ import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.TopicInfo;
 import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.TopicSetting;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
@@ -125,7 +127,16 @@ final class Declarations {
     settings.put("ttl", spec.ttl().toMillis());
     settings.put("deadLetterExpired", spec.deadLetterExpired());
     settings.put("dedupWindow", spec.dedupWindow().toMillis());
-    settings.put("filters", spec.filters());
+    settings.put("filters", inFixedOrder(spec.filters()));
     return settings;
+  }
+
+  /** Neither the order of the filters nor that of their patterns changes what matches. */
+  private static List<QueueSpec.Filter> inFixedOrder(List<QueueSpec.Filter> filters) {
+    return filters.stream()
+        .map(
+            each -> new QueueSpec.Filter(each.header(), each.patterns().stream().sorted().toList()))
+        .sorted(Comparator.comparing(QueueSpec.Filter::toString))
+        .toList();
   }
 }

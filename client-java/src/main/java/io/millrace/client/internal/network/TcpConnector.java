@@ -51,17 +51,11 @@ final class TcpConnector implements BrokerConnection.Connector {
                         promise.tryFailure(unknown);
                         return;
                       }
+                      var target = new InetSocketAddress(host, address.port());
                       try {
-                        open(
-                            address,
-                            new InetSocketAddress(host, address.port()),
-                            loop,
-                            handler,
-                            promise);
-                      } catch (RejectedExecutionException e) {
-                        // The event loop rejects the connection if the client was closed during the
-                        // lookup.
-                        promise.tryFailure(e);
+                        open(address, target, loop, handler, promise);
+                      } catch (RejectedExecutionException clientClosedDuringLookup) {
+                        promise.tryFailure(clientClosedDuringLookup);
                       }
                     }));
     return promise;

@@ -17,7 +17,9 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Condition;
@@ -108,16 +110,35 @@ public final class QueueWorkers<K, V> implements QueueSubscription {
   }
 
   private void start(Delivery delivery) {
-    var call =
-        new HandlerCall(
-            () ->
-                handler.handle(LeasedRecord.deserialize(session, delivery, keySerde, valueSerde)));
+    if (session.isClosing()) { // The close began while an earlier record of this batch started.
+      session.settleByDefault(delivery, Settler.RELEASE);
+      return;
+    }
+    var call = new HandlerCall(() -> callHandler(delivery));
     lock.run(() -> calls.add(call));
     call.result().thenAccept(thrown -> finish(call, delivery, thrown));
     if (interrupted) {
       call.cancel(false); // The close may have missed this call.
     }
-    call.start(config.executor().orElse(Runnable::run), session::warn);
+    try {
+      call.start(config.executor().orElse(Runnable::run), session::warn);
+    } catch (RejectedExecutionException e) {
+      session.fail(e);
+      session.settleByDefault(delivery, Settler.RELEASE);
+      freeWorker(call);
+    }
+  }
+
+  /**
+   * Skips a job whose lease has ended while it waited in the executor. Another consumer may have
+   * done it since, and the next job with its key too, so running it now would break key order.
+   */
+  private CompletionStage<?> callHandler(Delivery delivery) throws Exception {
+    if (Ticks.now() >= delivery.expiresNanos) {
+      session.settleByDefault(delivery, Settler.RELEASE);
+      return HandlerCall.DONE;
+    }
+    return handler.handle(LeasedRecord.deserialize(session, delivery, keySerde, valueSerde));
   }
 
   /** May run on one of the application's threads, which would not report a fatal error. */
@@ -127,12 +148,16 @@ public final class QueueWorkers<K, V> implements QueueSubscription {
     } catch (RuntimeException | Error e) {
       session.fail(e);
     } finally {
-      lock.run(
-          () -> {
-            calls.remove(call);
-            callEnded.signalAll();
-          });
+      freeWorker(call);
     }
+  }
+
+  private void freeWorker(HandlerCall call) {
+    lock.run(
+        () -> {
+          calls.remove(call);
+          callEnded.signalAll();
+        });
   }
 
   private void settle(Delivery delivery, Throwable thrown) {

@@ -6,6 +6,8 @@ import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Executor;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BiConsumer;
 
@@ -53,6 +55,9 @@ public final class HandlerCall {
   /**
    * Passes the call to an executor, and blocks for as long as that rejects it. Failing the call
    * instead would send good records to the dead-letter topic whenever a shared pool is full.
+   *
+   * @throws RejectedExecutionException if the executor has been shut down. Waiting would keep the
+   *     record from other consumers, and nothing would report it.
    */
   public void start(Executor executor, BiConsumer<String, Throwable> warn) {
     for (int rejections = 0; !result.isDone(); rejections++) {
@@ -60,6 +65,10 @@ public final class HandlerCall {
         executor.execute(this::run);
         return;
       } catch (RuntimeException e) {
+        if (executor instanceof ExecutorService service && service.isShutdown()) {
+          throw new RejectedExecutionException(
+              "the handler's executor has been shut down; close the subscription first", e);
+        }
         if (rejections >= QUIET_REJECTIONS) {
           warn.accept("the executor rejects the handler; will retry", e);
         }
