@@ -15,11 +15,18 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.atomic.LongAdder;
+import java.util.function.Supplier;
 
 /** Runs {@code consume --queue}. A record counts only once its ack is confirmed. */
 final class QueueConsumeRun {
   private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(10);
   private static final Duration OUTAGE_NOTICE = Duration.ofSeconds(10);
+
+  /** How long an error may outlast {@code --timeout}. A change of leader takes less. */
+  private static final Duration OUTAGE_GRACE = Duration.ofSeconds(5);
+
+  /** The time that a partition gets after an error to deliver what it has. */
+  private static final Duration RECOVERY_WAIT = Duration.ofSeconds(1);
 
   private final PrintingHandler handler;
   private final Progress progress;
@@ -37,7 +44,7 @@ final class QueueConsumeRun {
     QueueSubscription subscription =
         client.subscribeQueue(config.errorListener(handler::fail).build(), this::handle);
     try {
-      monitor(subscription);
+      monitor(subscription::lastError);
     } finally {
       progress.clear();
       subscription.close(CLOSE_TIMEOUT);
@@ -66,13 +73,24 @@ final class QueueConsumeRun {
     }
   }
 
-  private void monitor(QueueSubscription subscription) throws InterruptedException {
+  /**
+   * Shows progress until the run ends. An outage must not look like an empty queue, so it fails a
+   * run that times out. But a leader that happens to move at that moment is not an outage.
+   */
+  void monitor(Supplier<Optional<MillraceException>> lastError) throws InterruptedException {
     String shown = "";
+    Stopwatch sinceError = null;
     while (!handler.awaitStop()) {
-      // An outage must not look like an empty queue.
-      Optional<MillraceException> error = subscription.lastError();
-      if (!handler.isBusy() && handler.exceedsTimeout(idle.nanos())) {
-        error.ifPresent(handler::fail);
+      Optional<MillraceException> error = lastError.get();
+      long idleNanos = handler.isBusy() ? 0 : idle.nanos();
+      if (error.isPresent()) {
+        sinceError = Stopwatch.start();
+        if (handler.exceedsTimeout(idleNanos - OUTAGE_GRACE.toNanos())) {
+          handler.fail(error.get());
+          return;
+        }
+      } else if (handler.exceedsTimeout(idleNanos)
+          && (sinceError == null || sinceError.hasElapsed(RECOVERY_WAIT))) {
         return;
       }
       String status =
