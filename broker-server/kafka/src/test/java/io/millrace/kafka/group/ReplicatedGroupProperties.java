@@ -27,6 +27,7 @@ import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
+import net.jqwik.api.Example;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import org.apache.kafka.common.protocol.Errors;
@@ -45,6 +46,7 @@ class ReplicatedGroupProperties {
     final Random random;
     ConsumerGroupEntry entry;
     long index;
+    boolean timesOut = true;
 
     Cluster(Random random) {
       this.random = random;
@@ -58,7 +60,7 @@ class ReplicatedGroupProperties {
             T result = request.get();
             messages.add(() -> response.complete(result));
           });
-      if (random.nextInt(3) == 0) {
+      if (timesOut && random.nextInt(3) == 0) {
         messages.add(() -> response.complete(timeout));
       }
       return response;
@@ -146,6 +148,16 @@ class ReplicatedGroupProperties {
           new ByteBudget(1 << 20));
     }
 
+    /** The coordinator's check before each request. */
+    boolean mustReload(ReplicatedGroup group) {
+      return !group.followNativeCoordinator() && group.isStale(entry);
+    }
+
+    ReplicatedGroup reload(ReplicatedGroup group) {
+      group.close();
+      return load();
+    }
+
     /** Writes the entry as the native coordinator does when a Kafka client joins or leaves. */
     void rebalance() {
       if (entry != null && entry.usesConsumerProtocol()) {
@@ -176,10 +188,8 @@ class ReplicatedGroupProperties {
     List<CompletableFuture<?>> requests = new ArrayList<>();
     var image = ClassicGroupImage.newBuilder().setConsumerProtocol(consumerProtocol).build();
     for (long step = 1; step < 500; step++) {
-      if ((!group.followNativeCoordinator() && group.isStale(cluster.entry))
-          || random.nextInt(50) == 0) {
-        group.close();
-        group = cluster.load();
+      if (cluster.mustReload(group) || random.nextInt(50) == 0) {
+        group = cluster.reload(group);
       }
       switch (random.nextInt(12)) {
         case 0 -> requests.add(group.store(image));
@@ -190,8 +200,28 @@ class ReplicatedGroupProperties {
       assertThat(cluster.offset()).isGreaterThanOrEqualTo(acknowledged.last());
     }
     cluster.drain();
-    assertThat(cluster.offset()).isGreaterThanOrEqualTo(acknowledged.last()).isPositive();
+    assertThat(cluster.offset()).isGreaterThanOrEqualTo(acknowledged.last());
     assertThat(requests).allMatch(CompletableFuture::isDone);
+
+    // Timeouts and reloads may have failed every commit so far, so progress is due only once they
+    // stop. The partition may still reject the first attempt, which tells the group its fence.
+    cluster.timesOut = false;
+    for (long offset : List.of(500L, 501L)) {
+      if (cluster.mustReload(group)) {
+        group = cluster.reload(group);
+      }
+      commit(group, offset, acknowledged);
+      cluster.drain();
+    }
+    assertThat(acknowledged.last()).isEqualTo(501);
+    assertThat(cluster.offset()).isEqualTo(501);
+  }
+
+  /** With these seeds, the partition rejects every write until the timeouts stop. */
+  @Example
+  void groupRecoversAfterAllItsWritesWereFenced() {
+    acknowledgedCommitIsNeverOverwrittenByAnEarlierOne(-34855, false);
+    acknowledgedCommitIsNeverOverwrittenByAnEarlierOne(-48329, true);
   }
 
   @Property(tries = 100)
