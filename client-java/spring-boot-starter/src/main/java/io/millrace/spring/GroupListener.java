@@ -34,7 +34,10 @@ public @interface GroupListener {
   /** The topics to consume. They may be omitted if {@code topic.patterns} is set. */
   String[] topics() default {};
 
-  /** How many records are handled at once. By default, {@code millrace.properties.workers} or 1. */
+  /**
+   * How many records are handled at once. 0 means not set: {@code millrace.properties.workers}
+   * applies, or else 1.
+   */
   int workers() default 0;
 
   /** The name of an {@code Executor} bean to run on. By default, each worker is a thread. */

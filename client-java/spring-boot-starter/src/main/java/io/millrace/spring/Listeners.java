@@ -19,6 +19,7 @@ import io.millrace.client.queue.QueueSubscription;
 import io.millrace.client.serialization.Serde;
 import java.lang.annotation.Annotation;
 import java.lang.reflect.Method;
+import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -29,6 +30,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executor;
 import java.util.function.BiFunction;
 import java.util.function.Consumer;
+import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
 import org.springframework.aop.scope.ScopedProxyUtils;
 import org.springframework.context.ConfigurableApplicationContext;
@@ -104,9 +106,9 @@ final class Listeners implements SmartLifecycle {
       Class<?> recordType,
       BiFunction<A, ListenerMethod, Listener> subscribe) {
     if (ScopedProxyUtils.isScopedTarget(bean)) {
-      return; // Its proxy is a bean too, and has the same listeners.
+      return; // Its listeners are started under the name of its proxy, which is a bean too.
     }
-    Class<?> type = AutoProxyUtils.determineTargetClass(context.getBeanFactory(), bean);
+    Class<?> type = classBehindProxies(bean);
     if (type == null || type.getName().startsWith("org.springframework.")) {
       return;
     }
@@ -120,6 +122,23 @@ final class Listeners implements SmartLifecycle {
         throw new IllegalStateException("cannot start " + method + ": " + e.getMessage(), e);
       }
     }
+  }
+
+  /**
+   * Returns the class whose methods carry the bean's annotations, or null if Spring does not know
+   * it yet. A JDK proxy has only the interfaces of that class, so searching the proxy would find no
+   * listener, and the application would start without consuming.
+   */
+  private Class<?> classBehindProxies(String bean) {
+    String scopedTarget = ScopedProxyUtils.getTargetBeanName(bean);
+    Class<?> type =
+        AutoProxyUtils.determineTargetClass(
+            context.getBeanFactory(),
+            context.containsLocalBean(scopedTarget) ? scopedTarget : bean);
+    // The bean definitions do not record the target of a proxy that a @Bean method has made.
+    return type != null && Proxy.isProxyClass(type)
+        ? AopProxyUtils.ultimateTargetClass(context.getBean(bean))
+        : type;
   }
 
   private Listener subscribe(GroupListener annotation, ListenerMethod method) {

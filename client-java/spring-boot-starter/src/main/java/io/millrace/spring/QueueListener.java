@@ -30,7 +30,10 @@ public @interface QueueListener {
   /** The name of a queue that exists or that a {@code QueueSpec} bean declares. */
   String queue();
 
-  /** How many records are handled at once. By default, {@code millrace.properties.workers} or 1. */
+  /**
+   * How many records are handled at once. 0 means not set: {@code millrace.properties.workers}
+   * applies, or else 1.
+   */
   int workers() default 0;
 
   /** The name of an {@code Executor} bean to run on. By default, each worker is a thread. */

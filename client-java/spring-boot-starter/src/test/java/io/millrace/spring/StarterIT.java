@@ -31,6 +31,8 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.annotation.Autowired;
@@ -303,6 +305,79 @@ class StarterIT {
           .filteredOn(thread -> thread.getName().startsWith("millrace-" + topic + "-jobs-worker"))
           .hasSize(3);
     }
+  }
+
+  interface Worker {
+    void work(String job);
+  }
+
+  static class Recorder implements Worker {
+    static final BlockingQueue<String> JOBS = new LinkedBlockingQueue<>();
+
+    @QueueListener(queue = "${topic}-jobs")
+    @Override
+    public void work(String job) {
+      JOBS.add(job);
+    }
+  }
+
+  @Scope(proxyMode = ScopedProxyMode.INTERFACES)
+  static class ScopedByInterface extends Recorder {}
+
+  @Scope(scopeName = "prototype", proxyMode = ScopedProxyMode.INTERFACES)
+  static class PrototypeByInterface extends Recorder {}
+
+  static class ProxiedByInterface {
+    @Bean
+    Worker worker() {
+      return (Worker) new ProxyFactory(new Recorder()).getProxy();
+    }
+  }
+
+  interface AnnotatedWorker extends Worker {
+    @QueueListener(queue = "${topic}-jobs")
+    @Override
+    void work(String job);
+  }
+
+  @Scope(proxyMode = ScopedProxyMode.INTERFACES)
+  static class AnnotatedOnInterface implements AnnotatedWorker {
+    @Override
+    public void work(String job) {
+      Recorder.JOBS.add(job);
+    }
+  }
+
+  @ParameterizedTest
+  @ValueSource(
+      classes = {
+        ScopedByInterface.class,
+        PrototypeByInterface.class,
+        ProxiedByInterface.class,
+        AnnotatedOnInterface.class
+      })
+  void listenerBehindAnInterfaceProxySubscribesOnce(Class<?> source) throws Exception {
+    try (var context = start(Declared.class, source)) {
+      assertThat(context.getBean(Listeners.class).all()).hasSize(1);
+      send(context, topic);
+      assertThat(Recorder.JOBS.take()).isEqualTo(topic);
+    }
+  }
+
+  @Scope(proxyMode = ScopedProxyMode.INTERFACES)
+  static class HiddenByItsProxy implements Worker {
+    @Override
+    public void work(String job) {}
+
+    @QueueListener(queue = "${topic}-jobs")
+    public void hidden(String job) {}
+  }
+
+  @Test
+  void listenerThatItsProxyDoesNotExposeFailsTheStartup() {
+    assertThatThrownBy(() -> start(Declared.class, HiddenByItsProxy.class))
+        .hasStackTraceContaining("'hidden'")
+        .hasStackTraceContaining("not found in any interface");
   }
 
   private ConfigurableApplicationContext start(Class<?>... sources) {
