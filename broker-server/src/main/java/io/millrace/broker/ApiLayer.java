@@ -72,6 +72,7 @@ final class ApiLayer {
     server.requireTls(context.tls);
     status =
         new StatusReport(
+            context.clock,
             raft.metadataGroup,
             raft.replicas,
             partitions.local,
@@ -167,7 +168,8 @@ final class ApiLayer {
             raft.replicas,
             partitions.raftGroups,
             source,
-            context.events);
+            context.events,
+            context.clock);
     new AdminApis(
             context.self,
             Broker.VERSION,

@@ -56,6 +56,8 @@ public final class Broker implements AutoCloseable {
   private static final long DRAIN_TIMEOUT_MILLIS = 3000;
   private static final long RECOVERY_CHECK_MILLIS = 500;
   private static final long TLS_CHECK_MILLIS = 1000;
+  private static final long CLOCK_CHECK_MILLIS = 500;
+  private static final long CLOCK_SYNC_MILLIS = 20;
   private static final long DISK_CHECK_MILLIS = 1000;
   private static final long LOW_DISK_CHECK_MILLIS = 100;
 
@@ -166,6 +168,26 @@ public final class Broker implements AutoCloseable {
     context.scheduler.schedule(RECOVERY_CHECK_MILLIS, this::checkRecovered);
     context.scheduler.schedule(DISK_CHECK_MILLIS, this::checkDisk);
     checkCertificate();
+    synchronizeClock();
+    saveClock();
+  }
+
+  private void synchronizeClock() {
+    if (!stopped && !context.clock.isSynchronized()) {
+      raft.synchronizeClock();
+      context.scheduler.schedule(CLOCK_SYNC_MILLIS, this::synchronizeClock);
+    }
+  }
+
+  /** Schedules each save after the previous one, so that none pile up behind a slow disk. */
+  private void saveClock() {
+    if (!stopped) {
+      context.diskPool.execute(
+          () -> {
+            context.clockFile.saveIfDue();
+            context.scheduler.schedule(CLOCK_CHECK_MILLIS, this::saveClock);
+          });
+    }
   }
 
   private void checkCertificate() {
@@ -317,6 +339,7 @@ public final class Broker implements AutoCloseable {
     stopLayers();
     // After a clean shutdown, the next start trusts every log up to its end.
     if (raft.replicas.allSynced()) {
+      context.clockFile.save();
       context.directory.closeCleanly();
       LOG.info("Broker {} has stopped", context.self.id());
     } else {

@@ -12,8 +12,12 @@ import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.peer.NetworkFaults;
+import io.millrace.broker.time.ClockFile;
+import io.millrace.broker.time.ClusterClock;
 import io.netty.util.HashedWheelTimer;
 import java.io.IOException;
+import java.time.Instant;
 import java.util.concurrent.ExecutorService;
 import org.jspecify.annotations.Nullable;
 
@@ -38,7 +42,10 @@ final class BrokerContext {
   final LocalBroker self;
   final DiskSpace diskSpace;
   final BrokerExecutors executors;
-  final EventLog events = new EventLog();
+  final NetworkFaults faults = new NetworkFaults();
+  final ClusterClock clock = ClusterClock.ofSystem(faults::clockSkewMillis);
+  final ClockFile clockFile;
+  final EventLog events = new EventLog(clock::wallMillis);
 
   final MeterRegistry meters;
 
@@ -70,11 +77,12 @@ final class BrokerContext {
       throws IOException {
     this.config = config;
     this.credentials = credentials;
-    this.tls = ServerTls.load(config);
+    this.tls = ServerTls.load(config, Instant.ofEpochMilli(clock.wallMillis()));
     this.disk = disk;
     this.directory = directory;
     this.meters = meters;
     self = directory.identity();
+    clockFile = new ClockFile(disk, directory.path(), clock);
 
     disk.createDirectory(directory.topics());
     long lowBytes = config.get(BrokerConfig.DISK_LOW_BYTES);

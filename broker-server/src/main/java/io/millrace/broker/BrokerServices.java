@@ -32,6 +32,7 @@ import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.PartitionTransactions;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.peer.PeerNetwork;
+import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.netty.util.Timer;
 import java.net.InetSocketAddress;
@@ -163,6 +164,10 @@ public final class BrokerServices {
 
   public MetadataGroup metadataGroup() {
     return broker.raft.metadataGroup;
+  }
+
+  public ClusterClock clock() {
+    return broker.context.clock;
   }
 
   public PeerNetwork network() {

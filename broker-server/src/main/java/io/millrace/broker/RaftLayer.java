@@ -13,7 +13,6 @@ import io.millrace.broker.io.RateThrottler;
 import io.millrace.broker.peer.BrokerAddresses;
 import io.millrace.broker.peer.FailureDetector;
 import io.millrace.broker.peer.KnownPeers;
-import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.RaftContext;
 import io.millrace.broker.raft.RaftSettings;
@@ -22,6 +21,7 @@ import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.broker.replica.MetadataReplica;
 import io.millrace.broker.replica.ReplicaManager;
+import io.millrace.broker.time.ClusterClock;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.NameResolver;
 import io.millrace.protocol.message.PeerHelloRequest;
@@ -35,6 +35,9 @@ import java.util.function.Supplier;
 
 /** Wires replication: connections to peers, Raft hard state, replicas and the metadata log. */
 final class RaftLayer {
+
+  /** A peer that cannot connect to this broker sends no pings, so the wait for one is limited. */
+  private static final long CLOCK_WAIT_MILLIS = 10_000;
 
   final HardStateStore hardState;
   final KnownPeers knownPeers;
@@ -83,7 +86,8 @@ final class RaftLayer {
             context.credentials,
             peerLoops,
             context.timer,
-            new NetworkFaults(),
+            context.faults,
+            context.clock,
             config.maxPeerFrameBytes(),
             config.get(BrokerConfig.FAILURE_DETECTION_MILLIS));
     transport = new RaftTransport(network, context.timer);
@@ -111,6 +115,7 @@ final class RaftLayer {
 
   void start() throws IOException {
     metadataGroup.addListener(peers::metadataChanged);
+    metadataGroup.addListener(this::synchronizeClock);
     network.watch(
         new FailureDetector.Listener() {
           @Override
@@ -128,6 +133,25 @@ final class RaftLayer {
     context.directory.bootstrapVoters().forEach(network::addPeer);
     context.config.get(BrokerConfig.CLUSTER_BROKERS).keySet().forEach(network::addPeer);
     metadataReplica.start();
+  }
+
+  /**
+   * Accepts the downtime once the metadata has a leader and the reachable peers have sent their
+   * time. A majority is then running, so one wrong wall clock cannot age the cluster's records.
+   */
+  void synchronizeClock() {
+    ClusterClock clock = context.clock;
+    if (!clock.isSynchronized()
+        && (metadataGroup.isReady() || clock.hasHeard(metadataGroup.leader()))
+        && network.connectedPeers().stream().noneMatch(this::awaitsTimeFrom)) {
+      clock.acceptDowntime();
+      network.pingNow();
+    }
+  }
+
+  private boolean awaitsTimeFrom(int peer) {
+    long upMillis = network.detector().upMillis(peer);
+    return !context.clock.hasHeard(peer) && upMillis >= 0 && upMillis < CLOCK_WAIT_MILLIS;
   }
 
   boolean isJoining() {

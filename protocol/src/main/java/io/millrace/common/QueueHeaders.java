@@ -15,6 +15,19 @@ public final class QueueHeaders {
   /** The time from which the record is no longer delivered, in milliseconds since the epoch. */
   public static final String EXPIRES_AT = "queue-expires-at";
 
+  /**
+   * The delay in milliseconds, counted from when the broker stored the record. Setting a clock does
+   * not affect it, but it can last up to a second longer. If {@link #DELIVER_AT} is set too, the
+   * earlier one applies.
+   */
+  public static final String DELAY = "queue-delay";
+
+  /**
+   * The time to live in milliseconds, counted like {@link #DELAY}. If {@link #EXPIRES_AT} is set
+   * too, the earlier one applies.
+   */
+  public static final String TTL = "queue-ttl";
+
   /** {@code high}, {@code normal} or {@code low}. Default: normal. */
   public static final String PRIORITY = "queue-priority";
 

@@ -28,6 +28,12 @@ public final class CertificateAuthority {
   /** Keytool requires a password. It is no secret: the file's mode protects the key store. */
   private static final String STORE_PASSWORD = "changeit";
 
+  /**
+   * A certificate starts this early, so that it stays valid when the clock is set back. macOS
+   * rejects server certificates that span more than 825 days.
+   */
+  private static final int BACKDATE_DAYS = 90;
+
   private static final String CA = "ca";
   private static final Set<PosixFilePermission> OWNER_ONLY =
       PosixFilePermissions.fromString("rw-------");
@@ -41,7 +47,7 @@ public final class CertificateAuthority {
     store = directory.resolve("ca.p12");
     if (!Files.exists(certificate())) {
       Files.deleteIfExists(store);
-      generate(CA, "-validity 3650 -ext bc:c -ext ku:c=keyCertSign", CA);
+      generate(CA, validity(Duration.ZERO, 3650) + " -ext bc:c -ext ku:c=keyCertSign", CA);
     }
   }
 
@@ -59,7 +65,7 @@ public final class CertificateAuthority {
 
   /** Issues or replaces a certificate with this common name. It is valid for two years. */
   public TlsFiles issue(String name, String... hosts) throws IOException {
-    return issue(name, Duration.ofHours(1), hosts);
+    return issue(name, Duration.ZERO, hosts);
   }
 
   /** Issues a certificate whose two years began {@code age} ago. */
@@ -69,10 +75,14 @@ public final class CertificateAuthority {
       names.add((NetUtil.createByteArrayFromIpAddressString(host) == null ? "dns:" : "ip:") + host);
     }
     String options =
-        "-signer %s -startdate -%sH -validity 730 -ext eku=serverAuth,clientAuth%s"
-            .formatted(CA, age.toHours(), names);
+        "-signer %s %s -ext eku=serverAuth,clientAuth%s".formatted(CA, validity(age, 730), names);
     generate(name, options, UUID.randomUUID().toString());
     return filesOf(name);
+  }
+
+  private static String validity(Duration age, int days) {
+    return "-startdate -%sH -validity %s"
+        .formatted(age.plusDays(BACKDATE_DAYS).toHours(), BACKDATE_DAYS + days);
   }
 
   private void generate(String name, String options, String alias) throws IOException {

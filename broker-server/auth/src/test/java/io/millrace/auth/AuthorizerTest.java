@@ -29,7 +29,7 @@ class AuthorizerTest {
   private static final List<String> NAMES = List.of("a", "ab", "b");
 
   private MetadataState state = MetadataState.EMPTY.with(Users.NONE);
-  private final EventLog events = new EventLog();
+  private final EventLog events = new EventLog(System::currentTimeMillis);
   private final Authorizer authorizer =
       new Authorizer(true, () -> Users.of(state), events, () -> 0);
 

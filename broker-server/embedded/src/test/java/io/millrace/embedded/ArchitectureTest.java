@@ -5,6 +5,7 @@ import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
 import static com.tngtech.archunit.library.dependencies.SlicesRuleDefinition.slices;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.tngtech.archunit.base.DescribedPredicate;
 import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.domain.JavaModifier;
@@ -15,6 +16,7 @@ import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
@@ -25,7 +27,7 @@ class ArchitectureTest {
   private static final List<String> LAYERS =
       Stream.of(
               ("net admin api monitor growth replica.. cluster.controller group cluster cluster.metadata"
-                      + " partition partition.growth state raft.. peer credentials datadir log.. io limit config common")
+                      + " partition partition.growth state raft.. peer time credentials datadir log.. io limit config common")
                   .split(" "))
           .map(name -> "io.millrace.broker." + name)
           .toList();
@@ -127,6 +129,26 @@ class ArchitectureTest {
         .accessClassesThat()
         .belongToAnyOf(
             Files.class, RandomAccessFile.class, FileOutputStream.class, FileInputStream.class)
+        .check(MAIN);
+  }
+
+  /** A duration that is measured on the wall clock changes when that clock is set. */
+  @Test
+  void onlyClusterClockReadsTheWallClock() {
+    Pattern read =
+        Pattern.compile(
+            "java.lang.System.currentTimeMillis.*|java.time.\\w+.(now|system|tick).*"
+                + "|java.util.(Date.<init>\\(\\)|\\w*Calendar.*)|.*Utils.nowMs.*");
+    noClasses()
+        .that()
+        .haveNameMatching("io.millrace.(broker|jraft|auth|queue|transaction|kafka|http)\\..*")
+        .and()
+        .doNotHaveSimpleName("ClusterClock")
+        .should()
+        .accessTargetWhere(
+            DescribedPredicate.describe(
+                "it reads the wall clock",
+                access -> read.matcher(access.getTarget().getFullName()).matches()))
         .check(MAIN);
   }
 

@@ -118,7 +118,7 @@ final class QuorumApi {
             .setLeaderEpoch((int) leader.getValue().getTerm())
             .setHighWatermark(committed + 1);
     List<Integer> voters = broker.metadata().state().metadataGroup().voterBrokers();
-    long now = System.currentTimeMillis();
+    long now = broker.clock().wallMillis();
     replicas.forEach(
         (id, replica) -> {
           boolean responded = !replica.getGroup().isEmpty();

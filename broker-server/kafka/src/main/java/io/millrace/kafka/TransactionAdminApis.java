@@ -177,7 +177,8 @@ record TransactionAdminApis(TransactionCalls transactions, Partitions partitions
                   .setProducerEpoch(producer.getEpoch())
                   .setLastSequence(
                       producer.getBatches(producer.getBatchesCount() - 1).getLastSequence())
-                  .setLastTimestamp(producer.getLastLogTimeMillis())
+                  .setLastTimestamp(
+                      partitions.broker().clock().toWallMillis(producer.getLastLogTimeMillis()))
                   .setCoordinatorEpoch(-1)
                   .setCurrentTxnStartOffset(
                       transactions.service().firstOffset(leader.partition(), id).orElse(-1)));

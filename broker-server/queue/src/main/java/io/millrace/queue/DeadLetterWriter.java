@@ -53,7 +53,12 @@ record DeadLetterWriter(
 
   /** These headers would keep a copy from being delivered after a redrive. */
   private static final Set<String> DROPPED_HEADERS =
-      Set.of(QueueHeaders.DELIVER_AT, QueueHeaders.EXPIRES_AT, QueueHeaders.REDRIVE_GROUP);
+      Set.of(
+          QueueHeaders.DELIVER_AT,
+          QueueHeaders.EXPIRES_AT,
+          QueueHeaders.DELAY,
+          QueueHeaders.TTL,
+          QueueHeaders.REDRIVE_GROUP);
 
   /** Returns a batch with copies of the first records, and at least one. */
   static ByteBuffer encode(

@@ -3,8 +3,18 @@ package io.millrace.queue;
 import io.millrace.protocol.message.QueueSettings;
 
 /**
- * Remembers when each message id last occurred. Every occurrence restarts the window, and times
- * come from the log, so any leader finds the same duplicates after reading one window of history.
+ * Remembers when each message id was last accepted. A duplicate does not restart the window.
+ *
+ * <p>Times come from the log, so a new leader finds the same duplicates after reading one window of
+ * history. It must leave out the records that {@link QueueState} lists as duplicates, because the
+ * job that they repeat may be older than that history. With a window of 60 s:
+ *
+ * <pre>
+ *  0 s   A is accepted
+ * 50 s   A is a duplicate
+ * 70 s   a new leader reads the log from 10 s on
+ * 80 s   A is accepted, unless the leader took the record at 50 s for a job
+ * </pre>
  *
  * <p>Ids are kept in two generations, so that old ones are deleted a table at a time. Not
  * thread-safe.
@@ -31,7 +41,7 @@ final class DedupWindow implements AutoCloseable {
     return settings.getDedupWindowMillis() + QueueRecord.LOG_TIME_RESOLUTION_MILLIS;
   }
 
-  /** Records an occurrence of an id, and returns whether it is a duplicate. */
+  /** Returns whether an id is a duplicate. If it is not, its window starts. */
   boolean repeats(long[] idHash, long logTime) {
     if (logTime - generationStart >= Math.max(millis, MIN_GENERATION_MILLIS)) {
       previous.close();
@@ -43,8 +53,11 @@ final class DedupWindow implements AutoCloseable {
     if (last == null) {
       last = previous.get(idHash);
     }
-    current.put(idHash, logTime);
-    return last != null && Math.abs(logTime - last[0]) < millis;
+    boolean duplicate = last != null && Math.abs(logTime - last[0]) < millis;
+    if (!duplicate) {
+      current.put(idHash, logTime);
+    }
+    return duplicate;
   }
 
   @Override

@@ -75,6 +75,9 @@ final class Dispatcher implements PartitionChooser.Candidate {
   /** The same for the index, whose bitmaps grow in steps of 8 KiB. */
   private static final long SCARCE_INDEX_BYTES = 32 << 10;
 
+  /** The heap for the duplicates within a window, which fits about 500,000 scattered ones. */
+  private static final long DUPLICATES_BYTES = 1 << 20;
+
   /** Schedules a step. */
   final Runnable wake;
 
@@ -169,9 +172,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
       return;
     }
     state = owner.copyOfState(queue.getId());
-    long now = service.clock.millis();
-    long start =
-        log.indexStart(queue.getSettings(), state.startOffset(), state.firstUnfinished(), now);
+    long start = windowStart(state.firstUnfinished());
     engine =
         new QueueEngine(
             queue,
@@ -181,12 +182,31 @@ final class Dispatcher implements PartitionChooser.Candidate {
             backlog().getEnd(),
             new SplittableRandom(),
             batcher::add);
-    engine.renewLeases(now);
+    engine.renewLeases(service.clock.elapsedMillis());
     tick();
+  }
+
+  /** Returns the first record that the one at an offset could be a duplicate of. */
+  private long windowStart(long offset) {
+    return log.indexStart(
+        queue.getSettings(), state.startOffset(), offset, service.clock.elapsedMillis());
+  }
+
+  private void trimDuplicates() {
+    long maxBytes = service.memory.available() > 0 ? DUPLICATES_BYTES : SCARCE_INDEX_BYTES;
+    if (engine.trimDuplicates(this::windowStart, maxBytes)) {
+      LOG.warn(
+          "The duplicates of {} take over {} bytes, so its next leader will not know the message ids"
+              + " below offset {}. Use a shorter deduplication window or more partitions",
+          this,
+          maxBytes,
+          state.dedupStart());
+    }
   }
 
   /** Accounts for memory and publishes the statistics. */
   private void tick() {
+    trimDuplicates();
     long indexBytes = engine.compressIndex();
     bitmapBytes = indexBytes + state.compressFinished();
     indexFull = indexBytes >= (service.memory.available() > 0 ? MEMORY_BYTES : SCARCE_INDEX_BYTES);
@@ -232,7 +252,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
       scan();
       copyDeadLetters();
       timer.cancel(false);
-      long delay = engine.nextTimer() - service.clock.millis();
+      long delay = engine.nextTimer() - service.clock.elapsedMillis();
       if (delay < TICK_MILLIS) {
         timer = thread.schedule(delay, wake);
       }
@@ -243,7 +263,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
   private void advance() {
     limitDeliveries();
     engine.truncate(partition.logStartOffset(), Disposition.LOST);
-    engine.advance(service.clock.millis());
+    engine.advance(service.clock.now());
   }
 
   /**
@@ -498,6 +518,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
       return QueueRecordInfo.newBuilder().setOffset(offset).build();
     }
     QueueRecordInfo.Builder info = engine.describe(offset);
+    info.setUntilMillis(service.clock.toWallMillis(info.getUntilMillis()));
     if (!state.isFinished(offset) && offset < partition.readableEnd()) {
       QueueRecord record = log.scan(offset, offset + 1, 1).get(0);
       byte[] key = record.view().key();
@@ -505,7 +526,10 @@ final class Dispatcher implements PartitionChooser.Candidate {
         info.setKey(ByteString.copyFrom(key, 0, Math.min(key.length, MAX_KEY_BYTES)));
       }
       if (info.getState() == QueueRecordState.RECORD_DELAYED && info.getUntilMillis() == 0) {
-        info.setUntilMillis(record.deliverAt());
+        boolean delayEndsFirst =
+            record.delayEnd() < service.clock.now().toElapsed(record.deliverAt());
+        info.setUntilMillis(
+            delayEndsFirst ? service.clock.toWallMillis(record.delayEnd()) : record.deliverAt());
       }
     }
     return info.build();
@@ -515,7 +539,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
     var stats = engine.stats(partition.lastStableOffset()).setPartition(partition.id().partition());
     if (state.firstUnfinished() < stats.getHighWatermark()) {
       stats.setOldestAgeMillis(
-          Math.max(1, service.clock.millis() - log.timeOf(state.firstUnfinished())));
+          Math.max(1, service.clock.elapsedMillis() - log.timeOf(state.firstUnfinished())));
     }
     if (stats.getDead() > 0 && !deadLetterProblem.isEmpty()) {
       stats.setProblem(deadLetterProblem);

@@ -148,7 +148,7 @@ final class PartitionQueues implements PartitionExtension {
     }
     long offset = Long.MAX_VALUE;
     for (QueueInfo queue : defined.values()) {
-      long now = service.clock.millisForAge(queue.getSettings().getDedupWindowMillis());
+      long now = service.clock.elapsedMillis();
       offset =
           Math.min(
               offset,

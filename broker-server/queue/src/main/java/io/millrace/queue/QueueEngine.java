@@ -1,6 +1,7 @@
 package io.millrace.queue;
 
 import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.time.Moment;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.AcquiredRange;
 import io.millrace.protocol.message.OffsetRange;
@@ -28,6 +29,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.LongUnaryOperator;
 import java.util.random.RandomGenerator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -80,7 +82,7 @@ final class QueueEngine implements AutoCloseable {
 
   private static final double JITTER = 0.2;
 
-  /** Covers an election and the largest difference between two brokers' cluster clocks. */
+  /** Covers an election, and the time that a consumer needs to find the new leader. */
   private static final long MAX_GRACE_MILLIS = 120_000;
 
   private record Deadline(long time, long offset) implements Comparable<Deadline> {
@@ -112,7 +114,7 @@ final class QueueEngine implements AutoCloseable {
 
   private QueueIndex index;
   private long maxDeliveryBytes = Long.MAX_VALUE;
-  private long now;
+  private Moment now = new Moment(0, 0);
 
   /**
    * Creates an engine with an empty index.
@@ -192,16 +194,40 @@ final class QueueEngine implements AutoCloseable {
     }
   }
 
+  /**
+   * Shrinks the replicated set of duplicates; see {@link DedupWindow}. It drops those that are over
+   * a window older than the next record to index. If the rest is too large, it drops their older
+   * half, and the next leader does not know the message ids of that half.
+   *
+   * @param windowStart returns the first offset within one window before the given offset
+   * @return whether duplicates within the window were dropped
+   */
+  boolean trimDuplicates(LongUnaryOperator windowStart, long maxBytes) {
+    long end = index.endOffset();
+    if (state.firstDuplicate() >= end) {
+      return false;
+    }
+    long start = windowStart.applyAsLong(end);
+    if (state.firstDuplicate() < start) {
+      emit(Change.newBuilder().setDedupStart(start));
+    }
+    boolean tooLarge = state.firstDuplicate() < end && state.compressDuplicates() > maxBytes;
+    if (tooLarge) {
+      emit(Change.newBuilder().setDedupStart((state.firstDuplicate() + end + 1) / 2));
+    }
+    return tooLarge;
+  }
+
   private void rebuildIndex(long startOffset, long resumeOffset) {
     index.close();
     index = new QueueIndex(queue, state, due, store, startOffset, resumeOffset, dedupStart);
   }
 
   /** Sets the time, and ends the leases, delays and TTLs that have run out. */
-  void advance(long time) {
+  void advance(Moment time) {
     now = time;
     List<Long> timedOut = new ArrayList<>();
-    while (!deadlines.isEmpty() && deadlines.first().time() <= now) {
+    while (!deadlines.isEmpty() && deadlines.first().time() <= now.elapsed()) {
       long offset = deadlines.pollFirst().offset();
       if (state.delivery(offset).getPhase() == Phase.LEASED) {
         timedOut.add(offset);
@@ -220,10 +246,10 @@ final class QueueEngine implements AutoCloseable {
     }
   }
 
-  /** Returns a time before which {@link #advance} has nothing to do. */
+  /** Returns an elapsed time before which {@link #advance} has nothing to do. */
   long nextTimer() {
     long deadline = deadlines.isEmpty() ? Long.MAX_VALUE : deadlines.first().time();
-    return canDiscard() ? now : Math.min(deadline, index.nextTimer());
+    return canDiscard() ? now.elapsed() : Math.min(deadline, index.nextTimer(now));
   }
 
   private Delivery.Builder timeOut(Delivery leased) {
@@ -312,7 +338,7 @@ final class QueueEngine implements AutoCloseable {
                 .setLease(lease)
                 .setConsumer(consumer)
                 .setLeaseMillis(millis)
-                .setUntilMillis(now + millis));
+                .setUntilMillis(now.elapsed() + millis));
     List<AcquiredRange.Builder> ranges = new ArrayList<>();
     AcquiredRange.Builder last = null;
     for (long offset : offsets) {
@@ -383,7 +409,7 @@ final class QueueEngine implements AutoCloseable {
             leased ->
                 leased.toBuilder()
                     .setLeaseMillis(timeout)
-                    .setUntilMillis(now + timeout)
+                    .setUntilMillis(now.elapsed() + timeout)
                     .setIsolated(isolate || leased.getIsolated()));
       }
       default -> throw new IllegalArgumentException("unknown action " + settlement.getAction());
@@ -447,13 +473,13 @@ final class QueueEngine implements AutoCloseable {
 
   private Delivery.Builder waiting(Delivery previous, long delayMillis) {
     return successor(previous, Phase.WAITING)
-        .setUntilMillis(delayMillis == 0 ? 0 : now + delayMillis);
+        .setUntilMillis(delayMillis == 0 ? 0 : now.elapsed() + delayMillis);
   }
 
   private Delivery.Builder fail(Delivery previous, String reason, String stack) {
     return successor(previous, settings.getBlockKeyOnFailure() ? Phase.BLOCKING : Phase.DEAD)
         .setFirstFailureMillis(firstFailure(previous))
-        .setLastFailureMillis(now)
+        .setLastFailureMillis(now.wall())
         .setReason(prefix(reason, isFull() ? SHORT_REASON_CHARS : MAX_REASON_CHARS))
         .setStack(prefix(stack, isFull() ? 0 : MAX_STACK_CHARS));
   }
@@ -463,7 +489,7 @@ final class QueueEngine implements AutoCloseable {
   }
 
   private long firstFailure(Delivery previous) {
-    return previous.getFirstFailureMillis() == 0 ? now : previous.getFirstFailureMillis();
+    return previous.getFirstFailureMillis() == 0 ? now.wall() : previous.getFirstFailureMillis();
   }
 
   private static Delivery.Builder successor(Delivery previous, Phase phase) {

@@ -1,5 +1,6 @@
 package io.millrace.queue;
 
+import io.millrace.broker.time.Moment;
 import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.message.QueueFilter;
 import io.millrace.protocol.message.QueueInfo;
@@ -69,12 +70,16 @@ final class QueueIndex implements AutoCloseable {
   private final KeyChains chains;
   private final DedupWindow dedup;
   private final long dedupStart;
-  private final TimerTable delayTimers;
-  private final List<long[]> newDelays = new ArrayList<>();
-  private final TimerTable expiryTimers;
 
-  /** Maps an offset to its expiry time, so that finishing a record can cancel its timer. */
-  private final IndexStore.Table expiryTimes;
+  // Durations, in elapsed time.
+  private final TimerTable delayEnds;
+  private final List<long[]> newDelayEnds = new ArrayList<>();
+  private final Expiries ttlEnds;
+
+  // Absolute times, in wall time.
+  private final TimerTable dueTimes;
+  private final List<long[]> newDueTimes = new ArrayList<>();
+  private final Expiries expiryTimes;
 
   private final long skippedEnd;
   private long skippedFrom;
@@ -90,7 +95,7 @@ final class QueueIndex implements AutoCloseable {
       long resumeOffset,
       long dedupStart) {
     this.due = due;
-    this.dedupStart = dedupStart;
+    this.dedupStart = Math.max(dedupStart, state.dedupStart());
     this.queue = queue;
     this.state = state;
     skippedFrom = startOffset;
@@ -99,9 +104,10 @@ final class QueueIndex implements AutoCloseable {
     filters = queue.getSettings().getFiltersList().stream().map(Filter::new).toList();
     chains = new KeyChains(store);
     dedup = new DedupWindow(store, queue.getSettings());
-    delayTimers = new TimerTable(store);
-    expiryTimers = new TimerTable(store);
-    expiryTimes = store.newTable();
+    delayEnds = new TimerTable(store);
+    ttlEnds = new Expiries(store);
+    dueTimes = new TimerTable(store);
+    expiryTimes = new Expiries(store);
     try {
       sha256 = MessageDigest.getInstance("SHA-256");
     } catch (NoSuchAlgorithmException e) {
@@ -148,12 +154,17 @@ final class QueueIndex implements AutoCloseable {
     return Math.min(ready.firstFresh(), endOffset);
   }
 
+  /** Returns the offset after the newest record that was added. */
+  long endOffset() {
+    return endOffset;
+  }
+
   private boolean deduplicates() {
     return queue.getSettings().getDedupWindowMillis() > 0;
   }
 
   /** Adds the next records. Returns the offsets that the caller must finish without a delivery. */
-  Map<Disposition, List<Long>> addAll(List<QueueRecord> records, long now) {
+  Map<Disposition, List<Long>> addAll(List<QueueRecord> records, Moment now) {
     Map<Disposition, List<Long>> skipped = new EnumMap<>(Disposition.class);
     for (QueueRecord record : records) {
       Disposition disposition = add(record, now);
@@ -161,12 +172,14 @@ final class QueueIndex implements AutoCloseable {
         skipped.computeIfAbsent(disposition, key -> new ArrayList<>()).add(record.offset());
       }
     }
-    delayTimers.addAll(newDelays);
-    newDelays.clear();
+    delayEnds.addAll(newDelayEnds);
+    newDelayEnds.clear();
+    dueTimes.addAll(newDueTimes);
+    newDueTimes.clear();
     return skipped;
   }
 
-  private Disposition add(QueueRecord record, long now) {
+  private Disposition add(QueueRecord record, Moment now) {
     long offset = record.offset();
     if (offset < skippedEnd) {
       skippedFrom = offset + 1;
@@ -184,7 +197,7 @@ final class QueueIndex implements AutoCloseable {
     if (queue.getSettings().getOrdered() && key != null && chains.append(hash(key), offset)) {
       blocked.add(offset);
     }
-    if (record.isValid()) {
+    if (record.isValid(now)) {
       ready.setPriority(offset, record.priority());
       startTimers(record, now);
     } else {
@@ -197,6 +210,9 @@ final class QueueIndex implements AutoCloseable {
   private Disposition screen(QueueRecord record) {
     if (record.aborted()) {
       return Disposition.ABORTED; // First, so that its retry is not taken for a duplicate.
+    }
+    if (state.isDuplicate(record.offset())) {
+      return Disposition.DUPLICATE; // An earlier scan found it, so it must not open a window.
     }
     String redrivenTo = record.text(QueueHeaders.REDRIVE_GROUP);
     if (redrivenTo != null) {
@@ -219,33 +235,59 @@ final class QueueIndex implements AutoCloseable {
     return new long[] {digest.getLong(), digest.getLong()};
   }
 
-  private void startTimers(QueueRecord record, long now) {
+  private void startTimers(QueueRecord record, Moment now) {
     long offset = record.offset();
     long deliverAt = record.deliverAt();
-    if (deliverAt > now) {
+    long delayEnd = record.delayEnd();
+    long ttlEnd = record.ttlEnd();
+    if (deliverAt > now.wall() && delayEnd > now.elapsed()) {
       delayed.add(offset);
-      newDelays.add(new long[] {deliverAt, offset});
+      addTimer(newDueTimes, deliverAt, offset);
+      addTimer(newDelayEnds, delayEnd, offset);
+    } else if (queueTtl() > 0) {
+      ttlEnd = Math.min(ttlEnd, record.dueSince(now) + queueTtl());
     }
-    long expiresAt = record.expiresAt(queue.getSettings().getTtlMillis());
-    if (expiresAt <= now) {
+    long expiresAt = record.expiresAt();
+    if (ttlEnd <= now.elapsed() || expiresAt <= now.wall()) {
       expired.add(offset);
-    } else if (expiresAt != Long.MAX_VALUE) {
-      expiryTimers.add(expiresAt, offset);
-      expiryTimes.put(new long[] {offset}, expiresAt);
+    } else {
+      ttlEnds.add(offset, ttlEnd);
+      expiryTimes.add(offset, expiresAt);
     }
   }
 
-  /** Fires a bounded number of timers. */
-  void advance(long now) {
-    for (long offset : expiryTimers.poll(now)) {
-      ready.forget(offset);
-      expired.add(offset);
-      classify(offset);
+  private static void addTimer(List<long[]> timers, long time, long offset) {
+    if (time != Expiries.NEVER) {
+      timers.add(new long[] {time, offset});
     }
-    for (long offset : delayTimers.poll(now)) {
-      if (delayed.remove(offset)) {
-        classify(offset);
+  }
+
+  private long queueTtl() {
+    return queue.getSettings().getTtlMillis();
+  }
+
+  /** Fires a bounded number of timers. */
+  void advance(Moment now) {
+    ttlEnds.poll(now.elapsed()).forEach(this::expire);
+    expiryTimes.poll(now.wall()).forEach(this::expire);
+    delayEnds.poll(now.elapsed()).forEach(offset -> endDelay(offset, now));
+    dueTimes.poll(now.wall()).forEach(offset -> endDelay(offset, now));
+  }
+
+  private void expire(long offset) {
+    ready.forget(offset);
+    expired.add(offset);
+    classify(offset);
+  }
+
+  /** Makes a record due and starts the queue's TTL, unless the other clock has already done so. */
+  private void endDelay(long offset, Moment now) {
+    if (delayed.remove(offset)) {
+      if (queueTtl() > 0) {
+        long ownTtlEnd = ttlEnds.remove(offset);
+        ttlEnds.add(offset, Math.min(ownTtlEnd, now.elapsed() + queueTtl()));
       }
+      classify(offset);
     }
   }
 
@@ -279,11 +321,8 @@ final class QueueIndex implements AutoCloseable {
     expired.remove(offset);
     invalid.remove(offset);
     undeliverable.remove(offset);
-    long[] expiresAt = expiryTimes.get(offset);
-    if (expiresAt != null) {
-      expiryTimes.delete(offset);
-      expiryTimers.remove(expiresAt[0], offset);
-    }
+    ttlEnds.remove(offset);
+    expiryTimes.remove(offset);
     long next = chains.removeHead(offset);
     if (next != KeyChains.NONE) {
       blocked.remove(next);
@@ -291,14 +330,16 @@ final class QueueIndex implements AutoCloseable {
     }
   }
 
-  /** Returns a time before which {@link #advance} has nothing to do. */
-  long nextTimer() {
-    return Math.min(delayTimers.nextTime(), expiryTimers.nextTime());
+  /** Returns an elapsed time before which {@link #advance} has nothing to do. */
+  long nextTimer(Moment now) {
+    long elapsed = Math.min(delayEnds.nextTime(), ttlEnds.nextTime());
+    long wall = Math.min(dueTimes.nextTime(), expiryTimes.nextTime());
+    return Math.min(elapsed, now.toElapsed(wall));
   }
 
   /** Returns whether some ready records may have expired without being noticed yet. */
-  boolean hasOverdueExpiries(long now) {
-    return expiryTimers.nextTime() <= now;
+  boolean hasOverdueExpiries(Moment now) {
+    return ttlEnds.nextTime() <= now.elapsed() || expiryTimes.nextTime() <= now.wall();
   }
 
   ReadyRecords ready() {
@@ -343,8 +384,9 @@ final class QueueIndex implements AutoCloseable {
   public void close() {
     chains.close();
     dedup.close();
-    delayTimers.close();
-    expiryTimers.close();
+    delayEnds.close();
+    ttlEnds.close();
+    dueTimes.close();
     expiryTimes.close();
   }
 }

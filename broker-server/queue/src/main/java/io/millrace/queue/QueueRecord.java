@@ -1,5 +1,8 @@
 package io.millrace.queue;
 
+import static io.millrace.queue.Expiries.NEVER;
+
+import io.millrace.broker.time.Moment;
 import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.message.QueuePriority;
@@ -22,7 +25,7 @@ record QueueRecord(RecordView view, long logTime, boolean aborted) {
   static final List<String> PRIORITIES = List.of("high", "normal", "low");
 
   static final String INVALID_REASON =
-      "invalid queue header: times must be epoch milliseconds, the delay at most %d days, and the priority one of %s"
+      "invalid queue header: times must be milliseconds, the delay at most %d days, and the priority one of %s"
           .formatted(QueueHeaders.MAX_DELAY.toDays(), PRIORITIES);
 
   /** Includes the day by which a producer's clock may be ahead. */
@@ -50,11 +53,15 @@ record QueueRecord(RecordView view, long logTime, boolean aborted) {
     return value == null ? null : new String(value, StandardCharsets.UTF_8);
   }
 
-  boolean isValid() {
-    long deliverAt = deliverAt();
-    return deliverAt >= 0
-        && deliverAt - logTime <= MAX_DELAY_MILLIS
-        && expiresAt(0) >= 0
+  boolean isValid(Moment now) {
+    long delay = time(QueueHeaders.DELAY, 0);
+    // The timestamp keeps a record valid when the clock is set back after it was stored.
+    long ahead = deliverAt() - Math.max(now.wall(), view.timestamp());
+    return delay >= 0
+        && deliverAt() >= 0
+        && (hasDelay() ? delay : ahead) <= MAX_DELAY_MILLIS
+        && time(QueueHeaders.TTL, 0) >= 0
+        && expiresAt() >= 0
         && priority() != QueuePriority.PRIORITY_NONE;
   }
 
@@ -68,18 +75,53 @@ record QueueRecord(RecordView view, long logTime, boolean aborted) {
     };
   }
 
-  long deliverAt() {
-    return time(QueueHeaders.DELIVER_AT, 0);
+  private boolean hasDelay() {
+    return header(QueueHeaders.DELAY) != null;
   }
 
-  /** Returns the expiry time under a queue's TTL (0 for none), or {@code Long.MAX_VALUE}. */
-  long expiresAt(long ttlMillis) {
-    long own = time(QueueHeaders.EXPIRES_AT, Long.MAX_VALUE);
-    if (ttlMillis == 0) {
-      return own;
+  /** Returns the wall time at which the record is due, unless its delay ends first. */
+  long deliverAt() {
+    return time(QueueHeaders.DELIVER_AT, hasDelay() ? NEVER : 0);
+  }
+
+  /** Returns the elapsed time at which the record's delay ends, or {@link Expiries#NEVER}. */
+  long delayEnd() {
+    return endOf(time(QueueHeaders.DELAY, NEVER));
+  }
+
+  /** Returns the wall time at which the record expires, or {@link Expiries#NEVER}. */
+  long expiresAt() {
+    return time(QueueHeaders.EXPIRES_AT, NEVER);
+  }
+
+  /** Returns the elapsed time at which the record's own TTL ends, or {@link Expiries#NEVER}. */
+  long ttlEnd() {
+    return endOf(time(QueueHeaders.TTL, NEVER));
+  }
+
+  /**
+   * Returns the elapsed time since which a due record has been due. A queue's TTL counts from
+   * there.
+   *
+   * <p>After a forward step, the wall clock says that the due time is long past, and the record
+   * would expire at once. So the result is not earlier than the end of the delay that the producer
+   * intended.
+   */
+  long dueSince(Moment now) {
+    if (!hasDelay() && deliverAt() == 0) {
+      return endOf(0);
     }
-    long due = Math.max(deliverAt(), logTime + LOG_TIME_RESOLUTION_MILLIS);
-    return Math.min(own, due + ttlMillis);
+    long due =
+        hasDelay()
+            ? delayEnd()
+            : Math.max(now.toElapsed(deliverAt()), logTime + deliverAt() - view.timestamp());
+    return Math.max(endOf(0), Math.min(due, now.elapsed()));
+  }
+
+  /** Returns an elapsed time by which a duration since the append has certainly passed. */
+  private long endOf(long millis) {
+    long appended = logTime + LOG_TIME_RESOLUTION_MILLIS;
+    return appended + Math.min(millis, NEVER - appended);
   }
 
   private long time(String header, long absent) {

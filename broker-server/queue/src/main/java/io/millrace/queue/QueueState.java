@@ -34,6 +34,10 @@ final class QueueState {
   /** The finished offsets above {@link #firstUnfinished}. */
   private final OffsetSet finished;
 
+  /** The records from {@link #dedupStart} on that were finished as duplicates. */
+  private final OffsetSet duplicates;
+
+  private long dedupStart;
   private long startOffset;
   private long firstUnfinished;
   private long resumeOffset;
@@ -54,6 +58,8 @@ final class QueueState {
     firstUnfinished = image.getFirstUnfinished();
     resumeOffset = image.getResumeOffset();
     finished = OffsetSet.of(image.getFinishedList());
+    duplicates = OffsetSet.of(image.getDuplicatesList());
+    dedupStart = image.getDedupStart();
     totals = image.getTotals().toBuilder();
     image.getDeliveriesList().forEach(this::apply);
   }
@@ -79,6 +85,10 @@ final class QueueState {
       case TRUNCATED -> truncate(change.getOffsets(0), change.getTruncated());
       case RESUME_OFFSET -> resumeOffset = change.getResumeOffset();
       case RESET_OFFSET -> reset(change.getResetOffset());
+      case DEDUP_START -> {
+        dedupStart = change.getDedupStart();
+        duplicates.removeBelow(dedupStart);
+      }
       default -> throw new IllegalStateException("unknown queue change; upgrade this broker");
     }
     if (finished.contains(firstUnfinished)) {
@@ -104,6 +114,9 @@ final class QueueState {
   private void finish(long offset, Disposition disposition) {
     deliveryBytes -= bytes(deliveries.remove(offset));
     finished.add(offset);
+    if (disposition == Disposition.DUPLICATE) {
+      duplicates.add(offset);
+    }
     count(disposition, 1);
   }
 
@@ -111,12 +124,15 @@ final class QueueState {
     count(disposition, end - firstUnfinished - finished.removeBelow(end));
     deliveries.headMap(end).values().forEach(delivery -> deliveryBytes -= bytes(delivery));
     deliveries.headMap(end).clear();
+    duplicates.removeBelow(end);
     startOffset = end;
     firstUnfinished = end;
   }
 
   private void reset(long offset) {
     finished.removeBelow(Long.MAX_VALUE);
+    duplicates.removeBelow(Long.MAX_VALUE);
+    dedupStart = 0;
     deliveries.clear();
     deliveryBytes = 0;
     resumeOffset = 0;
@@ -164,6 +180,20 @@ final class QueueState {
     return offset < firstUnfinished || finished.contains(offset);
   }
 
+  /** Returns the first offset whose message id a rebuild of the index may use. */
+  long dedupStart() {
+    return dedupStart;
+  }
+
+  boolean isDuplicate(long offset) {
+    return duplicates.contains(offset);
+  }
+
+  /** Returns the oldest remembered duplicate, or {@code Long.MAX_VALUE}. */
+  long firstDuplicate() {
+    return duplicates.isEmpty() ? Long.MAX_VALUE : duplicates.first(1).get(0);
+  }
+
   /** Counts the unfinished records from an offset up to the high watermark. */
   long countUnfinished(long from, long highWatermark) {
     return highWatermark - Math.max(from, firstUnfinished) - finished.countFrom(from);
@@ -195,7 +225,12 @@ final class QueueState {
 
   /** Compresses the finished offsets and returns their approximate heap usage. */
   long compressFinished() {
-    return finished.compress();
+    return finished.compress() + compressDuplicates();
+  }
+
+  /** Like {@link #compressFinished}, for the duplicates alone. */
+  long compressDuplicates() {
+    return duplicates.compress();
   }
 
   QueueTotals totals() {
@@ -210,6 +245,8 @@ final class QueueState {
             .setFirstUnfinished(firstUnfinished)
             .setResumeOffset(resumeOffset)
             .addAllFinished(finished.toImage())
+            .addAllDuplicates(duplicates.toImage())
+            .setDedupStart(dedupStart)
             .setTotals(totals);
     groupByDelivery(deliveries.keySet())
         .forEach((delivery, offsets) -> image.addDeliveries(change(offsets).setDelivery(delivery)));

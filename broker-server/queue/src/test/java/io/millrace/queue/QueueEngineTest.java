@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.broker.time.Moment;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Header;
 import io.millrace.common.QueueHeaders;
@@ -40,6 +41,7 @@ import net.jqwik.api.lifecycle.BeforeProperty;
 class QueueEngineTest {
 
   private static final long LEASE_MILLIS = 5000;
+  private static final long YEAR = 365 * 86_400_000L;
 
   private final List<QueueRecord> log = new ArrayList<>();
   private Path directory;
@@ -51,6 +53,8 @@ class QueueEngineTest {
   private QueueState follower;
   private QueueEngine engine;
   private long lastLease;
+  private long wallError;
+  private boolean stepsClock;
 
   @BeforeProperty
   void openStore() throws IOException {
@@ -75,6 +79,7 @@ class QueueEngineTest {
   @Property(tries = 200)
   void matchesTheModelWhenTheIndexIsDroppedAtRandom(@ForAll long seed) {
     random = new Random(seed);
+    stepsClock = random.nextBoolean();
     boolean ordered = random.nextBoolean();
     start(
         QueueSettings.newBuilder()
@@ -85,6 +90,9 @@ class QueueEngineTest {
             .setDedupWindowMillis(random.nextInt(2) * random.nextInt(1, 3) * 20_000L)
             .addFilters(QueueFilter.newBuilder().setHeader("type").addPatterns("order.*")));
     for (int step = 0; step < 200; step++) {
+      if (stepsClock && random.nextInt(8) == 0) {
+        wallError = random.nextLong() >> random.nextInt(22, 54);
+      }
       switch (random.nextInt(16)) {
         case 0, 1, 2, 3 -> produce();
         case 4, 5, 6 -> leaseAndCheck();
@@ -98,6 +106,7 @@ class QueueEngineTest {
       model.runTimers();
       compare();
       engine.saveResumeOffset(1 + random.nextInt(3));
+      engine.trimDuplicates(this::windowStart, Long.MAX_VALUE);
     }
     assertThat(follower.toImage()).isEqualTo(leader.toImage());
   }
@@ -111,6 +120,13 @@ class QueueEngineTest {
     job.matches = random.nextInt(8) > 0;
     job.until = random.nextInt(4) == 0 ? model.now + random.nextInt(10_000) : 0;
     job.expiresAt = random.nextInt(4) == 0 ? model.now + random.nextInt(20_000) : Long.MAX_VALUE;
+    long delay = random.nextInt(4) == 0 ? random.nextInt(10_000) : 0;
+    long ttl = random.nextInt(4) == 0 ? random.nextInt(20_000) : Integer.MAX_VALUE;
+    if (stepsClock) {
+      // The model has no wall clock, so these jobs have durations instead of absolute times.
+      job.until = model.now + QueueRecord.LOG_TIME_RESOLUTION_MILLIS + delay;
+      job.expiresAt = model.now + QueueRecord.LOG_TIME_RESOLUTION_MILLIS + ttl;
+    }
     model.add(job);
     append(
         job.key,
@@ -119,10 +135,10 @@ class QueueEngineTest {
             job.matches ? "order.paid" : "user.paid",
             QueueHeaders.MESSAGE_ID,
             job.messageId,
-            QueueHeaders.DELIVER_AT,
-            job.until,
-            QueueHeaders.EXPIRES_AT,
-            job.expiresAt,
+            stepsClock ? QueueHeaders.DELAY : QueueHeaders.DELIVER_AT,
+            stepsClock ? delay : job.until,
+            stepsClock ? QueueHeaders.TTL : QueueHeaders.EXPIRES_AT,
+            stepsClock ? ttl : job.expiresAt,
             QueueHeaders.PRIORITY,
             QueueRecord.PRIORITIES.get(random.nextInt(3))));
   }
@@ -193,7 +209,7 @@ class QueueEngineTest {
     if (random.nextInt(4) == 0) {
       engine.stopSkipping();
     }
-    engine.advance(model.now);
+    engine.advance(now());
     leaseAndCheck();
     settleAny();
   }
@@ -414,6 +430,73 @@ class QueueEngineTest {
   }
 
   @Example
+  void repeatedJobRunsOncePerWindowUnderEveryLeader() {
+    start(QueueSettings.newBuilder().setDedupWindowMillis(5000));
+    List<Long> delivered = new ArrayList<>();
+    for (int second = 0; second < 25; second++, model.now += 1000) {
+      append(null, Map.of(QueueHeaders.MESSAGE_ID, "refresh"));
+      failOver();
+      catchUp();
+      for (long offset : lease(1)) {
+        delivered.add(offset);
+        engine.settle(settlement(SettleAction.SETTLE_ACK, offset).build());
+      }
+      engine.trimDuplicates(this::windowStart, Long.MAX_VALUE);
+    }
+    assertThat(delivered).containsExactly(0L, 6L, 12L, 18L, 24L);
+    assertThat(follower.firstDuplicate()).isEqualTo(19);
+  }
+
+  @Example
+  void forgottenDuplicateDoesNotOpenAWindow() {
+    start(QueueSettings.newBuilder().setDedupWindowMillis(5000));
+    for (int i = 0; i < 2; i++, model.now += 4000) {
+      append(null, Map.of(QueueHeaders.MESSAGE_ID, "refresh"));
+      catchUp();
+      assertThat(engine.trimDuplicates(this::windowStart, 0)).isEqualTo(i == 1);
+    }
+    assertThat(follower.isDuplicate(1)).isFalse();
+    lease(1);
+    engine.settle(settlement(SettleAction.SETTLE_ACK, 0).build());
+    append(null, Map.of(QueueHeaders.MESSAGE_ID, "refresh"));
+    failOver();
+    catchUp();
+    assertThat(lease(1)).containsExactly(2L);
+  }
+
+  @Example
+  void clockThatIsSetBackPostponesADueTimeButNotADelay() {
+    start(QueueSettings.newBuilder().setTtlMillis(3000));
+    wallError = YEAR;
+    long due = now().wall() + 4000;
+    append(null, Map.of(QueueHeaders.DELIVER_AT, due));
+    append(null, Map.of(QueueHeaders.DELIVER_AT, due, QueueHeaders.DELAY, 4000));
+    wallError = 0;
+    failOver();
+    catchUp();
+    model.now += 5000;
+    catchUp();
+    assertThat(peek(2)).containsExactly(1L);
+    model.now = due;
+    catchUp();
+    assertThat(peek(2)).as("the TTL of each starts when it is due").containsExactly(0L);
+  }
+
+  @Example
+  void clockThatIsSetForwardMakesAJobDueWithoutUsingUpItsTtl() {
+    start(QueueSettings.newBuilder().setTtlMillis(3000));
+    append(null, Map.of(QueueHeaders.DELIVER_AT, now().wall() + 60_000));
+    model.now += 30_000;
+    catchUp();
+    wallError = YEAR;
+    catchUp();
+    assertThat(peek(1)).containsExactly(0L);
+    failOver();
+    catchUp();
+    assertThat(peek(1)).containsExactly(0L);
+  }
+
+  @Example
   void storeFailsLoudlyAndStartsOverWhenItsFilesAreDeleted() throws IOException {
     IndexStore.Table bystander = store.newTable();
     bystander.put(new long[] {1}, 1);
@@ -434,6 +517,7 @@ class QueueEngineTest {
     queue = QueueInfo.newBuilder().setName("jobs").setSettings(settings).build();
     model = new QueueModel(queue.getSettings());
     log.clear();
+    wallError = 0;
     follower = new QueueState(1, 0);
     failOver();
   }
@@ -445,8 +529,27 @@ class QueueEngineTest {
     }
     leader = new QueueState(follower.toImage());
     engine =
-        new QueueEngine(queue, leader, store, leader.startOffset(), 0, random, follower::apply);
-    engine.advance(model.now);
+        new QueueEngine(
+            queue,
+            leader,
+            store,
+            windowStart(leader.firstUnfinished()),
+            0,
+            random,
+            follower::apply);
+    engine.advance(now());
+  }
+
+  private Moment now() {
+    return new Moment(model.now, model.now + wallError);
+  }
+
+  /** Like {@link QueueLog#indexStart}. */
+  private long windowStart(long offset) {
+    long time = offset < log.size() ? log.get((int) offset).logTime() : model.now;
+    long since = time - DedupWindow.logTimeSpan(queue.getSettings());
+    return Math.max(
+        leader.startOffset(), log.stream().filter(record -> record.logTime() < since).count());
   }
 
   private void catchUp() {
@@ -454,7 +557,7 @@ class QueueEngineTest {
       engine.index(log.subList((int) span.from(), (int) span.end()));
     }
     do {
-      engine.advance(model.now);
+      engine.advance(now());
     } while (engine.nextTimer() <= model.now);
   }
 
@@ -464,7 +567,8 @@ class QueueEngineTest {
         (name, value) -> encoded.add(new Header(name, value.toString().getBytes(UTF_8))));
     log.add(
         new QueueRecord(
-            new RecordView(log.size(), 0, key == null ? null : key.getBytes(UTF_8), null, encoded),
+            new RecordView(
+                log.size(), now().wall(), key == null ? null : key.getBytes(UTF_8), null, encoded),
             model.now,
             false));
   }

@@ -52,6 +52,7 @@ final class QueueModel {
             .anyMatch(
                 other ->
                     other.matches
+                        && other.finished != Disposition.DUPLICATE
                         && other.messageId.equals(job.messageId)
                         && now - other.appendedAt < window + 1000)) {
       job.finished = Disposition.DUPLICATE;

@@ -18,6 +18,7 @@ import io.millrace.broker.raft.Replica;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.repair.RepairJob;
 import io.millrace.broker.replica.repair.ReplicaSource;
+import io.millrace.broker.time.ClusterClock;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.PartitionSalvageRequest;
@@ -62,6 +63,7 @@ public final class ReplicaAdmin {
   private final LocalRaftGroups groups;
   private final ReplicaSource source;
   private final EventLog events;
+  private final ClusterClock clock;
 
   public ReplicaAdmin(
       LocalBroker identity,
@@ -70,7 +72,8 @@ public final class ReplicaAdmin {
       ReplicaManager replicas,
       LocalRaftGroups groups,
       ReplicaSource source,
-      EventLog events) {
+      EventLog events,
+      ClusterClock clock) {
     this.clusterId = identity.clusterId();
     this.brokerId = identity.id();
     this.metadataGroup = metadataGroup;
@@ -79,6 +82,7 @@ public final class ReplicaAdmin {
     this.groups = groups;
     this.source = source;
     this.events = events;
+    this.clock = clock;
   }
 
   /** Quarantines the local replica and starts a resync, if the other replicas form a majority. */
@@ -221,7 +225,7 @@ public final class ReplicaAdmin {
     }
     ReplicaStateResponse survivor = survivors.chooseSurvivor();
     RaftMember member = SurvivingReplicas.memberOf(survivor);
-    Instant now = Instant.now().truncatedTo(ChronoUnit.SECONDS);
+    Instant now = Instant.ofEpochMilli(clock.wallMillis()).truncatedTo(ChronoUnit.SECONDS);
     String notice = now + ": " + survivors.lossNotice(survivor, !id.isMetadata());
 
     if (!request.getClusterId().isEmpty()) {

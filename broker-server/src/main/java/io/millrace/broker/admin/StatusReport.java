@@ -15,6 +15,7 @@ import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.replica.LocalPartitions;
 import io.millrace.broker.replica.ReplicaManager;
+import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.DiskLevel;
 import io.millrace.protocol.message.DiskStatus;
@@ -35,6 +36,7 @@ import java.util.function.UnaryOperator;
  * <p>Threading: thread-safe. Takes Raft node locks, so it must not run on an event loop.
  */
 public record StatusReport(
+    ClusterClock clock,
     MetadataGroup metadataGroup,
     ReplicaManager replicas,
     LocalPartitions partitions,
@@ -128,7 +130,7 @@ public record StatusReport(
     }
   }
 
-  private static void addSegments(PartitionLog log, ReplicaStatus.Builder status) {
+  private void addSegments(PartitionLog log, ReplicaStatus.Builder status) {
     for (SegmentSummary segment : log.segments()) {
       status.addSegmentList(
           SegmentStatus.newBuilder()
@@ -138,8 +140,8 @@ public record StatusReport(
               .setLastIndex(segment.lastIndex())
               .setBytes(segment.bytes())
               .setMaxTimestamp(segment.maxTimestamp())
-              .setFirstLogTime(segment.firstLogTime())
-              .setLastLogTime(segment.lastLogTime())
+              .setFirstLogTime(clock.toWallMillis(segment.firstLogTime()))
+              .setLastLogTime(clock.toWallMillis(segment.lastLogTime()))
               .setClosed(segment.closed()));
     }
   }

@@ -6,6 +6,7 @@ import java.util.Deque;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -43,6 +44,11 @@ public final class EventLog {
   public record Event(long timeMillis, Kind kind, String message) {}
 
   private final Map<Kind, Deque<Event>> events = new EnumMap<>(Kind.class);
+  private final LongSupplier wallMillis;
+
+  public EventLog(LongSupplier wallMillis) {
+    this.wallMillis = wallMillis;
+  }
 
   /** Adds an event. The message is built with {@link String#format}. */
   public void add(Kind kind, String format, Object... arguments) {
@@ -52,7 +58,7 @@ public final class EventLog {
     }
     synchronized (this) {
       Deque<Event> recent = events.computeIfAbsent(kind, absent -> new ArrayDeque<>());
-      recent.addFirst(new Event(System.currentTimeMillis(), kind, message));
+      recent.addFirst(new Event(wallMillis.getAsLong(), kind, message));
       if (recent.size() > MAX_EVENTS_PER_KIND) {
         recent.removeLast();
       }

@@ -43,11 +43,11 @@ public final class ServerTls {
   private Certificates current;
   private String lastError = "";
 
-  ServerTls(TlsFiles files) throws IOException {
+  ServerTls(TlsFiles files, Instant now) throws IOException {
     this.files = files;
     install(read());
     // The broker starts anyway, because replication does not need this certificate.
-    if (current.expiry().isBefore(Instant.now())) {
+    if (current.expiry().isBefore(now)) {
       LOG.error("{} has expired. Clients cannot connect until it is replaced", files.certificate());
     }
   }
@@ -57,14 +57,14 @@ public final class ServerTls {
    *
    * @throws ConfigException if a file is invalid
    */
-  public static @Nullable ServerTls load(BrokerConfig config) {
+  public static @Nullable ServerTls load(BrokerConfig config, Instant now) {
     var files =
         new TlsFiles(
             config.get(BrokerConfig.TLS_CERTIFICATE),
             config.get(BrokerConfig.TLS_KEY),
             config.get(BrokerConfig.TLS_CLIENT_TRUST));
     try {
-      return files.certificate() == null ? null : new ServerTls(files);
+      return files.certificate() == null ? null : new ServerTls(files, now);
     } catch (IOException e) {
       throw new ConfigException("tls: " + ClusterSecretFile.describe(e), e);
     }

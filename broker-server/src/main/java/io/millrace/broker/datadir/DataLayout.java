@@ -14,6 +14,7 @@ import java.util.regex.Pattern;
  * <pre>
  * broker.id, .copy           cluster id, broker id, incarnation and initial voters
  * lock, last-run, reserve    see DirectoryLock, LastRunFile and DiskSpace
+ * clock                      the elapsed time; see ClockFile
  * pending-admin              an administrator that is not in the metadata yet
  * raft/votes.a, votes.b      hard state of all Raft groups
  * raft/peers, .copy          known incarnations of the other brokers
@@ -51,6 +52,10 @@ public final class DataLayout {
     return dataDir.resolve("topics");
   }
 
+  public static Path clock(Path dataDir) {
+    return dataDir.resolve("clock");
+  }
+
   public static Path queueIndex(Path dataDir) {
     return dataDir.resolve("queue-index");
   }
@@ -77,6 +82,7 @@ public final class DataLayout {
   public static List<Path> propertiesFiles(Path dataDir) {
     List<Path> files = new ArrayList<>(MirroredProperties.paths(dataDir.resolve(BROKER_ID)));
     files.add(dataDir.resolve(LastRunFile.FILE_NAME));
+    files.add(clock(dataDir));
     files.addAll(MirroredProperties.paths(raft(dataDir).resolve(PEERS)));
     files.addAll(MirroredProperties.paths(raft(dataDir).resolve(METADATA_MEMBERSHIP)));
     return files;

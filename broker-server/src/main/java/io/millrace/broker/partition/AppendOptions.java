@@ -1,5 +1,7 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.time.ClusterClock;
+import io.millrace.broker.time.Moment;
 import io.millrace.protocol.message.TransactionRef;
 import org.jspecify.annotations.Nullable;
 
@@ -35,12 +37,14 @@ public record AppendOptions(
   public record Retry(long ageMillis, long createdMillis) {}
 
   /**
-   * Returns the earliest time at which a previous attempt may have stored the batch. Returns {@link
-   * Long#MAX_VALUE} if no attempt can have stored it.
+   * Returns the earliest elapsed time at which a previous attempt may have stored the batch.
+   * Returns {@link Long#MAX_VALUE} if no attempt can have stored it.
    */
-  long maybeStoredSince(long nowMillis) {
-    return retry == null
-        ? Long.MAX_VALUE
-        : Math.min(retry.createdMillis, nowMillis - retry.ageMillis);
+  long maybeStoredSince(ClusterClock clock) {
+    if (retry == null) {
+      return Long.MAX_VALUE;
+    }
+    Moment now = clock.now();
+    return Math.min(now.toElapsed(retry.createdMillis), now.elapsed() - retry.ageMillis);
   }
 }

@@ -1,8 +1,8 @@
 package io.millrace.broker.partition;
 
-import io.millrace.broker.peer.ClusterClock;
 import io.millrace.broker.state.Barriers;
 import io.millrace.broker.state.BatchId;
+import io.millrace.broker.time.ClusterClock;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchValidator;
@@ -52,7 +52,7 @@ public final class AppendRules {
   /** Returns what the topic demands of a batch that arrives now. */
   public BatchValidator.Limits limits() {
     // The later clock wins, so that one slow clock cannot cause valid timestamps to be rejected.
-    return BatchValidator.Limits.of(topic, Math.max(clock.ownMillis(), clock.millis()));
+    return BatchValidator.Limits.of(topic, Math.max(clock.localWallMillis(), clock.wallMillis()));
   }
 
   /** Checks the format and every record of a batch. Reads the whole batch, so hold no lock. */

@@ -94,16 +94,16 @@ final class GroupCommandBatcher {
     }
   }
 
-  /** Returns the time until the next entry, or 0 if the clock went back. Requires the lock. */
+  /** Returns the time until the next entry. Requires the lock. */
   private long delayMillis() {
-    long since = environment.clock().millis() - lastSentMillis;
-    return since < 0 || since >= INTERVAL_MILLIS ? 0 : INTERVAL_MILLIS - since;
+    long since = environment.clock().elapsedMillis() - lastSentMillis;
+    return Math.max(0, INTERVAL_MILLIS - since);
   }
 
   private void send() {
     List<Waiting> batch = new ArrayList<>();
     synchronized (waiting) {
-      lastSentMillis = environment.clock().millis();
+      lastSentMillis = environment.clock().elapsedMillis();
       int bytes = 0;
       while (!waiting.isEmpty() && batch.size() < MAX_COMMANDS) {
         bytes += waiting.peek().command.getSerializedSize();

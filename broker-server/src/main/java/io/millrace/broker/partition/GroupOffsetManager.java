@@ -298,7 +298,7 @@ public final class GroupOffsetManager {
 
   /** Returns what the log time would be if a TIME entry were appended now. */
   private long now() {
-    return Math.max(partition.logTime(), environment.clock().millis());
+    return Math.max(partition.logTime(), environment.clock().elapsedMillis());
   }
 
   /** Records that the claim's holder has been sent all records below {@code offset}. */

@@ -9,8 +9,9 @@ import java.nio.ByteBuffer;
 /**
  * Decides when the leader appends TIME and PRODUCER_EXPIRE entries.
  *
- * <p>TIME entries define <em>log time</em>, a clock that is identical on all replicas. It never
- * decreases: no entry is due while the leader's clock is earlier than the log time.
+ * <p>TIME entries define <em>log time</em>, a clock that is identical on all replicas. It follows
+ * the elapsed time of the leader, not its wall clock. It never decreases: no entry is due while the
+ * leader's clock is earlier than the log time.
  *
  * <p>Guarded by the sequencer's state lock.
  */
@@ -22,6 +23,7 @@ final class LogClock {
   private long applied;
   private long proposed;
   private boolean expiryProposed;
+  private boolean ahead;
 
   /** Returns the log time of the last applied entry. */
   long applied() {
@@ -34,6 +36,13 @@ final class LogClock {
 
   boolean timeDue(long now) {
     return now - Math.max(applied, proposed) >= INTERVAL_MILLIS;
+  }
+
+  /** Returns true once when the log time is found to be ahead of the leader's elapsed time. */
+  boolean isNewlyAhead(long now) {
+    boolean wasAhead = ahead;
+    ahead = applied - now > INTERVAL_MILLIS;
+    return ahead && !wasAhead;
   }
 
   boolean expiryDue(long cutoff, long oldestProducerLogTime) {

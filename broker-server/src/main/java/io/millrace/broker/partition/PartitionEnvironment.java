@@ -7,7 +7,7 @@ import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.limit.Quota;
-import io.millrace.broker.peer.ClusterClock;
+import io.millrace.broker.time.ClusterClock;
 import java.util.function.Function;
 
 /**

@@ -92,7 +92,7 @@ public final class PartitionMaintenance {
 
   /** On the leader, advances the log start offset past the records that the policy has expired. */
   public void applyRetention(RetentionPolicy policy) {
-    // Without quorum contact, the other brokers cannot reveal that the local clock is wrong.
+    // Without quorum contact, the entry could not commit.
     if (policy.isUnlimited() || partition.leaderTerm() == 0 || !raft.hasQuorumContact()) {
       return;
     }
@@ -101,7 +101,7 @@ public final class PartitionMaintenance {
     long end = partition.lastStableOffset();
     long newestTime = partition.logTime();
     long from = partition.logStartOffset();
-    long now = environment.clock().millisForAge(policy.millis());
+    long now = environment.clock().elapsedMillis();
     long limit = Math.min(end, partition.extension().retainFrom());
     long to = policy.logStartOffset(segments, from, limit, newestTime, now);
     if (to > from && retentionInFlight.compareAndSet(false, true)) {

@@ -33,7 +33,7 @@ public record RetentionPolicy(long millis, long bytes) {
    * @param segments the leader's segments, oldest first
    * @param highWatermark read after {@code segments}
    * @param logTime read after {@code highWatermark}, so that no committed record is newer
-   * @param now the time from which ages are measured, in milliseconds since the epoch
+   * @param now the elapsed time, in milliseconds
    */
   long logStartOffset(
       List<SegmentStats> segments,

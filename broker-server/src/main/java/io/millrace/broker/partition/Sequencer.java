@@ -23,6 +23,8 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Decides which entries a leader appends and in what order, and acknowledges them when they commit.
@@ -56,6 +58,8 @@ final class Sequencer {
     TRANSFERRING,
     STOPPED
   }
+
+  private static final Logger LOG = LoggerFactory.getLogger(Sequencer.class);
 
   private static final long ANY_TERM = 0;
 
@@ -228,7 +232,7 @@ final class Sequencer {
     if (batchId != null) {
       Decision<Proposal.OfRecords> decision =
           producers.decide(
-              batchId, options.resume(), options.maybeStoredSince(environment.clock().millis()));
+              batchId, options.resume(), options.maybeStoredSince(environment.clock()));
       if (decision instanceof Decision.Duplicate<Proposal.OfRecords> stored) {
         metrics.duplicates.increment();
         return new Admission.Decided<>(AppendResult.ack(stored.baseOffset(), stored.term(), true));
@@ -273,9 +277,18 @@ final class Sequencer {
       case TRANSFERRING -> id.error(ErrorCode.NOT_READY, "leadership is being transferred");
       case OPEN ->
           expectedTerm == ANY_TERM || expectedTerm == leaderTerm
-              ? Status.OK
+              ? checkClock()
               : id.error(ErrorCode.STALE_TERM, "the term is %s, not %s", leaderTerm, expectedTerm);
     };
+  }
+
+  /** Entries carry the elapsed time, so none is appended before the broker knows it. */
+  private Status checkClock() {
+    return environment.clock().isSynchronized()
+        ? Status.OK
+        : id.error(
+            ErrorCode.NOT_READY,
+            "the broker has restarted, and needs a majority of the brokers to learn the time");
   }
 
   private Admission<AppendResult> park(Proposal.OfRecords original, Consumer<AppendResult> done) {
@@ -290,7 +303,7 @@ final class Sequencer {
 
   /** Implements {@link PartitionMaintenance#expireProducers}. */
   void expireProducers(long idleMillis, Consumer<Status> done) {
-    long cutoff = environment.clock().millisForAge(idleMillis) - idleMillis;
+    long cutoff = environment.clock().elapsedMillis() - idleMillis;
     appendControl(logClock.expiryEntry(cutoff), done);
   }
 
@@ -301,7 +314,7 @@ final class Sequencer {
   void reclaimProducerMemory() {
     proposeInOrder(
         proposals -> {
-          if (state == State.OPEN && producers.isMemoryScarce()) {
+          if (checkState(ANY_TERM).isOk() && producers.isMemoryScarce()) {
             producers.forgetRejections();
             expireIdleProducers(proposals);
           }
@@ -321,11 +334,18 @@ final class Sequencer {
   /** Returns the log time before which idle producers expire. */
   private long expiryCutoff() {
     long idleMillis = settings.producerIdleMillis(producers.isMemoryScarce());
-    return environment.clock().millisForAge(idleMillis) - idleMillis;
+    return environment.clock().elapsedMillis() - idleMillis;
   }
 
   private void addControlEntries(List<Proposal> proposals) {
-    long now = environment.clock().millis();
+    long now = environment.clock().elapsedMillis();
+    if (logClock.isNewlyAhead(now)) {
+      LOG.warn(
+          "The log time of {} is {} ms ahead of the cluster, because the log was written under"
+              + " another clock. Its TTLs, deduplication windows and retention wait that long",
+          id,
+          logClock.applied() - now);
+    }
     if (!logClock.timeDue(now)) {
       return;
     }

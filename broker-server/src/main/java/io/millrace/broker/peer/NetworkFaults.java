@@ -125,8 +125,8 @@ public final class NetworkFaults {
     clockSkewMillis = millis;
   }
 
-  public long wallClockMillis() {
-    return System.currentTimeMillis() + clockSkewMillis;
+  public long clockSkewMillis() {
+    return clockSkewMillis;
   }
 
   boolean isActive() {

@@ -2,6 +2,7 @@ package io.millrace.broker.peer;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.credentials.PeerCredentials;
+import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.NameResolver;
@@ -107,6 +108,7 @@ public final class PeerNetwork implements AutoCloseable {
       EventLoopGroup eventLoops,
       HashedWheelTimer timer,
       NetworkFaults faults,
+      ClusterClock clock,
       int maxFrameBytes,
       int silenceMillis) {
     this.detector = new FailureDetector(new Pinger(), System::nanoTime, silenceMillis);
@@ -115,8 +117,7 @@ public final class PeerNetwork implements AutoCloseable {
             identity, addresses, names, check, credentials, timer, faults, maxFrameBytes, detector);
     this.eventLoops = eventLoops;
     this.controlLoop = eventLoops.next();
-
-    this.clock = new ClusterClock(faults::wallClockMillis, () -> System.nanoTime() / 1_000_000);
+    this.clock = clock;
   }
 
   public LocalIdentity identity() {
@@ -140,7 +141,6 @@ public final class PeerNetwork implements AutoCloseable {
   /** Starts maintaining connections to a broker. Idempotent, and ignored for this broker. */
   public void addPeer(int brokerId) {
     if (brokerId != identity().brokerId() && !closed) {
-      clock.awaitOthers();
       peers.computeIfAbsent(brokerId, this::newPeer);
     }
   }
@@ -158,6 +158,7 @@ public final class PeerNetwork implements AutoCloseable {
 
   private void connected(int brokerId) {
     if (isConnected(brokerId)) {
+      pingNow(); // A peer that has just started is waiting for the time.
       connectListeners.forEach(listener -> listener.accept(brokerId));
     }
   }
@@ -195,7 +196,13 @@ public final class PeerNetwork implements AutoCloseable {
   public void pinged(int brokerId, PeerPingRequest ping) {
     disks.update(brokerId, ping.getDiskLow(), ping.getDiskHangs());
     if (ping.getClockMillis() != 0) {
-      clock.updatePeer(brokerId, ping.getClockMillis());
+      clock.updatePeer(
+          brokerId,
+          new ClusterClock.Reading(
+              ping.getClockMillis(),
+              ping.getElapsedMillis(),
+              ping.getPendingDowntimeMillis(),
+              ping.getClockSynchronized()));
     }
     detector.pinged(
         brokerId,
@@ -278,6 +285,7 @@ public final class PeerNetwork implements AutoCloseable {
     public void ping(int brokerId, long epoch, long sentNanos, long seenEpoch, long seenNanos) {
       Peer peer = peers.get(brokerId);
       if (peer != null) {
+        ClusterClock.Reading time = clock.read();
         PeerPingRequest ping =
             PeerPingRequest.newBuilder()
                 .setProcessEpoch(epoch)
@@ -286,7 +294,10 @@ public final class PeerNetwork implements AutoCloseable {
                 .setSeenNanos(seenNanos)
                 .setDiskLow(disks.ownIsLow())
                 .setDiskHangs(disks.ownHangs())
-                .setClockMillis(clock.ownMillis())
+                .setClockMillis(time.localWallMillis())
+                .setElapsedMillis(time.elapsedMillis())
+                .setPendingDowntimeMillis(time.pendingDowntimeMillis())
+                .setClockSynchronized(time.isSynchronized())
                 .build();
         peer.control().sendOneWay(ApiKind.PEER_PING, ping);
       }

@@ -6,6 +6,7 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
 import java.util.Objects;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -17,6 +18,11 @@ public final class ElectionHistory {
   static final int MAX_STEPS = 32;
 
   private final Deque<ElectionStep> steps = new ArrayDeque<>();
+  private final LongSupplier wallMillis;
+
+  ElectionHistory(LongSupplier wallMillis) {
+    this.wallMillis = wallMillis;
+  }
 
   /**
    * Adds a step, unless it has already happened since the leader last changed. While it is denied,
@@ -32,7 +38,7 @@ public final class ElectionHistory {
         break;
       }
     }
-    steps.addFirst(step.setTimeMillis(System.currentTimeMillis()).build());
+    steps.addFirst(step.setTimeMillis(wallMillis.getAsLong()).build());
     if (steps.size() > MAX_STEPS) {
       steps.removeLast();
     }

@@ -74,7 +74,7 @@ public final class Replica implements RaftGroup {
   private final LeaderPatience patience;
   private final QuorumRounds rounds;
   private final StateMachineFactory factory;
-  private final ElectionHistory elections = new ElectionHistory();
+  private final ElectionHistory elections;
 
   @SuppressWarnings("NullAway.Init") // Set by startNode.
   private ReplicaStateMachine stateMachine;
@@ -101,6 +101,7 @@ public final class Replica implements RaftGroup {
     this.log = files.log();
     this.configurations = files.configurations();
     this.factory = factory;
+    this.elections = new ElectionHistory(context.network().clock()::wallMillis);
     this.failure =
         new ReplicaFailure(
             spec,
@@ -162,7 +163,7 @@ public final class Replica implements RaftGroup {
             context.settings(),
             context.diskSpace(),
             stateMachine::checkpoint,
-            System::currentTimeMillis,
+            context.scheduler()::nowMillis,
             RaftPools.checkpoints(),
             this::storageFailed);
 

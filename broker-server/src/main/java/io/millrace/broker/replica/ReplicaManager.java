@@ -125,7 +125,7 @@ public final class ReplicaManager implements AutoCloseable {
             hardState,
             RateThrottler.ofSystem(Math.max(1, settings.scrubBytesPerSecond())),
             settings.scrubIntervalMillis(),
-            System::currentTimeMillis);
+            context.network().clock()::elapsedMillis);
     scrubLoop = new ControlLoop(context.executors(), "scrub", this::scrub);
     if (settings.scrubBytesPerSecond() > 0) {
       scrubLoop.start();

@@ -89,12 +89,11 @@ class NetworkFaultsHandlerTest {
   @Test
   void skewsClockAndTransfersLeadership() {
     long day = 86_400_000;
-    long before = System.currentTimeMillis();
     handle(true, replace().toBuilder().setClockSkewMillis(day).setTransferLeadership(true).build());
-    assertThat(faults.wallClockMillis()).isGreaterThanOrEqualTo(before + day);
+    assertThat(faults.clockSkewMillis()).isEqualTo(day);
 
     handle(true, replace());
-    assertThat(faults.wallClockMillis()).isLessThan(before + day);
+    assertThat(faults.clockSkewMillis()).isZero();
     assertThat(transfers).isEqualTo(1);
   }
 

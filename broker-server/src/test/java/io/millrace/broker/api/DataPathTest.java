@@ -29,8 +29,8 @@ import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.PartitionMetrics;
 import io.millrace.broker.partition.PartitionSettings;
 import io.millrace.broker.partition.TestEnvironments;
-import io.millrace.broker.peer.ClusterClock;
 import io.millrace.broker.peer.NetworkFaults;
+import io.millrace.broker.time.ClusterClock;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
@@ -125,7 +125,8 @@ class DataPathTest {
         new Partition(
             ID,
             settings,
-            TestEnvironments.of(new ClusterClock(), new ByteBudget(64 << 20), metrics, faults::add),
+            TestEnvironments.of(
+                ClusterClock.ofSystem(() -> 0), new ByteBudget(64 << 20), metrics, faults::add),
             raft,
             log);
     raft.lead(partition);

@@ -6,7 +6,7 @@ import org.junit.jupiter.api.Test;
 
 class EventLogTest {
 
-  private final EventLog events = new EventLog();
+  private final EventLog events = new EventLog(System::currentTimeMillis);
 
   @Test
   void electionsEvictOnlyOlderElections() {

@@ -10,6 +10,7 @@ import io.millrace.broker.credentials.PeerCredentials;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.PeerNetwork;
+import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.NameResolver;
 import io.netty.buffer.ByteBufAllocator;
@@ -74,6 +75,7 @@ class PeerNetworkTest {
               loops,
               timer,
               new NetworkFaults(),
+              ClusterClock.ofSystem(() -> 0),
               config.maxFrameBytes(),
               800)) {
         network.addPeer(3);

@@ -4,14 +4,18 @@ import static io.millrace.broker.partition.SequencerFixture.batch;
 import static io.millrace.broker.partition.SequencerFixture.code;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.message.LogStartEntry;
+import io.millrace.broker.time.ClockFile;
+import io.millrace.broker.time.ClusterClock;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import java.nio.ByteBuffer;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -522,12 +526,38 @@ class SequencerTest {
   @Test
   void leaderWhoseClockIsWeeksBehindAcceptsCurrentTimestamps() {
     fixture.clock.step(-Duration.ofDays(30).toMillis());
-    fixture.clock.cluster.updatePeer(2, TestClock.START);
-    fixture.clock.cluster.updatePeer(3, TestClock.START);
+    var right = new ClusterClock.Reading(TestClock.START, TestClock.START, 0, true);
+    fixture.clock.cluster.updatePeer(2, right);
+    fixture.clock.cluster.updatePeer(3, right);
     fixture.raft.lead(1);
     var sent = send(batch(PRODUCER, 0, 1));
     fixture.raft.commitAll();
     assertThat(code(sent)).isEqualTo(ErrorCode.NONE);
+  }
+
+  @Test
+  void logTimeAdvancesEvenlyWhileTheWallClockIsSet() {
+    fixture.raft.lead(1);
+    for (int i = 0; i < 4; i++) {
+      fixture.clock.step(i % 2 == 0 ? 3_600_000 : -7_200_000);
+      send(batch(PRODUCER, i, 1));
+      fixture.raft.commitAll();
+      assertThat(fixture.state.logTime()).isEqualTo(TestClock.START + 1000L * i);
+      fixture.clock.millis += 1000;
+    }
+  }
+
+  @Test
+  void appendsNothingUntilTheBrokerKnowsTheTime() throws Exception {
+    new ClockFile(new SimulatedDisk(1), Path.of("/"), fixture.clock.cluster);
+    fixture.raft.lead(1);
+    var early = send(batch(PRODUCER, 0, 1));
+    fixture.raft.commitAll();
+    assertThat(code(early)).isEqualTo(ErrorCode.NOT_READY);
+    fixture.clock.cluster.acceptDowntime();
+    send(batch(PRODUCER, 0, 1));
+    fixture.raft.commitAll();
+    assertThat(fixture.state.logTime()).isEqualTo(TestClock.START);
   }
 
   @Test

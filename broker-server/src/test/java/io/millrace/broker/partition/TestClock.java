@@ -1,6 +1,6 @@
 package io.millrace.broker.partition;
 
-import io.millrace.broker.peer.ClusterClock;
+import io.millrace.broker.time.ClusterClock;
 
 /** A clock that the test sets. */
 final class TestClock {

@@ -9,7 +9,7 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
-import io.millrace.broker.peer.ClusterClock;
+import io.millrace.broker.time.ClusterClock;
 import java.nio.file.Path;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
@@ -38,7 +38,7 @@ public final class TestEnvironments {
         new Scheduler() {
           @Override
           public long nowMillis() {
-            return clock.millis();
+            return clock.elapsedMillis();
           }
 
           @Override
@@ -58,7 +58,7 @@ public final class TestEnvironments {
         new Quota(Limit.OFFSET_MEMORY, 64 << 20),
         new Quota(Limit.PRODUCER_MEMORY, 64 << 20),
         metrics,
-        new EventLog(),
+        new EventLog(System::currentTimeMillis),
         new FatalErrorHandler(onFatal),
         partition -> new NoExtension(() -> {}),
         partition -> PartitionTransactions.missing(() -> {}));

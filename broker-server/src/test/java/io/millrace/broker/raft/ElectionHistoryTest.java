@@ -10,7 +10,7 @@ import org.junit.jupiter.api.Test;
 
 class ElectionHistoryTest {
 
-  private final ElectionHistory history = new ElectionHistory();
+  private final ElectionHistory history = new ElectionHistory(System::currentTimeMillis);
 
   @Test
   void recordsARepeatedStepAgainOnlyAfterTheLeaderHasChanged() {

@@ -20,7 +20,7 @@ import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.PartitionMetrics;
 import io.millrace.broker.partition.PartitionSettings;
 import io.millrace.broker.partition.TestEnvironments;
-import io.millrace.broker.peer.ClusterClock;
+import io.millrace.broker.time.ClusterClock;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.UUID;
@@ -46,7 +46,7 @@ class LocalRaftGroupsTest {
                     ID,
                     PartitionSettings.of(1 << 20, 0),
                     TestEnvironments.of(
-                        new ClusterClock(),
+                        ClusterClock.ofSystem(() -> 0),
                         new ByteBudget(1 << 20),
                         new PartitionMetrics(new SimpleMeterRegistry()),
                         what -> {

@@ -88,7 +88,7 @@ public final class TransactionCoordinator {
 
   /** The cluster around the coordinator. Futures complete on the coordinator's thread. */
   interface Environment {
-    /** Returns the wall clock. It only decides when to abort, so a wrong one is still safe. */
+    /** Returns the elapsed time. It decides when to abort and expire, never whether to commit. */
     long nowMillis();
 
     CompletableFuture<Void> delay(long millis);

@@ -119,7 +119,7 @@ public final class TransactionService {
       throw new MillraceException(
           ErrorCode.NOT_LEADER, "this broker is not the transaction coordinator");
     }
-    if (!metadata.isFresh()) {
+    if (!metadata.isFresh() || !broker.clock().isSynchronized()) {
       throw new MillraceException(
           ErrorCode.NOT_READY, "the transaction coordinator cannot reach a majority");
     }
@@ -144,7 +144,7 @@ public final class TransactionService {
             .setEpoch(state.getProducer().getEpoch())
             .setPhase(state.getPhase())
             .setTimeoutMillis(state.getTimeoutMillis())
-            .setStartedMillis(state.getStartedMillis());
+            .setStartedMillis(broker.clock().toWallMillis(state.getStartedMillis()));
     if (TransactionRegistry.isUnfinished(state)) {
       info.setAgeMillis(Math.max(1, nowMillis() - state.getStartedMillis()));
     }
@@ -158,7 +158,7 @@ public final class TransactionService {
   }
 
   private long nowMillis() {
-    return broker.network().clock().millis();
+    return broker.clock().elapsedMillis();
   }
 
   // The coordinator's term

@@ -71,25 +71,27 @@ public record ProducerRecord<K, V>(
    * @throws InvalidDelayException unless the delay is from 0 to 30 days and shorter than the TTL
    */
   public ProducerRecord<K, V> withDelay(Duration delay) {
-    return withTime(
-        QueueHeaders.DELIVER_AT,
-        Checks.delay("delay", delay, Duration.ZERO, QueueHeaders.MAX_DELAY));
+    long millis = Checks.delay("delay", delay, Duration.ZERO, QueueHeaders.MAX_DELAY);
+    // The due time is more precise. The duration ends the delay if a clock is set back.
+    return withDuration(QueueHeaders.DELAY, millis)
+        .withHeader(QueueHeaders.DELIVER_AT, Long.toString(System.currentTimeMillis() + millis));
   }
 
   /**
-   * Sets the time after which queues no longer deliver the record, counted from this call.
+   * Sets the time after which queues no longer deliver the record. It counts from when the broker
+   * stores the record, and can last up to a second longer.
    *
    * @throws InvalidDelayException unless the time is positive and longer than the delay
    */
   public ProducerRecord<K, V> withTtl(Duration ttl) {
-    return withTime(
-        QueueHeaders.EXPIRES_AT, Checks.delay("ttl", ttl, Duration.ofMillis(1), Checks.FOREVER));
+    return withDuration(
+        QueueHeaders.TTL, Checks.delay("ttl", ttl, Duration.ofMillis(1), Checks.FOREVER));
   }
 
-  private ProducerRecord<K, V> withTime(String header, long millisFromNow) {
-    var result = withHeader(header, Long.toString(System.currentTimeMillis() + millisFromNow));
-    Long due = TextHeaders.number(result.headers, QueueHeaders.DELIVER_AT);
-    Long expiry = TextHeaders.number(result.headers, QueueHeaders.EXPIRES_AT);
+  private ProducerRecord<K, V> withDuration(String header, long millis) {
+    var result = withHeader(header, Long.toString(millis));
+    Long due = TextHeaders.number(result.headers, QueueHeaders.DELAY);
+    Long expiry = TextHeaders.number(result.headers, QueueHeaders.TTL);
     if (due != null && expiry != null && expiry <= due) {
       throw new InvalidDelayException(
           "the record would expire " + (due - expiry) + " ms before it is due; use a longer ttl");

@@ -11,6 +11,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import java.time.Instant;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -42,7 +43,7 @@ class ServerTlsTest {
             Files.copy(first.certificate(), directory.resolve("live.pem")),
             Files.copy(first.key(), directory.resolve("live.key")),
             null);
-    tls = new ServerTls(live);
+    tls = new ServerTls(live, Instant.now());
   }
 
   @Test
@@ -73,10 +74,12 @@ class ServerTlsTest {
 
   @Test
   void rejectsAWrongOrExposedKeyAtStartup() throws IOException {
-    assertThatThrownBy(() -> new ServerTls(new TlsFiles(first.certificate(), second.key(), null)))
+    assertThatThrownBy(
+            () ->
+                new ServerTls(new TlsFiles(first.certificate(), second.key(), null), Instant.now()))
         .hasMessageContaining("belongs to another certificate");
     Files.setPosixFilePermissions(live.key(), PosixFilePermissions.fromString("rw-r--r--"));
-    assertThatThrownBy(() -> new ServerTls(live)).hasMessageContaining("chmod 600");
+    assertThatThrownBy(() -> new ServerTls(live, Instant.now())).hasMessageContaining("chmod 600");
   }
 
   private boolean reloads() {

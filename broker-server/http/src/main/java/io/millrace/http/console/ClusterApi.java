@@ -1,5 +1,6 @@
 package io.millrace.http.console;
 
+import io.millrace.broker.time.ClusterClock;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.internal.admin.Conversions;
 import io.millrace.client.internal.util.Deadline;
@@ -83,6 +84,7 @@ final class ClusterApi {
 
   private final Admin admin;
   private final int localBroker;
+  private final ClusterClock clock;
   private volatile ClusterHealth health;
 
   /** A probe that is old enough for judging progress, or null just after a page was opened. */
@@ -94,7 +96,8 @@ final class ClusterApi {
   private Deadline cacheExpiry = Deadline.after(0);
   private Deadline baselineExpiry = Deadline.after(0);
 
-  ClusterApi(Admin admin, int localBroker) {
+  ClusterApi(Admin admin, int localBroker, ClusterClock clock) {
+    this.clock = clock;
     this.admin = admin;
     this.localBroker = localBroker;
   }
@@ -116,7 +119,7 @@ final class ClusterApi {
       nextBaseline = null;
     }
     if (cacheExpiry.remainingMillis() == 0) {
-      long now = System.currentTimeMillis();
+      long now = clock.wallMillis();
       if (nextBaseline != null && nextBaselineDue.remainingMillis() == 0) {
         baseline = nextBaseline;
         nextBaseline = null;

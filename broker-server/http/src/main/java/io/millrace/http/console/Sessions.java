@@ -67,7 +67,7 @@ final class Sessions implements AutoCloseable {
     MillraceClient client = MillraceClient.connect(config.build());
     return new Session(
         client,
-        new ClusterApi(client.admin(), broker.identity().id()),
+        new ClusterApi(client.admin(), broker.identity().id(), broker.clock()),
         new ConsumerApi(client),
         new RecordApi(client, reading));
   }

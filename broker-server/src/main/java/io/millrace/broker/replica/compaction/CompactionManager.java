@@ -12,9 +12,9 @@ import io.millrace.broker.log.SegmentSummary;
 import io.millrace.broker.log.compacted.CompactedPrefix;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.peer.ClusterClock;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.state.message.CleanPoint;
+import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.SegmentDefaults;
@@ -136,7 +136,7 @@ public final class CompactionManager implements AutoCloseable {
     long maxAge = log.config().segmentMillis();
     if (maxAge > 0
         && active.nextOffset() > active.baseOffset()
-        && clock.millis() - active.firstLogTime() >= maxAge) {
+        && clock.elapsedMillis() - active.firstLogTime() >= maxAge) {
       partition.maintenance().appendNoOp();
     }
   }
@@ -150,13 +150,11 @@ public final class CompactionManager implements AutoCloseable {
             || !replica.votersLowOnSpace().isEmpty()
             || (maxBytes > 0 && log.prefix().recordBytes() > maxBytes - maxBytes / 4);
     CompactedInfo file = log.compacted().info();
-    CompactionPolicy policy = new CompactionPolicy(settings, clock::millisForAge);
+    CompactionPolicy policy = new CompactionPolicy(settings, clock.elapsedMillis());
     long endOffset =
         policy.endOffset(file, log.segments(), partition.lastStableOffset(), lowOnSpace);
     CleanPoint next =
-        policy.advanceHorizon(point, file, clock.millis()).toBuilder()
-            .setEndOffset(endOffset)
-            .build();
+        policy.advanceHorizon(point, file).toBuilder().setEndOffset(endOffset).build();
     if (!next.equals(point)) {
       partition.maintenance().proposeCleanPoint(next);
     }

@@ -5,7 +5,6 @@ import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.protocol.message.TopicSettings;
 import java.util.List;
-import java.util.function.LongUnaryOperator;
 
 /**
  * Chooses the next clean point. The leader evaluates this pure function whenever its own file has
@@ -15,9 +14,9 @@ import java.util.function.LongUnaryOperator;
  * compacted file (a dirty ratio of 0.5). Each produced byte thus causes at most two rewritten
  * bytes, as long as the keys fit in one pass.
  *
- * @param nowForAge returns the epoch milliseconds from which to measure a given age
+ * @param nowMillis the elapsed time
  */
-record CompactionPolicy(TopicSettings settings, LongUnaryOperator nowForAge) {
+record CompactionPolicy(TopicSettings settings, long nowMillis) {
 
   /** A record can be this much newer than its log time. */
   private static final long LOG_TIME_RESOLUTION_MILLIS = 1000;
@@ -60,7 +59,7 @@ record CompactionPolicy(TopicSettings settings, LongUnaryOperator nowForAge) {
    * after the values that they delete are gone. One period runs at a time, so a tombstone stays for
    * one to two periods.
    */
-  CleanPoint advanceHorizon(CleanPoint point, CompactedInfo file, long nowMillis) {
+  CleanPoint advanceHorizon(CleanPoint point, CompactedInfo file) {
     CleanPoint.Builder next = point.toBuilder();
     if (point.getNextHorizon() > point.getTombstoneHorizon()) {
       if (hasAge(point.getNextHorizonSinceMillis(), settings.getTombstoneRetentionMillis())) {
@@ -73,6 +72,6 @@ record CompactionPolicy(TopicSettings settings, LongUnaryOperator nowForAge) {
   }
 
   private boolean hasAge(long sinceMillis, long ageMillis) {
-    return nowForAge.applyAsLong(ageMillis) - sinceMillis >= ageMillis;
+    return nowMillis - sinceMillis >= ageMillis;
   }
 }

@@ -51,7 +51,7 @@ public final class Scrubber {
   private final HardStateStore hardState;
   private final RateThrottler throttler;
   private final long intervalMillis;
-  private final LongSupplier wallClockMillis;
+  private final LongSupplier elapsedMillis;
   private final LongAdder checkedBytes = new LongAdder();
   private final LongAdder corruptSegments = new LongAdder();
   private volatile boolean stopped;
@@ -61,12 +61,12 @@ public final class Scrubber {
       HardStateStore hardState,
       RateThrottler throttler,
       long intervalMillis,
-      LongSupplier wallClockMillis) {
+      LongSupplier elapsedMillis) {
     this.disk = disk;
     this.hardState = hardState;
     this.throttler = throttler;
     this.intervalMillis = intervalMillis;
-    this.wallClockMillis = wallClockMillis;
+    this.elapsedMillis = elapsedMillis;
   }
 
   /** Scrubs the logs that are due, least recently scrubbed first. Blocks until done or stopped. */
@@ -94,12 +94,12 @@ public final class Scrubber {
 
   private void scrubIfDue(Target target, HardState state) throws IOException {
     String group = target.spec().groupId();
-    long now = wallClockMillis.getAsLong();
+    long now = elapsedMillis.getAsLong();
     if (state.lastScrubMillis() == 0) {
       hardState.saveScrubProgress(group, 0, now); // Start the first interval of a new replica.
       return;
     }
-    // Use the absolute difference, so that setting the clock back cannot suspend scrubbing.
+    // Use the absolute difference, so that a stored time in the future cannot suspend scrubbing.
     if (Math.abs(now - state.lastScrubMillis()) < intervalMillis) {
       return;
     }
@@ -120,7 +120,7 @@ public final class Scrubber {
       hardState.saveScrubProgress(group, firstIndex, state.lastScrubMillis());
     }
     if (verifyCompacted(target)) {
-      hardState.saveScrubProgress(group, 0, wallClockMillis.getAsLong());
+      hardState.saveScrubProgress(group, 0, elapsedMillis.getAsLong());
     }
   }
 

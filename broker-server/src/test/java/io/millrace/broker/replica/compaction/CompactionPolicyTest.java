@@ -53,20 +53,19 @@ class CompactionPolicyTest {
   @Test
   void tombstonesExpireOneRetentionPeriodAfterTheirCompaction() {
     CleanPoint point = CleanPoint.newBuilder().setEndOffset(10).build();
-    assertThat(policy().advanceHorizon(point, file(1), now)).isEqualTo(point);
+    assertThat(policy().advanceHorizon(point, file(1))).isEqualTo(point);
     CompactedInfo.Builder file = file(1).toBuilder().setTombstones(1);
-    point = policy().advanceHorizon(point, file.build(), now);
+    point = policy().advanceHorizon(point, file.build());
     file.setEndOffset(30);
 
     now += 499;
-    assertThat(policy().advanceHorizon(point, file.build(), now).getTombstoneHorizon()).isZero();
+    assertThat(policy().advanceHorizon(point, file.build()).getTombstoneHorizon()).isZero();
     now++;
-    assertThat(policy().advanceHorizon(point, file.build(), now).getTombstoneHorizon())
-        .isEqualTo(10);
+    assertThat(policy().advanceHorizon(point, file.build()).getTombstoneHorizon()).isEqualTo(10);
   }
 
   private CompactionPolicy policy() {
-    return new CompactionPolicy(settings.build(), age -> now);
+    return new CompactionPolicy(settings.build(), now);
   }
 
   private static CompactedInfo file(long bytes) {
