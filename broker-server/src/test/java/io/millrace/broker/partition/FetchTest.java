@@ -189,6 +189,22 @@ class FetchTest {
         .isEqualTo(ErrorCode.NONE);
   }
 
+  /** The segment is still readable, but nobody knows any more which of its records are aborted. */
+  @Test
+  void deliversNothingIfRetentionPassesThePositionDuringTheRead() {
+    partition(0).store(5);
+    partition(0).store(5);
+    var logStart = LogStartEntry.newBuilder().setLogStartOffset(5).build();
+    var transactions = (FakeTransactions) partition(0).partition.transactions();
+    transactions.beforeRead =
+        () -> partition(0).raft.commitForeign(ControlBatch.encode(ControlType.LOG_START, logStart));
+
+    Fetch fetch = completedAtOnce(fixture.fetch(partition(0).from(0)));
+
+    assertThat(fetch.code(0)).isEqualTo(ErrorCode.OFFSET_OUT_OF_RANGE);
+    assertThat(fetch.bytes()).isZero();
+  }
+
   @Test
   void reportsTruncatedRangeAfterDivergence() {
     partition(0).store(10); // term 1

@@ -542,6 +542,20 @@ class GroupOffsetManagerTest {
         .isEqualTo(ErrorCode.LIMIT_EXCEEDED);
   }
 
+  /** Without its ranges, the transaction's records would be processed a second time. */
+  @Test
+  void commitInATransactionFailsAtTheLimitInsteadOfLosingItsRanges() {
+    fixture.store(20);
+    claim(5, "m");
+    leaveOffsetMemory(0);
+    var staged = at(5, 3);
+    staged.getTransactionBuilder().setId("billing-1");
+
+    assertThat(commit(staged).hasError()).isFalse();
+    assertThat(code(commit(staged.addProcessed(range(7, 9))).getError()))
+        .isEqualTo(ErrorCode.LIMIT_EXCEEDED);
+  }
+
   @Test
   void waitingCommandsOfOneUserLeaveRoomForOthers() {
     SharedBudget budget = fixture.environment.commandBudget();

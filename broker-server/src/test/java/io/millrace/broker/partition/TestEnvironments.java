@@ -61,6 +61,6 @@ public final class TestEnvironments {
         new EventLog(System::currentTimeMillis),
         new FatalErrorHandler(onFatal),
         partition -> new NoExtension(() -> {}),
-        partition -> PartitionTransactions.missing(() -> {}));
+        partition -> new FakeTransactions());
   }
 }

@@ -47,6 +47,7 @@ class ReplicatedGroupProperties {
     ConsumerGroupEntry entry;
     long index;
     boolean timesOut = true;
+    boolean unreachable;
 
     Cluster(Random random) {
       this.random = random;
@@ -131,7 +132,7 @@ class ReplicatedGroupProperties {
 
     @Override
     public boolean isAvailable(GroupPartition partition) {
-      return random.nextBoolean();
+      return !unreachable && random.nextBoolean();
     }
 
     @Override
@@ -242,6 +243,28 @@ class ReplicatedGroupProperties {
       assertThat(read.join().offsets().get(PARTITION).offset())
           .isGreaterThanOrEqualTo(acknowledged.last());
     }
+  }
+
+  @Example
+  void isolatedCoordinatorDoesNotAnswerFromMemoryOnceItHasASuccessor() {
+    Cluster cluster = new Cluster(new Random(1));
+    cluster.timesOut = false;
+    Set<Long> acknowledged = new TreeSet<>();
+    ReplicatedGroup isolated = cluster.load();
+    commit(isolated, 10, acknowledged);
+    cluster.drain();
+    commit(cluster.load(), 20, acknowledged);
+    cluster.drain();
+    assertThat(acknowledged).containsExactly(10L, 20L);
+    acknowledged.clear();
+    cluster.unreachable = true;
+
+    var read = isolated.read(List.of(PARTITION));
+    commit(isolated, 10, acknowledged);
+    cluster.drain();
+
+    assertThat(read).isCompletedExceptionally();
+    assertThat(acknowledged).isEmpty();
   }
 
   private static CompletableFuture<Void> commit(

@@ -1,0 +1,29 @@
+package io.millrace.broker.partition;
+
+import com.google.protobuf.ByteString;
+import io.millrace.protocol.message.TransactionRef;
+import java.util.function.Consumer;
+
+/** Lets a partition join every transaction, and keeps no state. */
+final class FakeTransactions implements PartitionTransactions {
+
+  /** Runs after a fetch has checked its position, and before it learns what is aborted. */
+  Runnable beforeRead = () -> {};
+
+  @Override
+  public void enlist(TransactionRef transaction, int bytes, Consumer<Status> then) {
+    then.accept(Status.OK);
+  }
+
+  @Override
+  public AbortedOffsets aborted() {
+    beforeRead.run();
+    return AbortedOffsets.NONE;
+  }
+
+  @Override
+  public void apply(ByteString entry) {}
+
+  @Override
+  public void restore(ByteString image) {}
+}
