@@ -4,9 +4,13 @@ import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.protocol.message.TransactionMarker;
 import io.millrace.transaction.message.TransactionState;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Deque;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -16,62 +20,54 @@ import java.util.stream.Collectors;
 /**
  * Sends the markers of decided transactions to their partitions, and retries until the
  * coordinator's term ends. A partition gets its marker without waiting for the others, so only the
- * readers of an unavailable partition are held up. Confined to the coordinator's thread.
+ * readers of an unavailable partition are held up.
+ *
+ * <p>Thousands of transactions can time out together, each with hundreds of partitions. So the
+ * markers wait in a queue for each partition. A partition may always have one in flight, and takes
+ * further ones from a shared allowance. After a failure it gets only the one, in a request without
+ * healthy partitions, because a response waits for the slowest partition of its request.
+ *
+ * <p>Confined to the coordinator's thread.
  */
 final class MarkerSender {
+
+  static final int MAX_IN_FLIGHT_PER_PARTITION = 32;
+
+  /** The limit on all markers in flight, without the first of each partition. */
+  static final int MAX_SHARED_IN_FLIGHT = 2000;
 
   private static final long RETRY_MILLIS = 50;
 
   /** The markers of one transaction. */
-  private final class Delivery {
+  private static final class Delivery {
     final CompletableFuture<Void> applied = new CompletableFuture<>();
     final TransactionMarker marker;
-    final Set<GroupPartition> missing;
-    final List<GroupPartition> toRetry = new ArrayList<>();
+    int missing;
 
     Delivery(TransactionState state) {
-      missing = TransactionRegistry.partitions(state);
       marker =
           TransactionMarker.newBuilder()
               .setProducerId(state.getWriterId())
               .setNumber(state.getNumber())
               .setCommit(TransactionRegistry.isCommit(state))
               .build();
-      send(missing);
     }
+  }
 
-    void send(Collection<GroupPartition> partitions) {
-      if (missing.isEmpty()) {
-        applied.complete(null);
-      } else if (!closed) {
-        environment.send(marker, List.copyOf(partitions), this::attemptEnded);
-      }
-    }
-
-    void attemptEnded(GroupPartition partition, boolean succeeded) {
-      if (succeeded) {
-        missing.remove(partition);
-        if (missing.isEmpty()) {
-          applied.complete(null);
-        }
-        return;
-      }
-      toRetry.add(partition);
-      if (toRetry.size() == 1) {
-        FatalErrorHandler.watch(environment.delay(RETRY_MILLIS).thenRun(this::retry));
-      }
-    }
-
-    void retry() {
-      List<GroupPartition> partitions = List.copyOf(toRetry);
-      toRetry.clear();
-      send(partitions);
-    }
+  /** The markers that one partition lacks. */
+  private static final class Backlog {
+    final Deque<Delivery> waiting = new ArrayDeque<>();
+    int inFlight;
+    boolean failing;
   }
 
   private final TransactionRegistry registry;
   private final TransactionCoordinator.Environment environment;
   private final Map<Long, Delivery> byNumber = new HashMap<>();
+  private final Map<GroupPartition, Backlog> backlogs = new HashMap<>();
+  private final Set<GroupPartition> toContinue = new LinkedHashSet<>();
+  private final Set<GroupPartition> toRetry = new LinkedHashSet<>();
+  private int sharedInFlight;
   private boolean closed;
 
   MarkerSender(TransactionRegistry registry, TransactionCoordinator.Environment environment) {
@@ -86,8 +82,79 @@ final class MarkerSender {
    */
   CompletableFuture<Void> send(TransactionState state) {
     return TransactionRegistry.isEnding(state)
-        ? byNumber.computeIfAbsent(state.getNumber(), number -> new Delivery(state)).applied
+        ? byNumber.computeIfAbsent(state.getNumber(), number -> start(state)).applied
         : CompletableFuture.completedFuture(null);
+  }
+
+  private Delivery start(TransactionState state) {
+    Delivery delivery = new Delivery(state);
+    Set<GroupPartition> partitions = TransactionRegistry.partitions(state);
+    delivery.missing = partitions.size();
+    if (partitions.isEmpty()) {
+      delivery.applied.complete(null);
+    }
+    for (GroupPartition partition : partitions) {
+      backlogs.computeIfAbsent(partition, absent -> new Backlog()).waiting.add(delivery);
+    }
+    sendWaiting(partitions, false);
+    return delivery;
+  }
+
+  /** Sends what the limits allow to either the failing or the healthy ones of the partitions. */
+  private void sendWaiting(Collection<GroupPartition> partitions, boolean failing) {
+    Map<Delivery, List<GroupPartition>> attempts = new LinkedHashMap<>();
+    for (GroupPartition partition : partitions) {
+      Backlog backlog = backlogs.get(partition);
+      while (backlog != null && backlog.failing == failing && maySend(backlog)) {
+        if (backlog.inFlight++ > 0) {
+          sharedInFlight++;
+        }
+        attempts.computeIfAbsent(backlog.waiting.remove(), key -> new ArrayList<>()).add(partition);
+      }
+    }
+    attempts.forEach(
+        (delivery, targets) ->
+            environment.send(
+                delivery.marker, targets, (target, ok) -> attemptEnded(delivery, target, ok)));
+  }
+
+  private boolean maySend(Backlog backlog) {
+    boolean onlyOne = backlog.failing || sharedInFlight >= MAX_SHARED_IN_FLIGHT;
+    int limit = onlyOne ? 1 : MAX_IN_FLIGHT_PER_PARTITION;
+    return !closed && !backlog.waiting.isEmpty() && backlog.inFlight < limit;
+  }
+
+  private void attemptEnded(Delivery delivery, GroupPartition partition, boolean succeeded) {
+    Backlog backlog = backlogs.get(partition);
+    if (--backlog.inFlight > 0) {
+      sharedInFlight--;
+    }
+    backlog.failing = !succeeded;
+    if (!succeeded) {
+      backlog.waiting.addFirst(delivery);
+    }
+    if (!backlog.waiting.isEmpty()) {
+      sendLater(partition, backlog.failing);
+    } else if (backlog.inFlight == 0) {
+      backlogs.remove(partition);
+    }
+    if (succeeded && --delivery.missing == 0) {
+      delivery.applied.complete(null);
+    }
+  }
+
+  /** Collects the partitions of a response, so that their next markers share a request too. */
+  private void sendLater(GroupPartition partition, boolean failing) {
+    Set<GroupPartition> due = failing ? toRetry : toContinue;
+    if (due.add(partition) && due.size() == 1) {
+      Runnable send =
+          () -> {
+            List<GroupPartition> partitions = List.copyOf(due);
+            due.clear();
+            sendWaiting(partitions, failing);
+          };
+      FatalErrorHandler.watch(environment.delay(failing ? RETRY_MILLIS : 0).thenRun(send));
+    }
   }
 
   boolean areApplied(TransactionState state) {
