@@ -21,6 +21,7 @@ import io.millrace.broker.credentials.ServerTls;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.monitor.ClusterEvents;
 import io.millrace.broker.monitor.Readiness;
 import io.millrace.broker.monitor.Sampler;
@@ -225,6 +226,11 @@ public final class BrokerServices {
 
   public Disk disk() {
     return broker.context.disk;
+  }
+
+  /** Returns the quota for the committed offsets on this broker. */
+  public Quota offsetMemory() {
+    return broker.partitions.environment.offsetMemory();
   }
 
   public DiskSpace diskSpace() {

@@ -157,10 +157,13 @@ public final class GroupOffsetManager {
     if (optionalRanges && current.maxGrowth(command.build()) > reserved.room()) {
       command.getCommitBuilder().clearRanges();
     }
+    Runnable releaseStaging;
     try {
       Limit.COMMIT_METADATA_CHARS.check(command.getCommit().getMetadata().length());
       reserved.resize(current.maxGrowth(command.build()));
+      releaseStaging = partition.transactions().reserve(command.build());
     } catch (LimitExceededException e) {
+      reserved.set(0);
       Callbacks.run(done, GroupReply.failed(error(e.code(), command.getGroup(), e.text())));
       return;
     }
@@ -168,6 +171,7 @@ public final class GroupOffsetManager {
         command.build(),
         reply -> {
           reserved.set(0);
+          releaseStaging.run();
           done.accept(reply);
         });
   }

@@ -31,6 +31,16 @@ public interface PartitionTransactions {
     then.accept(new PartitionError(ErrorCode.UNKNOWN_API, message));
   }
 
+  /**
+   * Reserves the memory for staging a command, if it is a commit in a transaction.
+   *
+   * @return releases the reservation. Run it when the command has been applied or has failed.
+   * @throws io.millrace.broker.limit.LimitExceededException if the command does not fit
+   */
+  default Runnable reserve(GroupCommand command) {
+    return () -> {};
+  }
+
   /** Checks a batch just before it is proposed. No other entry is proposed in between. */
   default Status checkBatch(BatchId batch, boolean transactional) {
     return Status.OK;

@@ -61,6 +61,7 @@ final class Participant implements PartitionTransactions {
 
   private final TransactionService service;
   private final Partition partition;
+  private final TableMemory memory;
   private final TransactionTable table;
   private final AtomicBoolean orphanCheckScheduled = new AtomicBoolean();
 
@@ -70,14 +71,14 @@ final class Participant implements PartitionTransactions {
   /** Makes the check of a BEGIN or a marker, and its proposal, one step. */
   private final Object proposing = new Object();
 
-  private final Quota.Charge memory; // Guarded by itself.
   private volatile boolean stopped;
 
   Participant(TransactionService service, Partition partition) {
     this.service = service;
     this.partition = partition;
-    table = new TransactionTable(command -> partition.groups().applyStaged(command));
-    memory = service.partitionMemory.open(partition.id().topicName());
+    memory =
+        new TableMemory(service.partitionMemory, service.offsetMemory, partition.id().topicName());
+    table = new TransactionTable(command -> partition.groups().applyStaged(command), memory);
   }
 
   // On the leader
@@ -114,9 +115,7 @@ final class Participant implements PartitionTransactions {
       return error(ErrorCode.DISK_FULL, "the leader's disk is full; delete records or add space");
     }
     try {
-      synchronized (memory) {
-        memory.check(TransactionTable.OPEN_BYTES);
-      }
+      table.ownerOf(transaction).ifPresent(memory::checkRange); // Otherwise BEGIN is checked.
       return Status.OK;
     } catch (LimitExceededException e) {
       return error(e.code(), e.text());
@@ -133,7 +132,11 @@ final class Participant implements PartitionTransactions {
     FatalErrorHandler.watch(
         service
             .enlistAtCoordinator(transaction, partition.id())
-            .thenCompose(number -> logBegin(enlistment, begin.setNumber(number), term))
+            .thenCompose(
+                enlisted -> {
+                  begin.setNumber(enlisted.getNumber()).setOwner(enlisted.getOwner());
+                  return logBegin(enlistment, begin.build(), term);
+                })
             .thenApply(this::withCertainOutcome)
             .exceptionally(this::notEnlisted)
             .thenAccept(
@@ -144,12 +147,14 @@ final class Participant implements PartitionTransactions {
                 }));
   }
 
-  private CompletableFuture<Status> logBegin(
-      Enlistment enlistment, Begin.Builder begin, long term) {
+  private CompletableFuture<Status> logBegin(Enlistment enlistment, Begin begin, long term) {
     synchronized (proposing) {
-      return term != 0 && table.mayBegin(enlistment, begin.getNumber())
-          ? append(TableEntry.newBuilder().setBegin(begin), term)
-          : CompletableFuture.completedFuture(justEnded());
+      if (term == 0 || !table.mayBegin(enlistment, begin.getNumber())) {
+        return CompletableFuture.completedFuture(justEnded());
+      }
+      Runnable release = memory.reserve(begin.getOwner(), TableMemory.bytes(begin));
+      return append(TableEntry.newBuilder().setBegin(begin), term)
+          .whenComplete((status, failure) -> release.run());
     }
   }
 
@@ -196,6 +201,15 @@ final class Participant implements PartitionTransactions {
       }
       return first;
     }
+  }
+
+  @Override
+  public Runnable reserve(GroupCommand command) {
+    if (!command.getCommit().hasTransaction()) {
+      return () -> {};
+    }
+    String owner = table.ownerOf(command.getCommit().getTransaction()).orElse(Quota.ANONYMOUS);
+    return memory.reserve(owner, TableMemory.bytes(command));
   }
 
   @Override
@@ -281,7 +295,6 @@ final class Participant implements PartitionTransactions {
   public void apply(ByteString entry) {
     long firstOpen = table.firstOpenOffset();
     table.apply(TransactionRegistry.parse(TableEntry.parser(), entry));
-    charge();
     scheduleOrphanCheck();
     if (table.firstOpenOffset() != firstOpen) {
       partition.wakeReaders();
@@ -291,20 +304,16 @@ final class Participant implements PartitionTransactions {
   @Override
   public void applyBatch(BatchId batch, long baseOffset, long nextOffset) {
     table.applyBatch(batch.producerId(), batch.epoch(), baseOffset, nextOffset);
-    charge();
   }
 
   @Override
   public GroupOutcome applyGroupCommand(GroupCommand command, GroupOutcome outcome) {
-    GroupOutcome result = table.apply(command, outcome);
-    charge();
-    return result;
+    return table.apply(command, outcome);
   }
 
   @Override
   public void applyLogStart(long offset) {
     table.applyLogStart(offset);
-    charge();
   }
 
   @Override
@@ -315,23 +324,13 @@ final class Participant implements PartitionTransactions {
   @Override
   public void restore(ByteString image) {
     table.restore(TransactionRegistry.parse(TableImage.parser(), image));
-    charge();
     scheduleOrphanCheck();
   }
 
   @Override
   public void stop() {
     stopped = true;
-    charge();
-  }
-
-  private void charge() {
-    synchronized (memory) {
-      long bytes = stopped ? 0 : table.bytes();
-      if (bytes != memory.bytes()) {
-        memory.set(bytes);
-      }
-    }
+    memory.close();
   }
 
   // For readers

@@ -28,9 +28,7 @@ import io.millrace.protocol.message.TransactionPhase;
 import io.millrace.protocol.message.TransactionRef;
 import io.millrace.transaction.message.ProducerEpoch;
 import io.millrace.transaction.message.TransactionState;
-import java.time.Duration;
 import java.util.Collection;
-import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Map;
@@ -78,13 +76,8 @@ public final class TransactionCoordinator {
   /** How long a request waits for markers. It is below the attempt timeout of the Java client. */
   static final long MARKER_WAIT_MILLIS = 1500;
 
-  static final long IDLE_MILLIS = Duration.ofDays(7).toMillis();
-
-  /** While an owner's memory is scarce. Flink uses a new id for every checkpoint. */
-  static final long SCARCE_IDLE_MILLIS = Duration.ofMinutes(15).toMillis();
-
   private static final int MAX_EXPIRIES_PER_TICK = 200;
-  private static final int MAX_QUEUED_PER_ID = 100;
+  static final int MAX_QUEUED_PER_ID = 100;
 
   /** The cluster around the coordinator. Futures complete on the coordinator's thread. */
   interface Environment {
@@ -212,6 +205,7 @@ public final class TransactionCoordinator {
     if (state == null) {
       return withNewProducerId(next, client).thenCompose(this::write);
     }
+    next.setTransactions(state.getTransactions());
     if (recovers && !isCurrent(sender, state) && !isPrevious(sender, state)) {
       throw fenced(sender, state);
     }
@@ -304,6 +298,7 @@ public final class TransactionCoordinator {
     return write(
         state.toBuilder()
             .setPhase(TRANSACTION_OPEN)
+            .setTransactions(state.getTransactions() + 1)
             .setWriterId(state.getProducer().getId())
             .setStartedMillis(environment.nowMillis())
             .clearNumber()
@@ -444,10 +439,7 @@ public final class TransactionCoordinator {
       }
     }
     markers.forgetFinished();
-    registry
-        .all()
-        .filter(state -> !TransactionRegistry.isUnfinished(state) && isExpired(state, now))
-        .sorted(Comparator.comparingLong(TransactionState::getUpdatedMillis))
+    IdExpiry.due(registry.all(), memory, now)
         .limit(MAX_EXPIRIES_PER_TICK)
         .forEach(state -> maintain(state, () -> expire(state)));
   }
@@ -474,12 +466,6 @@ public final class TransactionCoordinator {
     if (!queues.containsKey(state.getId())) {
       runInTurn(state.getId(), change);
     }
-  }
-
-  private boolean isExpired(TransactionState state, long now) {
-    long idleMillis = now - state.getUpdatedMillis();
-    return idleMillis >= IDLE_MILLIS
-        || (idleMillis >= SCARCE_IDLE_MILLIS && memory.open(state.getOwner()).isOverHalf());
   }
 
   private CompletableFuture<TransactionState> expire(TransactionState state) {

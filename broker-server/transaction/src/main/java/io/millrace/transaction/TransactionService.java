@@ -70,6 +70,7 @@ public final class TransactionService {
 
   final TransactionRegistry registry;
   final Quota partitionMemory;
+  final Quota offsetMemory;
   final ByteBudget heldBytes;
   final Scheduler scheduler;
   final DiskSpace diskSpace;
@@ -95,6 +96,7 @@ public final class TransactionService {
     thread = broker.groups().coordinator().thread();
     idMemory = new Quota(TransactionExtension.ID_MEMORY, broker.config());
     partitionMemory = new Quota(TransactionExtension.PARTITION_MEMORY, broker.config());
+    offsetMemory = broker.offsetMemory();
     heldBytes = new ByteBudget(broker.config().get(BrokerConfig.APPEND_INFLIGHT_BYTES) / 2);
     registry = new TransactionRegistry(idMemory);
     metrics = new TransactionMetrics(broker, registry);
@@ -355,8 +357,9 @@ public final class TransactionService {
 
   // Enlisting
 
-  /** Asks the coordinator to include a local partition, and returns the transaction's number. */
-  CompletableFuture<Long> enlistAtCoordinator(TransactionRef transaction, PartitionId partition) {
+  /** Asks the coordinator to include a local partition in a transaction. */
+  CompletableFuture<TransactionEnlistResponse> enlistAtCoordinator(
+      TransactionRef transaction, PartitionId partition) {
     var request =
         TransactionEnlistRequest.newBuilder()
             .setTransaction(transaction)
@@ -373,7 +376,7 @@ public final class TransactionService {
           if (enlisted.getContext().hasError()) {
             throw Errors.exception(enlisted.getContext().getError());
           }
-          return enlisted.getNumber();
+          return enlisted;
         });
   }
 
@@ -383,7 +386,11 @@ public final class TransactionService {
     var mode = sender.getVerifyOnly() ? AddMode.VERIFY : AddMode.OPEN_OR_EXTEND;
     return submit(current -> current.add(sender, List.of(partition), mode))
         .thenApply(
-            state -> TransactionEnlistResponse.newBuilder().setNumber(state.getNumber()).build());
+            state ->
+                TransactionEnlistResponse.newBuilder()
+                    .setNumber(state.getNumber())
+                    .setOwner(state.getOwner())
+                    .build());
   }
 
   private <R extends Message> CompletableFuture<R> call(

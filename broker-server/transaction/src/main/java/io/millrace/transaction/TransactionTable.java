@@ -1,6 +1,8 @@
 package io.millrace.transaction;
 
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.AbortedOffsets;
+import io.millrace.broker.state.GroupOffsets;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.common.ErrorCode;
@@ -14,10 +16,11 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 
 /**
  * The transactions of one partition: which are open, which records they have written, and which
@@ -48,9 +51,6 @@ import java.util.function.Consumer;
  */
 final class TransactionTable {
 
-  static final long OPEN_BYTES = 400;
-  private static final long STAGED_BYTES = 400;
-
   private static final class Open {
     final Begin begin;
     final OffsetRanges offsets = new OffsetRanges();
@@ -63,7 +63,7 @@ final class TransactionTable {
     }
 
     long bytes() {
-      return OPEN_BYTES + 2L * begin.getId().length() + offsets.bytes();
+      return TableMemory.bytes(begin) + offsets.bytes();
     }
   }
 
@@ -86,12 +86,14 @@ final class TransactionTable {
 
   private final Set<Enlistment> enlistments = new HashSet<>();
   private final OffsetRanges aborted = new OffsetRanges();
-  private long openAndStagedBytes;
+  private final Map<String, Long> abortedBytesByOwner = new TreeMap<>();
+  private final TableMemory memory;
   private volatile long firstOpenOffset = Long.MAX_VALUE;
 
   /** The callback stores a group's staged offsets when their transaction commits. */
-  TransactionTable(Consumer<GroupCommand> storeOffsets) {
+  TransactionTable(Consumer<GroupCommand> storeOffsets, TableMemory memory) {
     this.storeOffsets = storeOffsets;
+    this.memory = memory;
   }
 
   // On the leader
@@ -106,6 +108,11 @@ final class TransactionTable {
   synchronized boolean accepts(long producerId, int epoch) {
     Open open = find(producerId, epoch);
     return open != null && !open.ending;
+  }
+
+  /** Returns the user who pays for a transaction, if it is open here. */
+  synchronized Optional<String> ownerOf(TransactionRef transaction) {
+    return Optional.ofNullable(find(transaction)).map(open -> open.begin.getOwner());
   }
 
   synchronized boolean hasOpen(long producerId) {
@@ -194,7 +201,7 @@ final class TransactionTable {
 
   private void add(Open open) {
     openByProducer.put(open.begin.getProducer().getId(), open);
-    openAndStagedBytes += open.bytes();
+    memory.charge(open.begin.getOwner(), open.bytes());
     firstOpenOffset = Math.min(firstOpenOffset, open.offsets.next(0));
   }
 
@@ -203,11 +210,12 @@ final class TransactionTable {
     Open open = find(producerId, epoch);
     if (open == null) {
       aborted.append(baseOffset, nextOffset);
+      chargeAborted(Quota.ANONYMOUS);
       return;
     }
-    openAndStagedBytes -= open.bytes();
+    long before = open.bytes();
     open.offsets.append(baseOffset, nextOffset);
-    openAndStagedBytes += open.bytes();
+    memory.charge(open.begin.getOwner(), open.bytes() - before);
     firstOpenOffset = Math.min(firstOpenOffset, baseOffset);
   }
 
@@ -222,12 +230,13 @@ final class TransactionTable {
   private void close(Open open, boolean commit) {
     if (!commit) {
       aborted.addAll(open.offsets);
+      chargeAborted(open.begin.getOwner());
     }
     for (String group : List.copyOf(stagedByGroup.keySet())) {
       settleOffsets(group, open.begin.getNumber(), commit);
     }
     openByProducer.remove(open.begin.getProducer().getId());
-    openAndStagedBytes -= open.bytes();
+    memory.charge(open.begin.getOwner(), -open.bytes());
     firstOpenOffset =
         openByProducer.values().stream()
             .mapToLong(each -> each.offsets.next(0))
@@ -237,6 +246,30 @@ final class TransactionTable {
 
   synchronized void applyLogStart(long offset) {
     aborted.removeBelow(offset);
+    chargeAborted(Quota.ANONYMOUS);
+  }
+
+  /**
+   * Charges the growth of the aborted ranges to an owner. When they shrink, all owners get a refund
+   * in proportion, because a range does not record whose it is.
+   */
+  private void chargeAborted(String owner) {
+    long paid = paidForAborted();
+    if (aborted.bytes() < paid) {
+      Map.copyOf(abortedBytesByOwner)
+          .forEach((each, bytes) -> addAbortedBytes(each, bytes * aborted.bytes() / paid - bytes));
+    }
+    addAbortedBytes(owner, aborted.bytes() - paidForAborted());
+  }
+
+  private long paidForAborted() {
+    return abortedBytesByOwner.values().stream().mapToLong(Long::longValue).sum();
+  }
+
+  private void addAbortedBytes(String owner, long bytes) {
+    memory.charge(owner, bytes);
+    abortedBytesByOwner.merge(owner, bytes, Long::sum);
+    abortedBytesByOwner.remove(owner, 0L);
   }
 
   // Consumed offsets
@@ -258,14 +291,20 @@ final class TransactionTable {
         return outcome.withError(
             ErrorCode.CONCURRENT_TRANSACTION, "the transaction has just ended");
       }
-      stage(
-          StagedCommit.newBuilder().setNumber(open.begin.getNumber()).setCommand(command).build());
+      long number = open.begin.getNumber();
+      if (command.getCommit().getRewind()) {
+        unstage(group, earlier -> earlier.getNumber() == number); // It would overwrite them.
+      }
+      GroupOffsets stored = outcome.after().adoptedBy(command.getUser());
+      var staged = StagedCommit.newBuilder().setNumber(number).setCommand(command);
+      staged.setGrowthBytes(stored.maxGrowth(command)).setGroupOwner(stored.owner());
+      stage(staged.setOwner(open.begin.getOwner()).build());
     } else if (command.hasClaim() && hasStagedOffsets(group)) {
       String message =
           "group " + group + ": waiting for a transaction of the previous owner to end";
       return outcome.withError(ErrorCode.NOT_READY, message);
     } else if (command.hasErase() || command.getCommit().getRewind()) {
-      unstage(group); // The later command wins.
+      unstage(group, earlier -> true); // The later command wins.
     }
     return outcome;
   }
@@ -276,33 +315,35 @@ final class TransactionTable {
    * cancels the offsets that were staged before it, which would otherwise overwrite it later.
    */
   private void settleOffsets(String group, long number, boolean commit) {
-    for (StagedCommit staged : unstage(group)) {
-      if (staged.getNumber() != number) {
-        stage(staged);
-      } else if (commit) {
-        storeOffsets.accept(staged.getCommand());
-        if (staged.getCommand().getCommit().getRewind()) {
-          unstage(group);
-        }
+    List<StagedCommit> all = stagedByGroup.get(group);
+    int lastRewind = 0;
+    for (int i = 0; i < all.size(); i++) {
+      GroupCommand command = all.get(i).getCommand();
+      if (commit && all.get(i).getNumber() == number) {
+        storeOffsets.accept(command);
+        lastRewind = command.getCommit().getRewind() ? i : lastRewind;
       }
     }
+    List<StagedCommit> cancelled = all.subList(0, lastRewind);
+    cancelled.forEach(memory::release);
+    cancelled.clear();
+    unstage(group, staged -> staged.getNumber() == number);
   }
 
   private void stage(StagedCommit staged) {
     stagedByGroup
         .computeIfAbsent(staged.getCommand().getGroup(), group -> new ArrayList<>())
         .add(staged);
-    openAndStagedBytes += bytes(staged);
+    memory.charge(staged);
   }
 
-  private List<StagedCommit> unstage(String group) {
-    List<StagedCommit> removed = Objects.requireNonNullElse(stagedByGroup.remove(group), List.of());
-    removed.forEach(staged -> openAndStagedBytes -= bytes(staged));
-    return removed;
-  }
-
-  private static long bytes(StagedCommit staged) {
-    return STAGED_BYTES + (long) Long.BYTES * staged.getSerializedSize();
+  private void unstage(String group, Predicate<StagedCommit> which) {
+    List<StagedCommit> all = stagedByGroup.get(group);
+    if (all != null) {
+      all.stream().filter(which).forEach(memory::release);
+      all.removeIf(which);
+      stagedByGroup.remove(group, List.of());
+    }
   }
 
   synchronized boolean hasStagedOffsets(String group) {
@@ -329,11 +370,6 @@ final class TransactionTable {
     return open == null ? Long.MAX_VALUE : open.offsets.next(0);
   }
 
-  /** Returns the approximate heap usage. */
-  synchronized long bytes() {
-    return openAndStagedBytes + aborted.bytes();
-  }
-
   // Checkpoints
 
   synchronized TableImage toImage() {
@@ -342,12 +378,14 @@ final class TransactionTable {
       image.addOpenBuilder().setBegin(open.begin).addAllOffsets(open.offsets.toImage());
     }
     stagedByGroup.values().forEach(image::addAllStaged);
-    return image.build();
+    return image.putAllAbortedBytes(abortedBytesByOwner).build();
   }
 
   /** Fills an empty table. */
   synchronized void restore(TableImage image) {
     aborted.restore(image.getAbortedList());
+    image.getAbortedBytesMap().forEach(this::addAbortedBytes);
+    chargeAborted(Quota.ANONYMOUS); // An older checkpoint names no owners.
     for (TableImage.Open stored : image.getOpenList()) {
       Open open = new Open(stored.getBegin());
       open.offsets.restore(stored.getOffsetsList());

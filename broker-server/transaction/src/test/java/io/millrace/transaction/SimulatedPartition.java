@@ -4,6 +4,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
 import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.GroupOffsets;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.message.GroupCommand;
@@ -55,13 +56,15 @@ final class SimulatedPartition {
   }
 
   private TransactionTable newTable() {
+    Quota memory = new Quota(TransactionExtension.PARTITION_MEMORY, 1 << 20);
     return new TransactionTable(
         command -> {
           String name = command.getCommit().getMetadata();
           if (!visible.contains(name)) { // Storing an offset twice is harmless.
             visible.add(name);
           }
-        });
+        },
+        new TableMemory(memory, memory, "orders"));
   }
 
   TransactionTable table() {

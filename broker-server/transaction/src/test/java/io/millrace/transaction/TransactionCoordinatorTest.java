@@ -20,8 +20,10 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
-/** The limits, which the simulation is too short to reach. Nothing fails or waits here. */
+/** The limits, which the simulation is too short to reach. Nothing fails here. */
 class TransactionCoordinatorTest implements TransactionCoordinator.Environment {
 
   private static final int TIMEOUT_MILLIS = 60_000;
@@ -32,9 +34,10 @@ class TransactionCoordinatorTest implements TransactionCoordinator.Environment {
 
   private final Quota memory = new Quota(TransactionExtension.ID_MEMORY, 100_000);
   private final TransactionRegistry registry = new TransactionRegistry(memory);
-  private final TransactionCoordinator coordinator =
+  private TransactionCoordinator coordinator =
       new TransactionCoordinator(registry, memory, this, 0);
   private final List<TransactionMarker> markers = new ArrayList<>();
+  private CompletableFuture<Boolean> confirmation = completedFuture(true);
   private long nowMillis;
   private long index;
   private long producerId;
@@ -92,11 +95,11 @@ class TransactionCoordinatorTest implements TransactionCoordinator.Environment {
     assertThat(coordinator.end(existing, true, true, ANNA)).isCompleted();
     assertThat(init("new", BERT)).isCompleted();
 
-    advance(TransactionCoordinator.SCARCE_IDLE_MILLIS);
+    advance(IdExpiry.SCARCE_IDLE_MILLIS);
     assertThat(init("one-more", ANNA)).isCompleted();
 
-    advance(TransactionCoordinator.IDLE_MILLIS);
-    advance(TransactionCoordinator.IDLE_MILLIS);
+    advance(IdExpiry.IDLE_MILLIS);
+    advance(IdExpiry.IDLE_MILLIS);
     assertThat(memory.total().used()).isZero();
     assertThat(errorOf(coordinator.add(idle, PARTITION, AddMode.OPEN_OR_EXTEND)))
         .isEqualTo(ErrorCode.UNKNOWN_TRANSACTIONAL_ID);
@@ -116,6 +119,68 @@ class TransactionCoordinatorTest implements TransactionCoordinator.Environment {
     advance(1);
 
     assertThat(markers).extracting(TransactionMarker::getCommit).containsExactly(false);
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void seriesOfIdsExpiresBeforeAnOlderIdThatWasUsedOnce(boolean uuids) {
+    transact("payments");
+    advance(IdExpiry.SCARCE_IDLE_MILLIS);
+    for (int i = 0; i < 50; i++) {
+      transact(uuids ? UUID.randomUUID().toString() : "sink-0-" + i);
+    }
+    advance(1); // Only payments is old enough to expire.
+
+    advance(IdExpiry.SCARCE_IDLE_MILLIS);
+
+    assertThat(registry.get("payments")).isNotNull();
+    assertThat(memory.used("anna")).as("half of the share").isBetween(36_000L, 37_500L);
+  }
+
+  @Test
+  void idsThatWereUsedOnceExpireBeforeReusedOnesAlsoAfterAFailover() {
+    for (String id : List.of("billing-1", "billing-2", "billing-1", "billing-2")) {
+      transact(id);
+    }
+    advance(1);
+    for (int i = 1; i <= 50; i++) {
+      transact("x".repeat(i)); // These names form no series.
+    }
+    advance(1);
+    registry.restore(index, registry.checkpoint());
+    coordinator = new TransactionCoordinator(registry, memory, this, 0);
+
+    advance(IdExpiry.SCARCE_IDLE_MILLIS);
+
+    assertThat(registry.all().map(TransactionState::getId))
+        .contains("billing-1", "billing-2")
+        .hasSizeLessThan(32);
+  }
+
+  @Test
+  void requestsThatWaitForOneIdAreLimited() {
+    TransactionRef producer = refOf(init("busy", ANNA));
+    open(producer);
+    confirmation = new CompletableFuture<>();
+    for (int i = 0; i < TransactionCoordinator.MAX_QUEUED_PER_ID; i++) {
+      assertThat(coordinator.add(producer, PARTITION, AddMode.VERIFY)).isNotDone();
+    }
+
+    var excess = coordinator.add(producer, PARTITION, AddMode.VERIFY);
+
+    assertThat(excess).isDone();
+    assertThat(errorOf(excess)).isEqualTo(ErrorCode.THROTTLED);
+    assertThat(init("other", ANNA)).isCompleted();
+    confirmation.complete(true);
+    assertThat(coordinator.add(producer, PARTITION, AddMode.VERIFY)).isCompleted();
+  }
+
+  /** Commits one transaction with a new producer. */
+  private void transact(String id) {
+    TransactionRef producer = refOf(init(id, ANNA));
+    open(producer);
+    coordinator.end(producer, true, true, ANNA).join();
+    coordinator.tick();
   }
 
   private TransactionRef atLastEpoch() {
@@ -170,7 +235,7 @@ class TransactionCoordinatorTest implements TransactionCoordinator.Environment {
 
   @Override
   public CompletableFuture<Boolean> confirmLeader() {
-    return completedFuture(true);
+    return confirmation;
   }
 
   @Override

@@ -2,6 +2,8 @@ package io.millrace.transaction;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.GroupOffsets;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.message.ClaimCommand;
@@ -9,6 +11,7 @@ import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.TransactionMarker;
 import io.millrace.transaction.message.TableEntry;
+import io.millrace.transaction.message.TableImage;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -20,12 +23,25 @@ class TransactionTableTest {
       new GroupOutcome(ErrorCode.NONE, "", GroupOffsets.NONE, false, 0, 0);
 
   private final List<Long> storedOffsets = new ArrayList<>();
+  private final Quota quota = new Quota(TransactionExtension.PARTITION_MEMORY, 1 << 20);
+  private final Quota offsetQuota = new Quota(Limit.OFFSET_MEMORY, 1 << 20);
+  private final TableMemory memory = new TableMemory(quota, offsetQuota, "orders");
   private final TransactionTable table =
-      new TransactionTable(command -> storedOffsets.add(command.getCommit().getOffset()));
+      new TransactionTable(command -> storedOffsets.add(command.getCommit().getOffset()), memory);
 
   private void begin(long number) {
+    begin(number, PRODUCER, "anna");
+  }
+
+  private void begin(long number, long producer, String owner) {
     var entry = TableEntry.newBuilder();
-    entry.getBeginBuilder().setId("id").setNumber(number).getProducerBuilder().setId(PRODUCER);
+    entry
+        .getBeginBuilder()
+        .setId("id")
+        .setNumber(number)
+        .setOwner(owner)
+        .getProducerBuilder()
+        .setId(producer);
     table.apply(entry.build());
   }
 
@@ -42,9 +58,13 @@ class TransactionTableTest {
   }
 
   private ErrorCode stage(long offset) {
-    var command = GroupCommand.newBuilder().setGroup("billing");
-    var commit = command.getCommitBuilder().setOffset(offset);
-    commit.getTransactionBuilder().setId("id").setProducerId(PRODUCER);
+    return stage(offset, PRODUCER, false);
+  }
+
+  private ErrorCode stage(long offset, long producer, boolean rewind) {
+    var command = GroupCommand.newBuilder().setGroup("billing").setUser("carl");
+    var commit = command.getCommitBuilder().setOffset(offset).setRewind(rewind);
+    commit.getTransactionBuilder().setId("id").setProducerId(producer);
     return table.apply(command.build(), ACCEPTED).error();
   }
 
@@ -119,7 +139,7 @@ class TransactionTableTest {
     end(815, true);
 
     assertThat(storedOffsets).containsExactly(30L);
-    assertThat(table.bytes()).isZero();
+    assertThat(quota.total().used()).isZero();
   }
 
   @Test
@@ -133,5 +153,82 @@ class TransactionTableTest {
     end(812, true);
 
     assertThat(storedOffsets).isEmpty();
+  }
+
+  @Test
+  void rewindReplacesOnlyTheStagedOffsetsOfItsOwnTransaction() {
+    begin(811, PRODUCER + 1, "bert");
+    stage(10, PRODUCER + 1, true);
+    begin(812);
+    stage(20, PRODUCER, true);
+    long bytes = quota.total().used();
+
+    stage(21, PRODUCER, true);
+
+    assertThat(quota.total().used()).isEqualTo(bytes);
+    end(812, true);
+    assertThat(storedOffsets).containsExactly(21L);
+    assertThat(table.hasStagedOffsets("billing")).as("the commit cancels bert's").isFalse();
+    assertThat(offsetQuota.total().used()).isZero();
+  }
+
+  @Test
+  void stagedCommitHoldsTheOffsetMemoryThatItWillNeed() {
+    begin(812);
+    stage(20);
+    assertThat(offsetQuota.used("carl")).isPositive();
+
+    end(812, false);
+
+    assertThat(offsetQuota.total().used()).isZero();
+  }
+
+  @Test
+  void ownersPayForTheirTransactionsAlsoAfterARestart() {
+    abortOneRecord(811, "bert", 100);
+    begin(812);
+    table.applyBatch(PRODUCER, 0, 105, 106);
+    stage(20);
+    long annasBytes = quota.used("anna");
+    assertThat(quota.total().used()).isEqualTo(annasBytes + 16);
+
+    memory.close();
+    assertThat(quota.total().used() + offsetQuota.total().used()).isZero();
+    restore(table.toImage());
+
+    assertThat(quota.used("anna")).isEqualTo(annasBytes);
+    assertThat(quota.used("bert")).isEqualTo(16);
+    assertThat(offsetQuota.used("carl")).isPositive();
+  }
+
+  @Test
+  void retentionRefundsAbortedRanges() {
+    abortOneRecord(811, "anna", 100);
+    abortOneRecord(812, "bert", 105);
+
+    table.applyLogStart(103);
+    assertThat(quota.total().used()).isEqualTo(16);
+    table.applyLogStart(106);
+
+    assertThat(quota.total().used()).isZero();
+    assertThat(table.toImage().getSerializedSize()).isZero();
+  }
+
+  @Test
+  void topicPaysForACheckpointWithoutOwners() {
+    restore(TableImage.newBuilder().addAborted(100).addAborted(1).build());
+
+    assertThat(quota.used("topic orders")).isEqualTo(16);
+  }
+
+  private void abortOneRecord(long number, String owner, long offset) {
+    begin(number, PRODUCER, owner);
+    table.applyBatch(PRODUCER, 0, offset, offset + 1);
+    end(number, false);
+  }
+
+  private void restore(TableImage image) {
+    new TransactionTable(command -> {}, new TableMemory(quota, offsetQuota, "orders"))
+        .restore(image);
   }
 }
