@@ -33,6 +33,7 @@ import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.PartitionTransactions;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.peer.PeerNetwork;
+import io.millrace.broker.state.ProducerOwners;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.netty.util.Timer;
@@ -231,6 +232,11 @@ public final class BrokerServices {
   /** Returns the quota for the committed offsets on this broker. */
   public Quota offsetMemory() {
     return broker.partitions.environment.offsetMemory();
+  }
+
+  /** Sets who pays for the state of producers. Call it while the module is installed. */
+  public void chargeProducersTo(ProducerOwners owners) {
+    broker.partitions.producerOwners = owners;
   }
 
   public DiskSpace diskSpace() {

@@ -30,6 +30,7 @@ import io.millrace.broker.replica.ReplicaDirectories;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.RetentionManager;
 import io.millrace.broker.replica.compaction.CompactionManager;
+import io.millrace.broker.state.ProducerOwners;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
@@ -55,6 +56,8 @@ final class PartitionLayer {
   private final ClusterController controller;
   private final RetentionManager retention;
 
+  volatile ProducerOwners producerOwners = ProducerOwners.TOPICS;
+
   PartitionLayer(BrokerContext context, RaftLayer raft, ClusterLayer cluster) {
     BrokerConfig config = context.config;
     BrokerExecutors executors = context.executors;
@@ -71,6 +74,7 @@ final class PartitionLayer {
             new SharedBudget(config.get(BrokerConfig.APPEND_INFLIGHT_BYTES) / 2, 0),
             new Quota(Limit.OFFSET_MEMORY, config),
             new Quota(Limit.PRODUCER_MEMORY, config),
+            () -> producerOwners,
             new PartitionMetrics(context.meters),
             context.events,
             executors.fatalErrorHandler(),

@@ -61,6 +61,8 @@ public final class AuthExtension implements Extension {
     if (enabled) {
       broker.routes().guardAll(new RequestRules(authenticator, authorizer, metadata)::guard);
       broker.server().requireLogin(authenticator::open);
+      broker.chargeProducersTo(
+          new ProducerIdOwner(() -> Users.of(metadata.state()).byName().keySet()));
       broker.metadataGroup().addListener(authenticator::closeRevokedSessions);
     }
   }

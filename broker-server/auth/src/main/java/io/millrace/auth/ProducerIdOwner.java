@@ -2,7 +2,10 @@ package io.millrace.auth;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.millrace.broker.state.ProducerOwners;
 import io.millrace.protocol.batch.BatchHeader;
+import java.util.Collection;
+import java.util.function.Supplier;
 import java.util.zip.CRC32C;
 
 /**
@@ -28,13 +31,31 @@ import java.util.zip.CRC32C;
  * other's ids. Tag 0 marks an id that was issued without a login. Any user may continue with such
  * an id, so that running producers survive when logins are enabled.
  */
-final class ProducerIdOwner {
+final class ProducerIdOwner implements ProducerOwners {
 
   private static final int NUMBER_BITS = 40;
   private static final long NUMBER_MASK = (1L << NUMBER_BITS) - 1;
   private static final long MAX_TAG = Long.MAX_VALUE >>> NUMBER_BITS;
 
-  private ProducerIdOwner() {}
+  private final Supplier<Collection<String>> userNames;
+
+  ProducerIdOwner(Supplier<Collection<String>> userNames) {
+    this.userNames = userNames;
+  }
+
+  @Override
+  public long ownerOf(long producerId) {
+    return producerId >>> NUMBER_BITS;
+  }
+
+  /** All ids without a user have one share, because any user can make up an id with tag 0. */
+  @Override
+  public String nameOf(long tag, String topic) {
+    return userNames.get().stream()
+        .filter(user -> tagOf(user) == tag)
+        .findFirst()
+        .orElse("producers without a user");
+  }
 
   static long assign(String user, long allocated) {
     return (tagOf(user) << NUMBER_BITS) | (allocated & NUMBER_MASK);

@@ -16,6 +16,7 @@ import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.ControlEntry;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.PartitionState;
+import io.millrace.broker.state.ProducerMemory;
 import io.millrace.broker.state.ProducerTable;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.broker.state.message.PartitionImage;
@@ -99,7 +100,11 @@ public final class Partition implements ReplicaStateMachine {
     this.log = log;
     this.state =
         new PartitionState<>(
-            new ProducerTable<>(environment.producerMemory().open(id.topicName())),
+            new ProducerTable<>(
+                new ProducerMemory(
+                    environment.producerMemory(),
+                    environment.producerOwners().get(),
+                    id.topicName())),
             new ConsumerGroupTable(environment.offsetMemory()));
     this.transactions = environment.transactions().apply(this);
     this.rules =

@@ -7,8 +7,10 @@ import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.limit.Quota;
+import io.millrace.broker.state.ProducerOwners;
 import io.millrace.broker.time.ClusterClock;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /**
  * The services and budgets that all partitions of a broker share.
@@ -17,7 +19,7 @@ import java.util.function.Function;
  * @param appendBudget heap for batches that are not yet both applied and written locally
  * @param commandBudget heap for claims and commits that wait for replication, shared among users
  * @param offsetMemory heap for the offsets of consumer groups, shared among users
- * @param producerMemory heap for the state of producers, shared among topics
+ * @param producerMemory heap for the state of producers, shared among their owners
  */
 public record PartitionEnvironment(
     ClusterClock clock,
@@ -27,6 +29,7 @@ public record PartitionEnvironment(
     SharedBudget commandBudget,
     Quota offsetMemory,
     Quota producerMemory,
+    Supplier<ProducerOwners> producerOwners,
     PartitionMetrics metrics,
     EventLog events,
     FatalErrorHandler fatalErrorHandler,

@@ -4,7 +4,6 @@ import io.millrace.broker.state.message.ProducerImage;
 import io.millrace.broker.state.message.StoredBatchImage;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -29,6 +28,12 @@ final class CommittedProducers {
   /** Ordered by each producer's last batch, and therefore by log time. */
   private final Map<Long, Producer> byLastBatch = new LinkedHashMap<>();
 
+  private final ProducerMemory memory;
+
+  CommittedProducers(ProducerMemory memory) {
+    this.memory = memory;
+  }
+
   @Nullable Producer get(long producerId) {
     return byLastBatch.get(producerId);
   }
@@ -40,6 +45,9 @@ final class CommittedProducers {
   /** Records a committed batch. The leader has already checked its sequence. */
   void applied(BatchId id, long baseOffset, long term, long logTime) {
     Producer producer = byLastBatch.remove(id.producerId());
+    if (producer == null) {
+      memory.added(id.producerId());
+    }
     if (producer == null || producer.epoch != id.epoch()) {
       producer = new Producer(id.epoch());
     }
@@ -56,9 +64,10 @@ final class CommittedProducers {
 
   int expire(long idleSinceBefore) {
     int expired = 0;
-    Iterator<Producer> oldestFirst = byLastBatch.values().iterator();
-    while (oldestFirst.hasNext() && oldestFirst.next().lastLogTime < idleSinceBefore) {
-      oldestFirst.remove();
+    while (oldestLogTime() < idleSinceBefore) {
+      long oldest = byLastBatch.keySet().iterator().next();
+      byLastBatch.remove(oldest);
+      memory.removed(oldest);
       expired++;
     }
     return expired;
@@ -91,6 +100,7 @@ final class CommittedProducers {
   }
 
   void restore(List<ProducerImage> images) {
+    byLastBatch.keySet().forEach(memory::removed);
     byLastBatch.clear();
     List<ProducerImage> oldestFirst = new ArrayList<>(images);
     oldestFirst.sort(Comparator.comparingLong(ProducerImage::getLastLogTimeMillis));
@@ -105,6 +115,7 @@ final class CommittedProducers {
             batch.getTerm());
       }
       byLastBatch.put(image.getProducerId(), producer);
+      memory.added(image.getProducerId());
     }
   }
 }

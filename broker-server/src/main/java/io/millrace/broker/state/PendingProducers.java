@@ -79,9 +79,19 @@ final class PendingProducers<H> {
 
         @Override
         protected boolean removeEldestEntry(Map.Entry<Long, PendingState<H>> eldest) {
-          return size() > MAX_IDLE_PRODUCERS;
+          boolean full = size() > MAX_IDLE_PRODUCERS;
+          if (full) {
+            memory.removed(eldest.getKey());
+          }
+          return full;
         }
       };
+
+  private final ProducerMemory memory;
+
+  PendingProducers(ProducerMemory memory) {
+    this.memory = memory;
+  }
 
   @Nullable PendingState<H> get(long producerId) {
     PendingState<H> state = busy.get(producerId);
@@ -94,6 +104,7 @@ final class PendingProducers<H> {
       state = idle.remove(id.producerId());
       if (state == null) {
         state = new PendingState<>();
+        memory.added(id.producerId());
       }
       busy.put(id.producerId(), state);
     }
@@ -106,6 +117,7 @@ final class PendingProducers<H> {
     PendingState<H> state = get(id.producerId());
     if (state == null) {
       state = new PendingState<>();
+      memory.added(id.producerId());
       state.epoch = id.epoch();
       idle.put(id.producerId(), state);
     }
@@ -120,7 +132,7 @@ final class PendingProducers<H> {
     }
     if (!state.draining) {
       state.blockedAt = Sequences.NONE;
-      idle.remove(id.producerId());
+      removeIdle(id.producerId());
     }
   }
 
@@ -170,6 +182,8 @@ final class PendingProducers<H> {
     for (PendingState<H> state : busy.values()) {
       state.pending.forEach(batch -> handles.add(batch.handle));
     }
+    busy.keySet().forEach(memory::removed);
+    idle.keySet().forEach(memory::removed);
     busy.clear();
     idle.clear();
     return handles;
@@ -177,7 +191,13 @@ final class PendingProducers<H> {
 
   /** Removes the matching producers that have no batch in flight. */
   void forgetIdle(Predicate<Long> producerIds) {
-    idle.keySet().removeIf(producerIds);
+    idle.keySet().stream().filter(producerIds).toList().forEach(this::removeIdle);
+  }
+
+  private void removeIdle(long producerId) {
+    if (idle.remove(producerId) != null) {
+      memory.removed(producerId);
+    }
   }
 
   int size() {
@@ -192,6 +212,8 @@ final class PendingProducers<H> {
     busy.remove(producerId);
     if (state.blockedAt != Sequences.NONE) {
       idle.put(producerId, state);
+    } else {
+      memory.removed(producerId);
     }
   }
 }

@@ -1,7 +1,6 @@
 package io.millrace.broker.state;
 
 import io.millrace.broker.limit.LimitExceededException;
-import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.message.ProducerImage;
 import io.millrace.common.ErrorCode;
 import java.util.List;
@@ -47,15 +46,16 @@ public final class ProducerTable<H> {
   /** The heap usage of a producer's committed or pending state. */
   public static final long PRODUCER_BYTES = 340;
 
-  private final CommittedProducers committed = new CommittedProducers();
-  private final PendingProducers<H> pendingProducers = new PendingProducers<>();
-  private final Quota.Charge memory;
+  private final CommittedProducers committed;
+  private final PendingProducers<H> pendingProducers;
+  private final ProducerMemory memory;
   private long expiredBefore;
-  private boolean discarded;
 
   /** Creates a table that throttles new producers while they do not fit into the quota. */
-  public ProducerTable(Quota.Charge memory) {
+  public ProducerTable(ProducerMemory memory) {
     this.memory = memory;
+    committed = new CommittedProducers(memory);
+    pendingProducers = new PendingProducers<>(memory);
   }
 
   /**
@@ -130,7 +130,7 @@ public final class ProducerTable<H> {
   private Decision<H> decideUnknown(BatchId id, boolean resume, boolean idIsKnown) {
     if (!idIsKnown) {
       try {
-        memory.check(PRODUCER_BYTES);
+        memory.of(id.producerId()).check(PRODUCER_BYTES);
       } catch (LimitExceededException e) {
         return reject(ErrorCode.THROTTLED, id + ": " + e.text()); // Idle producers will expire.
       }
@@ -170,7 +170,6 @@ public final class ProducerTable<H> {
   /** Records that a batch is about to be proposed. */
   public void accepted(BatchId id, H handle) {
     pendingProducers.accepted(id, handle);
-    charge();
   }
 
   /** Records that a batch was not proposed, which blocks the producer's later batches. */
@@ -185,18 +184,17 @@ public final class ProducerTable<H> {
         && Sequences.distance(Sequences.next(last), id.firstSequence()) < 0) {
       // This sequence can never be accepted, so waiting for it would block the producer forever.
       pendingProducers.unblock(id);
-    } else if (state != null || producer != null || memory.room() >= PRODUCER_BYTES) {
+    } else if (state != null
+        || producer != null
+        || memory.of(id.producerId()).room() >= PRODUCER_BYTES) {
       pendingProducers.rejected(id);
     }
-    charge();
   }
 
   /** Records a committed batch and returns its in-flight handle, or null. */
   public @Nullable H applied(BatchId id, long baseOffset, long term, long logTime) {
     committed.applied(id, baseOffset, term, logTime);
-    H handle = pendingProducers.applied(id);
-    charge();
-    return handle;
+    return pendingProducers.applied(id);
   }
 
   /**
@@ -206,7 +204,6 @@ public final class ProducerTable<H> {
    */
   public void failed(BatchId id, H handle, boolean certainlyNotAppended) {
     pendingProducers.failed(id, handle, certainlyNotAppended);
-    charge();
   }
 
   /** Handles leadership resuming in the same term after an aborted transfer. */
@@ -216,22 +213,18 @@ public final class ProducerTable<H> {
 
   /** Drops the leader-only state and returns the in-flight handles. */
   public List<H> clearPending() {
-    List<H> handles = pendingProducers.clear();
-    charge();
-    return handles;
+    return pendingProducers.clear();
   }
 
   /** Removes the producers whose last batch is older than a log time, and returns their number. */
   public int expire(long idleSinceBefore) {
     expiredBefore = Math.max(expiredBefore, idleSinceBefore);
-    int expired = committed.expire(idleSinceBefore);
-    charge();
-    return expired;
+    return committed.expire(idleSinceBefore);
   }
 
-  /** Returns whether the producers of this topic use over half of the memory that they may use. */
+  /** Returns whether the owner of some producer uses over half of the memory that it may use. */
   public boolean isMemoryScarce() {
-    return memory.isOverHalf();
+    return memory.isScarce();
   }
 
   /**
@@ -240,17 +233,11 @@ public final class ProducerTable<H> {
    */
   public void forgetRejections() {
     pendingProducers.forgetIdle(id -> committed.get(id) == null);
-    charge();
   }
 
   /** Releases the table's heap accounting when the replica stops. */
   public void discard() {
-    discarded = true;
-    charge();
-  }
-
-  private void charge() {
-    memory.set(discarded ? 0 : PRODUCER_BYTES * (size() + pendingCount()));
+    memory.discard();
   }
 
   /** Returns the highest log time that was passed to {@link #expire}, or 0. */
@@ -279,6 +266,5 @@ public final class ProducerTable<H> {
   public void restore(List<ProducerImage> images, long expiredBefore) {
     this.expiredBefore = expiredBefore;
     committed.restore(images);
-    charge();
   }
 }

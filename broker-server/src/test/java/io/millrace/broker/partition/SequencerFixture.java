@@ -7,6 +7,8 @@ import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.PartitionState;
+import io.millrace.broker.state.ProducerMemory;
+import io.millrace.broker.state.ProducerOwners;
 import io.millrace.broker.state.ProducerTable;
 import io.millrace.broker.state.Sequences;
 import io.millrace.common.ErrorCode;
@@ -51,7 +53,8 @@ final class SequencerFixture {
     budget = new ByteBudget(budgetBytes);
     state =
         new PartitionState<>(
-            new ProducerTable<>(producerMemory.open(Quota.ANONYMOUS)),
+            new ProducerTable<>(
+                new ProducerMemory(producerMemory, ProducerOwners.TOPICS, Quota.ANONYMOUS)),
             new ConsumerGroupTable(new Quota(Limit.OFFSET_MEMORY, 1 << 30)));
     sequencer =
         new Sequencer(

@@ -12,6 +12,8 @@ import io.millrace.broker.raft.RaftGroup;
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.PartitionState;
+import io.millrace.broker.state.ProducerMemory;
+import io.millrace.broker.state.ProducerOwners;
 import io.millrace.broker.state.ProducerTable;
 import io.millrace.common.ErrorCode;
 import java.nio.ByteBuffer;
@@ -108,7 +110,9 @@ class SequencerRaceTest {
   private final List<String> faults = new ArrayList<>();
   private final PartitionState<Proposal.OfRecords> state =
       new PartitionState<>(
-          new ProducerTable<>(new Quota(Limit.PRODUCER_MEMORY, 1 << 20).open("")),
+          new ProducerTable<>(
+              new ProducerMemory(
+                  new Quota(Limit.PRODUCER_MEMORY, 1 << 20), ProducerOwners.TOPICS, "")),
           new ConsumerGroupTable(new Quota(Limit.OFFSET_MEMORY, 1 << 30)));
   private final Sequencer sequencer =
       new Sequencer(

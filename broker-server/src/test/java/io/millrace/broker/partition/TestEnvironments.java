@@ -9,6 +9,7 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
+import io.millrace.broker.state.ProducerOwners;
 import io.millrace.broker.time.ClusterClock;
 import java.nio.file.Path;
 import java.util.function.BiConsumer;
@@ -57,6 +58,7 @@ public final class TestEnvironments {
         new SharedBudget(64 << 20, 0),
         new Quota(Limit.OFFSET_MEMORY, 64 << 20),
         new Quota(Limit.PRODUCER_MEMORY, 64 << 20),
+        () -> ProducerOwners.TOPICS,
         metrics,
         new EventLog(System::currentTimeMillis),
         new FatalErrorHandler(onFatal),

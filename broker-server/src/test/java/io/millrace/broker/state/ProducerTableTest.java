@@ -380,6 +380,6 @@ class ProducerTableTest {
 
   private static ProducerTable<String> tableFor(int producers) {
     var quota = new Quota(Limit.PRODUCER_MEMORY, producers * ProducerTable.PRODUCER_BYTES);
-    return new ProducerTable<>(quota.open(Quota.ANONYMOUS));
+    return new ProducerTable<>(new ProducerMemory(quota, ProducerOwners.TOPICS, Quota.ANONYMOUS));
   }
 }
