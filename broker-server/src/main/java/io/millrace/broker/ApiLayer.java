@@ -1,6 +1,7 @@
 package io.millrace.broker;
 
 import io.millrace.broker.admin.AdminApis;
+import io.millrace.broker.admin.GroupExpiry;
 import io.millrace.broker.admin.NetworkFaultsHandler;
 import io.millrace.broker.admin.ReassignmentApis;
 import io.millrace.broker.admin.ReplicaAdmin;
@@ -22,6 +23,7 @@ import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.ProducerIds;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.ControlLoop;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.config.HostPort;
@@ -30,6 +32,7 @@ import io.millrace.broker.net.NetworkConfig;
 import io.millrace.broker.net.NetworkMetrics;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.peer.NetworkFaults;
+import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BarrierProgressRequest;
@@ -48,6 +51,7 @@ final class ApiLayer {
   final DecompressionQueue decompression;
   final MetadataApis metadataApis;
   final GroupApis groupApis;
+  final ControlLoop groupExpiry;
   final Routes routes = new Routes();
 
   private final BrokerContext context;
@@ -79,6 +83,7 @@ final class ApiLayer {
             context.diskSpace,
             raft.peers::notUp,
             partitions.raftGroups::progress,
+            context.reachedLimits,
             context.meters);
     ByteBudget queued = new ByteBudget(context.config.get(BrokerConfig.APPEND_INFLIGHT_BYTES) / 2);
     decompression = new DecompressionQueue(context.decompressionPool, queued);
@@ -99,9 +104,18 @@ final class ApiLayer {
             cluster.leaders,
             partitions.local,
             context.events,
+            raft.network.clock(),
             context.timer,
             context.readPool,
             LIMITS);
+    var expiry =
+        new GroupExpiry(
+            groupApis,
+            new PeerClient(raft.network),
+            () -> status.metadataLeader(context.self.id()),
+            partitions.environment.offsetMemory(),
+            context.config.get(BrokerConfig.OFFSET_RETENTION_MILLIS));
+    groupExpiry = new ControlLoop(context.executors, "group-expiry", expiry::pass);
     addDataRoutes();
     addClusterRoutes();
     addAdminRoutes();

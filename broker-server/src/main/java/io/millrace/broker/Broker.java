@@ -151,6 +151,7 @@ public final class Broker implements AutoCloseable {
     raft.start();
     cluster.start();
     partitions.start();
+    api.groupExpiry.start();
     for (Extension extension : extensions.all()) {
       extension.start(services);
     }
@@ -375,6 +376,7 @@ public final class Broker implements AutoCloseable {
 
   /** Stops each component before the ones that it uses. */
   private void stopLayers() {
+    api.groupExpiry.closeNow();
     extensions.all().forEach(Extension::stop);
     raft.peers.close(); // Otherwise closing the connections would report the peers as down.
     partitions.stopBackgroundTasks();

@@ -15,10 +15,15 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.time.ClockFile;
 import io.millrace.broker.time.ClusterClock;
+import io.millrace.protocol.message.ReachedLimit;
 import io.netty.util.HashedWheelTimer;
 import java.io.IOException;
 import java.time.Instant;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutorService;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** The configuration, storage and threads that all layers of a broker share. */
@@ -48,6 +53,9 @@ final class BrokerContext {
   final EventLog events = new EventLog(clock::wallMillis);
 
   final MeterRegistry meters;
+
+  /** The sources of the limits that the broker's status reports as reached. */
+  final List<Supplier<Stream<ReachedLimit>>> reachedLimits = new CopyOnWriteArrayList<>();
 
   /** A coarse timer for request deadlines. */
   final HashedWheelTimer timer;

@@ -35,6 +35,7 @@ import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.state.ProducerOwners;
 import io.millrace.broker.time.ClusterClock;
+import io.millrace.protocol.message.ReachedLimit;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.netty.util.Timer;
 import java.net.InetSocketAddress;
@@ -42,6 +43,8 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** The parts of a broker that an {@link Extension} may use. Thread-safe. */
@@ -103,6 +106,11 @@ public final class BrokerServices {
   /** Lets a module report the metadata changes that concern it as {@link #events}. */
   public void onMetadataChange(ClusterEvents.Reporter reporter) {
     broker.monitor.events.addReporter(reporter);
+  }
+
+  /** Adds a module's reached limits to the broker's status. The source must be thread-safe. */
+  public void reportLimits(Supplier<Stream<ReachedLimit>> reached) {
+    broker.context.reachedLimits.add(reached);
   }
 
   public BrokerConfig config() {

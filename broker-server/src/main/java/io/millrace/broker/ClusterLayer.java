@@ -66,7 +66,13 @@ final class ClusterLayer {
     var thread = new ThreadScheduler(context.executors, "groups");
     var groupMemory = new Quota(Limit.GROUP_MEMORY, context.config);
     groups =
-        new GroupRuntime(context.executors.brokerId(), group, groupMemory, thread, thread::close);
+        new GroupRuntime(
+            context.executors.brokerId(),
+            group,
+            groupMemory,
+            raft.network.clock(),
+            thread,
+            thread::close);
   }
 
   void start() {

@@ -2,6 +2,7 @@ package io.millrace.broker;
 
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataLimits;
 import io.millrace.broker.common.Meters;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.monitor.ClusterEvents;
@@ -56,6 +57,12 @@ final class MonitorLayer {
     trackTopics(raft.metadataGroup, partitions.environment.metrics());
     registerHealth(raft, context.diskSpace);
     registerMemory(cluster, partitions);
+    context.reachedLimits.add(cluster.groups.memory()::reached);
+    context.reachedLimits.add(partitions.environment.offsetMemory()::reached);
+    context.reachedLimits.add(partitions.environment.producerMemory()::reached);
+    context.reachedLimits.add(
+        () ->
+            MetadataLimits.reached(raft.metadataGroup.state(), context.self.id(), context.config));
   }
 
   private void trackTopics(MetadataGroup metadata, PartitionMetrics traffic) {

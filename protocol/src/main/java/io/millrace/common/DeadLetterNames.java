@@ -5,6 +5,9 @@ public final class DeadLetterNames {
 
   public static final String SUFFIX = ".dlq";
 
+  /** The consumer group whose offsets mark redriven and purged records. It never expires. */
+  public static final String PROGRESS_GROUP = "millrace-dlq";
+
   private DeadLetterNames() {}
 
   /** Returns the topic for the records of {@code topic} that a consumer group or queue gave up. */

@@ -96,7 +96,10 @@ class GroupCommandIT {
     TestTerminal.Finished byDate =
         cluster.succeed("group", "reset", "new", "--topic", "orders", "--to-time", "2026-01-31");
     assertThat(byDate.err()).contains("created group new");
-    cluster.succeed("group", "delete", "new");
+    assertThat(cluster.succeed("group", "delete", "--idle", "1d").out()).doesNotContain("new");
+    assertThat(cluster.succeed("group", "delete", "--idle", "1ms", "--prefix", "ne").out())
+        .contains("new")
+        .doesNotContain("billing");
     assertThat(cluster.fail("group", "reset", "new", "--topic", "order", "--to-latest"))
         .contains("did you mean orders?");
     JsonObject second = partitions("billing").get(1).getAsJsonObject();

@@ -111,7 +111,12 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
       return status;
     }
     var replicas = visible(status.getReplicasList(), TOPIC_DESCRIBE, ReplicaStatus::getTopic);
-    return status.toBuilder().clearGauges().clearReplicas().addAllReplicas(replicas).build();
+    return status.toBuilder()
+        .clearGauges()
+        .clearReachedLimits()
+        .clearReplicas()
+        .addAllReplicas(replicas)
+        .build();
   }
 
   private Message filterGroups(GroupListResponse list) {

@@ -54,6 +54,7 @@ public final class QueueExtension implements Extension {
             broker.leaders(),
             broker.partitions(),
             broker.network());
+    broker.reportLimits(queues::reachedLimits);
     broker.extendPartitions(queues::extend);
     broker.metadataGroup().addListener(queues::metadataChanged);
     apis = new QueueApis(queues, broker.metadataApis(), broker::isCaughtUp, broker.events());

@@ -7,6 +7,7 @@ import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.limit.Limit;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionExtension;
 import io.millrace.broker.partition.PartitionLookup;
@@ -17,6 +18,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueuePartitionStats;
+import io.millrace.protocol.message.ReachedLimit;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.UUID;
@@ -79,6 +81,16 @@ public final class QueueService implements AutoCloseable {
             executors.brokerId(), metadata, leaders, partitions, new PeerClient(network));
     int count = Math.min(MAX_THREADS, Runtime.getRuntime().availableProcessors());
     threads = Stream.generate(() -> new QueueThread(executors)).limit(count).toList();
+  }
+
+  /** Describes the memory for deliveries if it is full, which pauses first deliveries. */
+  Stream<ReachedLimit> reachedLimits() {
+    var limit =
+        new Limit(
+            "bytes of leased, retrying and dead records of queues",
+            QueueExtension.MEMORY_BYTES,
+            "Let the consumers finish them, purge queues");
+    return limit.reached("", Math.max(memory.used(), ledDeliveries.used()), memory.limit(), 0);
   }
 
   /** Creates the queue state of a replica that is starting. */

@@ -57,6 +57,7 @@ public record AdminApis(
         .addAllNetworkFaults(NetworkFaultsHandler.toWire(faults.active()))
         .addAllUnreachablePeers(status.unreachedPeers())
         .setDisk(status.disk())
+        .addAllReachedLimits(status.reachedLimits())
         .build();
   }
 

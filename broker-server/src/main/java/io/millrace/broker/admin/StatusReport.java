@@ -20,6 +20,7 @@ import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.DiskLevel;
 import io.millrace.protocol.message.DiskStatus;
 import io.millrace.protocol.message.Gauge;
+import io.millrace.protocol.message.ReachedLimit;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
@@ -29,6 +30,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
+import java.util.stream.Stream;
 
 /**
  * Collects the replica states and gauges for a broker status response.
@@ -43,6 +45,7 @@ public record StatusReport(
     DiskSpace diskSpace,
     Supplier<List<Integer>> downPeers,
     UnaryOperator<String> changes,
+    List<Supplier<Stream<ReachedLimit>>> limits,
     MeterRegistry meters) {
 
   private static final int MAX_TERMS = 32;
@@ -198,6 +201,10 @@ public record StatusReport(
     meter.getId().getTags().forEach(tag -> name.append("," + tag.getKey() + "=" + tag.getValue()));
     long value = (long) meter.measure().iterator().next().getValue();
     return Gauge.newBuilder().setName(name.toString()).setUsed(value).build();
+  }
+
+  public List<ReachedLimit> reachedLimits() {
+    return limits.stream().flatMap(Supplier::get).toList();
   }
 
   public DiskStatus disk() {

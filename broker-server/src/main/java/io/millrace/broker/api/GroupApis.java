@@ -2,8 +2,10 @@ package io.millrace.broker.api;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.protobuf.Message;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.MetadataPart;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.EventLog;
@@ -17,6 +19,7 @@ import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.Status;
 import io.millrace.broker.state.GroupNames;
+import io.millrace.broker.time.ClusterClock;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.ClaimPartition;
@@ -47,6 +50,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -70,6 +74,7 @@ public record GroupApis(
     LeaderDirectory leaders,
     PartitionLookup partitions,
     EventLog events,
+    ClusterClock clock,
     Timer timer,
     Executor readers,
     RequestLimits limits) {
@@ -124,8 +129,20 @@ public record GroupApis(
 
   private void delete(RequestContext request, Responder responder) {
     GroupDeleteRequest header = request.header(GroupDeleteRequest.parser());
+    if (request.connection().role() != Connection.Role.PEER) {
+      header = header.toBuilder().clearExpiry().build();
+    }
+    responder.respondWhenDone(delete(header, request.scope().user()));
+  }
+
+  /**
+   * Begins or ends a deletion, if this broker is the coordinator. Throws if the name is invalid.
+   */
+  public CompletableFuture<Message> delete(GroupDeleteRequest header, String user) {
     checkName(header.getGroup());
-    coordinator.resetOrDelete(AdminRequest.of(header), request.scope().user(), responder::respond);
+    CompletableFuture<Message> response = new CompletableFuture<>();
+    coordinator.resetOrDelete(AdminRequest.of(header), user, response::complete);
+    return response;
   }
 
   private void list(RequestContext request, Responder responder) {
@@ -138,7 +155,9 @@ public record GroupApis(
     Map<String, GroupListing.Builder> groups = new TreeMap<>();
     if (coordinated != null) {
       for (GroupListing group : coordinated) {
-        groups.put(group.getGroup(), group.toBuilder().setRetentionLeftMillis(NEVER));
+        GroupListing.Builder listing = group.toBuilder().setRetentionLeftMillis(NEVER);
+        idleMillis(group.getGroup(), 0).ifPresent(listing::setIdleMillis);
+        groups.put(group.getGroup(), listing);
       }
     }
     for (Partition partition : ledPartitions()) {
@@ -154,6 +173,10 @@ public record GroupApis(
   }
 
   private static void addLag(GroupListing.Builder group, OffsetFetchResult offsets) {
+    if (offsets.hasIdleMillis()
+        && (!group.hasIdleMillis() || offsets.getIdleMillis() < group.getIdleMillis())) {
+      group.setIdleMillis(offsets.getIdleMillis());
+    }
     if (offsets.getCommitted()) {
       group.setPartitions(group.getPartitions() + 1);
       group.setLagRecords(group.getLagRecords() + offsets.getLagRecords());
@@ -243,8 +266,7 @@ public record GroupApis(
       writes.start(
           item.getTopicId(),
           item.getPartition(),
-          (partition, done) ->
-              PartitionMessages.erase(partition, header.getGroup(), header.getFenceEpoch(), done),
+          (partition, done) -> PartitionMessages.erase(partition, header, done),
           error ->
               GroupEraseResult.newBuilder()
                   .setTopicId(item.getTopicId())
@@ -336,7 +358,23 @@ public record GroupApis(
   private OffsetFetchResult readOffsets(String group, Partition partition) {
     TopicEntry topic = metadata.state().topic(partition.id().topicId());
     long retentionMillis = topic == null ? 0 : topic.settings().getRetentionMillis();
-    return PartitionMessages.readOffsets(partition, group, retentionMillis);
+    var result = PartitionMessages.readOffsets(partition, group, retentionMillis).toBuilder();
+    long commitMillis =
+        result.getStaged() ? clock.elapsedMillis() : result.getCommitLogTimeMillis();
+    idleMillis(group, commitMillis).ifPresent(result::setIdleMillis);
+    return result.build();
+  }
+
+  /** Returns the time since the group's last member or this commit, if either time is known. */
+  private OptionalLong idleMillis(String group, long commitMillis) {
+    ConsumerGroupEntry entry = metadata.state().groups().get(group);
+    if (entry != null && entry.hasMembers()) {
+      return OptionalLong.of(0);
+    }
+    long usedMillis = Math.max(commitMillis, entry == null ? 0 : entry.timeMillis());
+    return usedMillis == 0
+        ? OptionalLong.empty()
+        : OptionalLong.of(Math.max(0, clock.elapsedMillis() - usedMillis));
   }
 
   private OffsetFetchResult offsetError(OffsetFetchPartition item, ErrorInfo error) {
@@ -378,7 +416,7 @@ public record GroupApis(
     return partitions.all().stream().filter(partition -> partition.leaderTerm() != 0).toList();
   }
 
-  private static OffsetFetchPartition toWire(UUID topicId, int partition) {
+  public static OffsetFetchPartition toWire(UUID topicId, int partition) {
     return OffsetFetchPartition.newBuilder()
         .setTopicId(Uuids.toBytes(topicId))
         .setPartition(partition)

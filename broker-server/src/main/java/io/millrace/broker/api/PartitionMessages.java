@@ -25,6 +25,7 @@ import io.millrace.protocol.message.CommitResult;
 import io.millrace.protocol.message.DeleteRecordsPartition;
 import io.millrace.protocol.message.DeleteRecordsResult;
 import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.GroupEraseRequest;
 import io.millrace.protocol.message.GroupEraseResult;
 import io.millrace.protocol.message.LeaderHint;
 import io.millrace.protocol.message.OffsetFetchResult;
@@ -180,9 +181,15 @@ public final class PartitionMessages {
   }
 
   public static void erase(
-      Partition partition, String group, long fenceEpoch, Consumer<GroupEraseResult> done) {
+      Partition partition, GroupEraseRequest request, Consumer<GroupEraseResult> done) {
     Consumer<GroupReply> respond = reply -> done.accept(eraseResult(partition, reply));
-    partition.groups().erase(group, fenceEpoch, respond);
+    partition
+        .groups()
+        .erase(
+            request.getGroup(),
+            request.getFenceEpoch(),
+            request.getUnlessCommittedAfterMillis(),
+            respond);
   }
 
   private static GroupEraseResult eraseResult(Partition partition, GroupReply reply) {

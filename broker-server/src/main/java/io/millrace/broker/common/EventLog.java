@@ -32,7 +32,9 @@ public final class EventLog {
     ADMIN,
     /** A login or a request was denied. Written to the audit log. */
     DENIAL,
-    /** The membership of a consumer group changed. Written to the audit log. */
+    /**
+     * The membership of a consumer group changed, or the group expired. Written to the audit log.
+     */
     GROUP
   }
 

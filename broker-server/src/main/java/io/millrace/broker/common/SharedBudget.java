@@ -2,6 +2,7 @@ package io.millrace.broker.common;
 
 import io.micrometer.core.instrument.MeterRegistry;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 
 /**
@@ -92,6 +93,11 @@ public final class SharedBudget {
 
   public synchronized long heldBy(Account account) {
     return held.getOrDefault(account, 0L);
+  }
+
+  /** Returns the accounts that hold something. */
+  public synchronized List<Account> holders() {
+    return List.copyOf(held.keySet());
   }
 
   public long available() {

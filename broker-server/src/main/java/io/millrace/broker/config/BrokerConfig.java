@@ -219,6 +219,13 @@ public final class BrokerConfig {
           ConfigKey.stateMemory(
               "offset.memory.bytes", "the committed offsets in this broker's replicas"));
 
+  public static final ConfigKey<Long> OFFSET_RETENTION_MILLIS =
+      define(
+          withDefault(
+              "offset.retention.millis", ConfigKey.longInteger(0, Long.MAX_VALUE), 604_800_000L),
+          "Minimum time that a consumer group without members or commits keeps its offsets."
+              + " After it, the longest idle groups expire while memory is short. 0 disables"
+              + " expiry. Default: 604800000 (7 days).");
   public static final ConfigKey<Long> PRODUCER_MEMORY_BYTES =
       define(
           ConfigKey.stateMemory(

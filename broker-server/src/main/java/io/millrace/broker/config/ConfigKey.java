@@ -40,9 +40,13 @@ public record ConfigKey<T extends @Nullable Object>(
 
   /** Returns a parser for integers in a range. */
   public static Function<String, Integer> integer(int min, int max) {
+    return longInteger(min, max).andThen(Long::intValue);
+  }
+
+  static Function<String, Long> longInteger(long min, long max) {
     return text -> {
       try {
-        return (int) checkRange(Long.parseLong(text), min, max);
+        return checkRange(Long.parseLong(text), min, max);
       } catch (NumberFormatException e) {
         throw new IllegalArgumentException("expected an integer", e);
       }

@@ -62,13 +62,15 @@ final class AdminOperation {
 
   /**
    * Responds to the request whose proposal has finished. After a stale proposal the request stays
-   * pending and is proposed again.
+   * pending and is proposed again, unless it is an expiry.
    *
    * @param proposed the request that the proposal was for, or null
    */
   void onProposalResult(
       @Nullable Request proposed, long minEpoch, ProposalResult end, List<Effect> effects) {
-    if (proposed == null || proposed != request || end.stale()) {
+    if (proposed == null
+        || proposed != request
+        || (end.stale() && proposed.header.expiry() == null)) {
       return;
     }
     request = null;
@@ -77,6 +79,10 @@ final class AdminOperation {
       heldFenceEpoch = fence;
       Message response = proposed.header.response(fence, proposed.removed);
       effects.add(new Effect.Respond(proposed.handle, response));
+    } else if (end.stale()) {
+      heldUntilMillis = Long.MIN_VALUE;
+      String text = "Group " + proposed.header.group() + " has changed since it was found idle";
+      effects.add(Effect.fail(proposed.handle, ErrorCode.GROUP_ACTIVE, text));
     } else {
       ErrorInfo error = requireNonNull(end.error());
       effects.add(Effect.fail(proposed.handle, ErrorCode.of(error.getCode()), error.getText()));

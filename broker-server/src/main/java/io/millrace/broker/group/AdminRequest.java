@@ -6,6 +6,7 @@ import io.millrace.protocol.message.GroupDeleteResponse;
 import io.millrace.protocol.message.GroupResetRequest;
 import io.millrace.protocol.message.GroupResetResponse;
 import java.util.Collection;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A GROUP_RESET or GROUP_DELETE request. The coordinator handles both in the same steps.
@@ -14,18 +15,34 @@ import java.util.Collection;
  * @param force whether to remove the group's members instead of rejecting the request
  * @param holdMillis how long to block joins while the admin client updates the partitions
  * @param finished the fence epoch of the operation whose hold is to end, or 0 to begin an operation
+ * @param expiry the condition of a deletion that a broker has started, otherwise null
  */
 public record AdminRequest(
-    String group, boolean removal, boolean force, int holdMillis, long finished) {
+    String group,
+    boolean removal,
+    boolean force,
+    int holdMillis,
+    long finished,
+    GroupDeleteRequest.@Nullable Expiry expiry) {
 
   public static AdminRequest of(GroupResetRequest reset) {
     return new AdminRequest(
-        reset.getGroup(), false, reset.getForce(), reset.getHoldMillis(), reset.getFinished());
+        reset.getGroup(),
+        false,
+        reset.getForce(),
+        reset.getHoldMillis(),
+        reset.getFinished(),
+        null);
   }
 
   public static AdminRequest of(GroupDeleteRequest delete) {
     return new AdminRequest(
-        delete.getGroup(), true, delete.getForce(), delete.getHoldMillis(), delete.getFinished());
+        delete.getGroup(),
+        true,
+        delete.getForce(),
+        delete.getHoldMillis(),
+        delete.getFinished(),
+        delete.hasExpiry() ? delete.getExpiry() : null);
   }
 
   /** Builds the response to a request that has succeeded. */

@@ -316,7 +316,10 @@ final class ConsumerGroup {
       members.addAll(entry.members().keySet());
       members.addAll(entry.kafkaMembers());
     }
-    if (adminOperation.request() != null) {
+    if (admin.expiry() != null && isHeld(nowMillis)) {
+      String text = "Group " + name + " cannot expire during a reset or deletion";
+      effects.add(Effect.fail(handle, ErrorCode.GROUP_ACTIVE, text));
+    } else if (adminOperation.request() != null) {
       String text = "Group " + name + ": a reset or deletion is in progress";
       effects.add(Effect.fail(handle, ErrorCode.NOT_READY, text));
     } else if (!members.isEmpty() && !admin.force()) {
@@ -531,6 +534,10 @@ final class ConsumerGroup {
     inFlight = new InFlight(minEpoch, removed, null, request);
     RemoveGroup.Builder remove =
         RemoveGroup.newBuilder().setGroup(name).setExpectedEpoch(epoch()).setMinEpoch(minEpoch);
+    var expiry = request.header().expiry();
+    if (expiry != null) {
+      remove.setExpectedEpoch(expiry.getEpoch()).setIdleMillis(expiry.getIdleMillis());
+    }
     effects.add(
         new Effect.Propose(name, MetadataCommand.newBuilder().setRemoveGroup(remove).build()));
   }

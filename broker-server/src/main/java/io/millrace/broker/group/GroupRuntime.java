@@ -12,6 +12,7 @@ import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.limit.Quota;
+import io.millrace.broker.time.ClusterClock;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
@@ -54,6 +55,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   private final MetadataGroup group;
   private final GroupCoordinator coordinator;
   private final Quota memory;
+  private final ClusterClock clock;
   private final Scheduler scheduler;
   private final Runnable stopScheduler;
   private final AtomicBoolean refreshQueued = new AtomicBoolean();
@@ -77,8 +79,14 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
    * @param stopScheduler stops the scheduler after the last step
    */
   public GroupRuntime(
-      int self, MetadataGroup group, Quota memory, Scheduler scheduler, Runnable stopScheduler) {
+      int self,
+      MetadataGroup group,
+      Quota memory,
+      ClusterClock clock,
+      Scheduler scheduler,
+      Runnable stopScheduler) {
     this.memory = memory;
+    this.clock = clock;
     this.coordinator = new GroupCoordinator(memory);
     this.self = self;
     this.group = group;
@@ -289,7 +297,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   private void propose(String name, MetadataCommand command) {
     long term = leadingTerm;
     group
-        .propose(command, term)
+        .propose(stamped(command), term)
         .whenComplete(
             (outcome, failure) -> {
               FatalErrorHandler.reportIfError(failure);
@@ -297,6 +305,15 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
                   failure != null ? updateFailed(ErrorCode.OUTCOME_UNKNOWN, failure) : end(outcome);
               execute(() -> proposalEnded(term, name, end));
             });
+  }
+
+  /** Adds the time to an update of a group. The idle time of an empty group counts from it. */
+  public MetadataCommand stamped(MetadataCommand command) {
+    MetadataCommand.Builder stamped = command.toBuilder();
+    if (command.hasUpdateGroup()) {
+      stamped.getUpdateGroupBuilder().setTimeMillis(clock.elapsedMillis());
+    }
+    return stamped.build();
   }
 
   private static ProposalResult end(ProposalOutcome outcome) {

@@ -79,7 +79,8 @@ final class TargetAssignment {
         topics(input),
         subscriptions(input),
         null,
-        Quota.ANONYMOUS);
+        Quota.ANONYMOUS,
+        0);
   }
 
   private static long epoch(Input input, String member, GroupPartition partition) {

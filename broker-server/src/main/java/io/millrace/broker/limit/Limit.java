@@ -2,6 +2,8 @@ package io.millrace.broker.limit;
 
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigKey;
+import io.millrace.protocol.message.ReachedLimit;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -114,6 +116,21 @@ public final class Limit {
           "There would be %s %s, but the limit%s is %s. %s"
               .formatted(value, subject, whose, max, remedy));
     }
+  }
+
+  /**
+   * Describes this limit if it has been reached, and otherwise returns nothing. Objects seldom fill
+   * a limit exactly. So it counts as reached if at most 1% is free, or if a rejected request still
+   * does not fit. A huge request alone does not count: at most a quarter must be free.
+   *
+   * @param owner the user or topic whose share the maximum is, or empty
+   * @param rejected the amount that a rejected request would have added, or 0
+   */
+  public Stream<ReachedLimit> reached(String owner, long used, long max, long rejected) {
+    long free = max - used;
+    boolean full = free <= max / 100 || (free < rejected && free <= max / 4);
+    var report = ReachedLimit.newBuilder().setSubject(subject).setOwner(owner).setRemedy(remedy);
+    return full ? Stream.of(report.setUsed(used).setMax(max).build()) : Stream.empty();
   }
 
   String subject() {

@@ -3,6 +3,10 @@ package io.millrace.broker.limit;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.protocol.message.ReachedLimit;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * Counts the memory of one kind of state against its {@link Limit}, and shares it among owners. An
@@ -30,6 +34,9 @@ public final class Quota {
   private final Limit limit;
   private final SharedBudget budget;
 
+  /** The growth that was last rejected, in bytes. */
+  private volatile long rejectedBytes;
+
   public Quota(Limit limit, BrokerConfig config) {
     this(limit, limit.max(config));
   }
@@ -51,6 +58,24 @@ public final class Quota {
   /** Returns the usage of all owners together. */
   public SharedBudget total() {
     return budget;
+  }
+
+  /** Returns the owners that would use over half of their share after freeing these bytes. */
+  public Set<String> ownersOverHalf(long freedBytes) {
+    return budget.holders().stream()
+        .filter(each -> budget.heldBy(each) - freedBytes > budget.room(each) + freedBytes)
+        .map(Account::name)
+        .collect(Collectors.toSet());
+  }
+
+  /** Describes the shares that are full. See {@link Limit#reached}. */
+  public Stream<ReachedLimit> reached() {
+    return budget.holders().stream()
+        .flatMap(
+            each -> {
+              long used = each.name().equals(ANONYMOUS) ? budget.used() : budget.heldBy(each);
+              return limit.reached(each.name(), used, used + budget.room(each), rejectedBytes);
+            });
   }
 
   /** Opens an empty charge. */
@@ -111,6 +136,9 @@ public final class Quota {
     /** Throws {@link LimitExceededException} unless the owner may add the bytes. */
     public void check(long addedBytes) {
       synchronized (budget) {
+        if (addedBytes > room()) {
+          rejectedBytes = addedBytes;
+        }
         if (owner.equals(ANONYMOUS)) {
           limit.check(budget.used() + addedBytes, budget.limit(), "");
         } else if (addedBytes > room()) {

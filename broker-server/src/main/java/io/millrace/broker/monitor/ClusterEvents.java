@@ -14,9 +14,11 @@ import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.message.RemoveGroup;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.EventLog.Kind;
 import io.millrace.broker.common.Meters;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -47,6 +49,7 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
   private final Counter elections;
   private final Counter rebalances;
   private final AtomicInteger metadataLeader = new AtomicInteger();
+  private volatile String lastExpired = "";
 
   /**
    * Creates the listener.
@@ -118,7 +121,7 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
       case ALTER_TOPIC -> topicChanged(command.getAlterTopic().getName(), before, after);
       case DELETE_TOPIC -> topicChanged(command.getDeleteTopic().getName(), before, after);
       case UPDATE_GROUP -> groupChanged(command.getUpdateGroup().getGroup(), before, after);
-      case REMOVE_GROUP -> admin("Deleted group %s", command.getRemoveGroup().getGroup());
+      case REMOVE_GROUP -> groupRemoved(command.getRemoveGroup(), before);
       case SET_TARGETS -> reassigned(before, after);
       case SET_DRAINING ->
           admin(
@@ -163,6 +166,24 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
       }
     }
     return text.toString();
+  }
+
+  /** Reports an expiry once, although a second broker may repeat it to erase the last offsets. */
+  private void groupRemoved(RemoveGroup removal, MetadataState before) {
+    String name = removal.getGroup();
+    if (removal.getIdleMillis() == 0) {
+      admin("Deleted group %s", name);
+    } else if (before.groups().containsKey(name) || !name.equals(lastExpired)) {
+      lastExpired = name;
+      Duration idle = Duration.ofMillis(removal.getIdleMillis());
+      events.add(
+          Kind.GROUP,
+          "Expired group %s and its offsets to free memory; it was idle for %s d %s h %s min",
+          name,
+          idle.toDays(),
+          idle.toHoursPart(),
+          idle.toMinutesPart());
+    }
   }
 
   private void groupChanged(String name, MetadataState before, MetadataState after) {

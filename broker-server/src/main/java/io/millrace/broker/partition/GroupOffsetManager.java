@@ -124,14 +124,21 @@ public final class GroupOffsetManager {
     }
   }
 
-  /** Deletes a group's offsets. The fence epoch is kept, to reject claims that arrive late. */
-  public void erase(String group, long fenceEpoch, Consumer<GroupReply> done) {
+  /**
+   * Deletes a group's offsets. The fence epoch is kept, to reject claims that arrive late.
+   *
+   * @param cutoffMillis keeps offsets that were committed after this log time, unless it is 0
+   */
+  public void erase(String group, long fenceEpoch, long cutoffMillis, Consumer<GroupReply> done) {
     Status valid =
         fenceEpoch < 1
             ? malformed(group, "fence epoch " + fenceEpoch + " is not positive")
             : Status.OK;
     EraseCommand.Builder erase =
-        EraseCommand.newBuilder().setFenceEpoch(fenceEpoch).setMaxTombstones(MAX_TOMBSTONES);
+        EraseCommand.newBuilder()
+            .setFenceEpoch(fenceEpoch)
+            .setMaxTombstones(MAX_TOMBSTONES)
+            .setUnlessCommittedAfterMillis(cutoffMillis);
     submit(GroupCommand.newBuilder().setGroup(group).setErase(erase), valid, done);
   }
 
@@ -237,7 +244,8 @@ public final class GroupOffsetManager {
     return table.get(group) != null;
   }
 
-  private GroupOffsets offsets(String group) {
+  /** Returns the group's state in this replica, which may be behind the leader. */
+  public GroupOffsets offsets(String group) {
     return Objects.requireNonNullElse(table.get(group), GroupOffsets.NONE);
   }
 

@@ -235,6 +235,10 @@ public final class ConsumerGroupTable {
     if (fence < context.current.fenceEpoch()) {
       return context.fenced(fence);
     }
+    long cutoffMillis = erase.getUnlessCommittedAfterMillis();
+    if (cutoffMillis != 0 && context.current.commitTimeMillis() > cutoffMillis) {
+      return context.rejected(ErrorCode.GROUP_ACTIVE, "it has committed since it was found idle");
+    }
     return context.accepted(GroupOffsets.NONE.fencedAt(fence), false);
   }
 

@@ -124,7 +124,7 @@ public record GroupOffsets(
   }
 
   /** Returns the approximate heap usage. Tombstones are few, and count as free. */
-  long bytes(String group) {
+  public long bytes(String group) {
     return isTombstone() ? 0 : bytes(group, member, metadata, ranges());
   }
 

@@ -880,4 +880,41 @@ class GroupCoordinatorTest {
     assertThat(entries.get(GROUP).members().get("a").releasing()).hasSize(2);
     assertThat(entries.get(GROUP).members().get("b").releasing()).isEmpty();
   }
+
+  private Call expire(long epoch) {
+    var request = GroupDeleteRequest.newBuilder().setGroup(GROUP).setHoldMillis(1000);
+    request.getExpiryBuilder().setEpoch(epoch).setIdleMillis(1);
+    Call call = new Call();
+    perform(coordinator.resetOrDelete(view, AdminRequest.of(request.build()), user, call, now));
+    return call;
+  }
+
+  @Test
+  void expiryGivesUpIfTheGroupWasUsedAfterItWasFoundIdle() {
+    joined("a");
+    send(beat("a").setKind(HeartbeatKind.HEARTBEAT_LEAVE));
+    commit();
+
+    Call expiry = expire(7);
+    RemoveGroup removal = ((Effect.Propose) proposals.remove()).command().getRemoveGroup();
+    assertThat(removal.getExpectedEpoch()).isEqualTo(7);
+    perform(coordinator.onProposalResult(view, GROUP, ProposalResult.outdated(), now));
+
+    assertThat(proposals).isEmpty();
+    assertThat(expiry.error()).isEqualTo(ErrorCode.GROUP_ACTIVE);
+    assertThat(joined("b").assigned()).hasSize(4);
+  }
+
+  @Test
+  void expiryDoesNotInterruptAReset() {
+    reset(false);
+    assertThat(expire(entries.get(GROUP).epoch()).error()).isEqualTo(ErrorCode.GROUP_ACTIVE);
+  }
+
+  @Test
+  void checkpointKeepsTheTimeOfTheLastUpdate() {
+    var update = UpdateGroup.newBuilder().setGroup(GROUP).setTimeMillis(1234).build();
+    var image = ConsumerGroupEntry.apply(null, 1, update).toImage();
+    assertThat(ConsumerGroupEntry.of(image).timeMillis()).isEqualTo(1234);
+  }
 }

@@ -10,6 +10,7 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
+import io.millrace.broker.time.ClusterClock;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
@@ -71,6 +72,7 @@ class GroupRuntimeTest {
           1,
           cluster.node(1).group,
           new Quota(Limit.GROUP_MEMORY, 1 << 30),
+          ClusterClock.ofSystem(() -> 0),
           one,
           () -> one.ended = true);
   private final GroupRuntime second =
@@ -78,6 +80,7 @@ class GroupRuntimeTest {
           2,
           cluster.node(2).group,
           new Quota(Limit.GROUP_MEMORY, 1 << 30),
+          ClusterClock.ofSystem(() -> 0),
           two,
           () -> two.ended = true);
 

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
+import io.millrace.protocol.message.ReachedLimit;
 import java.util.ArrayList;
 import java.util.List;
 import net.jqwik.api.Example;
@@ -65,6 +66,27 @@ class QuotaProperties {
     account.resize(2 * LIMIT);
 
     assertThat(quota.used("billing")).isEqualTo(2 * LIMIT);
+  }
+
+  @Example
+  void onlyTheGreedyOwnerIsShortAndReported() {
+    quota.charge("audit", 100);
+    fill("billing");
+    assertThat(quota.ownersOverHalf(0)).containsExactly("billing");
+    assertThat(quota.ownersOverHalf(600)).isEmpty();
+    assertThat(quota.reached().map(ReachedLimit::getOwner)).containsExactly("billing");
+  }
+
+  @Example
+  void limitIsReachedWhileARejectedRequestDoesNotFit() {
+    Quota.Charge charge = quota.open(Quota.ANONYMOUS);
+    charge.resize(1500);
+    assertThat(quota.reached()).isEmpty();
+    assertThatThrownBy(() -> charge.check(200)).isInstanceOf(LimitExceededException.class);
+    assertThat(quota.reached()).hasSize(1);
+    charge.resize(1000);
+    assertThatThrownBy(() -> charge.check(9999)).isInstanceOf(LimitExceededException.class);
+    assertThat(quota.reached()).isEmpty();
   }
 
   private long fill(String owner) {

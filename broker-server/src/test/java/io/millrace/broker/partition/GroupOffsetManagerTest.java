@@ -20,6 +20,7 @@ import io.millrace.protocol.message.CommitResult;
 import io.millrace.protocol.message.DeleteRecordsPartition;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.FetchRequest;
+import io.millrace.protocol.message.GroupEraseRequest;
 import io.millrace.protocol.message.GroupEraseResult;
 import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.protocol.message.OffsetRange;
@@ -192,7 +193,10 @@ class GroupOffsetManagerTest {
     commit(at(5, 0));
     assertThat(lastType()).isEqualTo(ControlType.COMMIT);
     CompletableFuture<GroupEraseResult> erased = new CompletableFuture<>();
-    PartitionMessages.erase(fixture.partition, "billing", 8, erased::complete);
+    PartitionMessages.erase(
+        fixture.partition,
+        GroupEraseRequest.newBuilder().setGroup("billing").setFenceEpoch(8).build(),
+        erased::complete);
     fixture.raft.commitAll();
     assertThat(erased.join().hasError()).isFalse();
     assertThat(lastType()).isEqualTo(ControlType.GROUP_DELETE);
@@ -518,7 +522,7 @@ class GroupOffsetManagerTest {
     assertThat(flood("shipping")).isPositive();
 
     for (String group : groups().names()) {
-      groups().erase(group, 7, reply -> assertThat(reply.error()).isNull());
+      groups().erase(group, 7, 0, reply -> assertThat(reply.error()).isNull());
       fixture.raft.commitAll();
     }
     assertThat(memory.total().available()).isEqualTo(100_000);

@@ -278,4 +278,15 @@ class ConsumerGroupTableTest {
     copy.discard();
     assertThat(copied.total().used()).isZero();
   }
+
+  @Test
+  void expiryKeepsAnOffsetThatWasCommittedAfterItsCutoff() {
+    commit(at(0, 20).setTimeMillis(1001));
+    var erase = EraseCommand.newBuilder().setFenceEpoch(9).setUnlessCommittedAfterMillis(1000);
+    assertThat(apply(GroupCommand.newBuilder().setErase(erase)).accepted()).isFalse();
+    assertThat(now().processed().offset()).isEqualTo(20);
+
+    apply(GroupCommand.newBuilder().setErase(erase.setUnlessCommittedAfterMillis(1001)));
+    assertThat(table.names()).isEmpty();
+  }
 }

@@ -103,6 +103,8 @@ public final class TransactionService {
     idMemory.total().register(broker.meters(), "transactional_ids");
     partitionMemory.total().register(broker.meters(), "transactions");
     Meters.budget(broker.meters(), "transaction_writes", heldBytes);
+    broker.reportLimits(idMemory::reached);
+    broker.reportLimits(partitionMemory::reached);
   }
 
   /**

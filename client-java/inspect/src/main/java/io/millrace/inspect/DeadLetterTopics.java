@@ -16,7 +16,7 @@ public final class DeadLetterTopics {
   public static final String SUFFIX = DeadLetterNames.SUFFIX;
 
   /** The consumer group whose offsets mark redriven and purged records. */
-  public static final String PROGRESS_GROUP = "millrace-dlq";
+  public static final String PROGRESS_GROUP = DeadLetterNames.PROGRESS_GROUP;
 
   private DeadLetterTopics() {}
 

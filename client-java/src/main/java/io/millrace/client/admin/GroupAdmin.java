@@ -72,6 +72,8 @@ public interface GroupAdmin {
    * @param lagRecords the number of unprocessed records in those partitions
    * @param lagTime the age of the oldest unprocessed record
    * @param retentionLeft the time until retention may delete an unprocessed record, if ever
+   * @param idleTime the time since the group last had a member or committed, or zero if that is
+   *     unknown. It does not cover the commits in unavailable partitions.
    */
   record Group(
       String name,
@@ -80,7 +82,8 @@ public interface GroupAdmin {
       int partitions,
       long lagRecords,
       Duration lagTime,
-      Optional<Duration> retentionLeft) {}
+      Optional<Duration> retentionLeft,
+      Duration idleTime) {}
 
   /**
    * The result of {@link #describe}.

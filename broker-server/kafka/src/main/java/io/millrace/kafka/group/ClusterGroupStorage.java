@@ -81,7 +81,7 @@ record ClusterGroupStorage(
 
   @Override
   public CompletableFuture<Long> append(MetadataCommand command) {
-    MetadataCommand.Builder owned = command.toBuilder();
+    MetadataCommand.Builder owned = services.groups().coordinator().stamped(command).toBuilder();
     if (command.hasUpdateGroup()) {
       owned.getUpdateGroupBuilder().setOwner(owner.get());
     }

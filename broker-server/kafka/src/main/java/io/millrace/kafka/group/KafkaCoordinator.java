@@ -488,6 +488,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   private void expire(Group group) {
     expiring = true;
     group.expiryMillis = NEVER;
+    group.replicated.requireNewEpoch();
     group
         .replicated
         .read(allPartitions())

@@ -389,6 +389,14 @@ final class ReplicatedGroup {
     return closed || (!appending && epoch() != (entry == null ? 0 : entry.epoch()));
   }
 
+  /**
+   * Makes the next write update the entry first. That cancels an expiry of the group which is about
+   * to begin, and which would drop offsets that a transaction has just staged.
+   */
+  void requireNewEpoch() {
+    needsNewEpoch = true;
+  }
+
   boolean isIdle() {
     return !appending && waiting.isEmpty() && inFlight.isEmpty();
   }

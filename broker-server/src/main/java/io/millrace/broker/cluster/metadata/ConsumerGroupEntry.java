@@ -24,6 +24,8 @@ import org.jspecify.annotations.Nullable;
  * @param subscriptions the members' distinct subscriptions; an empty group keeps its last ones
  * @param classic the membership if Kafka clients were the last to use the group, otherwise null
  * @param owner the user whose quota the group counts against, or empty
+ * @param timeMillis the elapsed time of the last update, or 0 if it is unknown. An empty group has
+ *     had no members since then.
  */
 public record ConsumerGroupEntry(
     String name,
@@ -33,7 +35,8 @@ public record ConsumerGroupEntry(
     NavigableMap<UUID, Integer> topics,
     List<Subscription> subscriptions,
     @Nullable ClassicGroupImage classic,
-    String owner) {
+    String owner,
+    long timeMillis) {
 
   public ConsumerGroupEntry {
     members = Collections.unmodifiableNavigableMap(members);
@@ -53,6 +56,11 @@ public record ConsumerGroupEntry(
     return classic == null
         ? List.of()
         : classic.getMembersList().stream().map(ClassicMemberImage::getMember).toList();
+  }
+
+  /** Returns whether the group has members under any protocol. */
+  public boolean hasMembers() {
+    return !members.isEmpty() || (classic != null && classic.getMembersCount() > 0);
   }
 
   /** Returns the static member with this instance id, or null. */
@@ -114,7 +122,8 @@ public record ConsumerGroupEntry(
         entry.topics,
         entry.subscriptions,
         command.hasClassic() ? command.getClassic() : null,
-        command.getOwner());
+        command.getOwner(),
+        command.getTimeMillis());
   }
 
   /** Returns the update that produces this state of a native group. */
@@ -136,7 +145,8 @@ public record ConsumerGroupEntry(
             .setGroup(name)
             .setEpoch(epoch)
             .setAssignor(assignor)
-            .setOwner(owner);
+            .setOwner(owner)
+            .setTimeMillis(timeMillis);
     members.values().forEach(member -> image.addMembers(member.toImage()));
     topics.forEach(
         (id, partitions) ->
@@ -175,6 +185,7 @@ public record ConsumerGroupEntry(
         topics,
         subscriptions.stream().map(Subscription::of).toList(),
         image.hasClassic() ? image.getClassic() : null,
-        image.getOwner());
+        image.getOwner(),
+        image.getTimeMillis());
   }
 }

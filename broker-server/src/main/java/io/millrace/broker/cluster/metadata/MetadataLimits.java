@@ -1,8 +1,10 @@
 package io.millrace.broker.cluster.metadata;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.LimitExceededException;
+import io.millrace.protocol.message.ReachedLimit;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.IdentityHashMap;
@@ -10,6 +12,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 
 /**
  * Rejects the metadata commands that would exceed a {@link Limit} on partitions or on the part of a
@@ -59,8 +62,7 @@ public final class MetadataLimits {
         && growth.keySet().stream().anyMatch(counter -> counter.limit == Limit.PARTITIONS)) {
       // A deletion must succeed, so the tombstones that it leaves limit new partitions instead.
       // Moves are exempt, because decommissioning a dead broker is what clears its tombstones.
-      Limit.DELETED_REPLICAS.check(
-          state.deleted().stream().mapToLong(topic -> topic.remaining().size()).sum());
+      Limit.DELETED_REPLICAS.check(deletedReplicas(state));
     }
     reserved.put(command, growth);
   }
@@ -114,6 +116,23 @@ public final class MetadataLimits {
     if (max != BrokerEntry.UNKNOWN_LIMIT) {
       counter.limit.check(value, max, " of broker " + counter.broker);
     }
+  }
+
+  /** Describes the limits of the cluster and of this broker that the state has reached. */
+  public static Stream<ReachedLimit> reached(MetadataState state, int broker, BrokerConfig config) {
+    Map<Counter, Long> usage = usage(state);
+    usage.put(new Counter(Limit.DELETED_REPLICAS, 0), deletedReplicas(state));
+    return usage.entrySet().stream()
+        .filter(each -> each.getKey().broker == 0 || each.getKey().broker == broker)
+        .flatMap(
+            each -> {
+              Limit limit = each.getKey().limit;
+              return limit.reached("", each.getValue(), limit.max(config), 0);
+            });
+  }
+
+  private static long deletedReplicas(MetadataState state) {
+    return state.deleted().stream().mapToLong(topic -> topic.remaining().size()).sum();
   }
 
   private static Map<Counter, Long> usage(MetadataState state) {

@@ -148,7 +148,13 @@ public final class Conversions {
             .map(GroupListing::getRetentionLeftMillis)
             .filter(millis -> millis >= 0)
             .min(Long::compare)
-            .map(Duration::ofMillis));
+            .map(Duration::ofMillis),
+        Duration.ofMillis(
+            parts.stream()
+                .filter(GroupListing::hasIdleMillis)
+                .mapToLong(GroupListing::getIdleMillis)
+                .min()
+                .orElse(0)));
   }
 
   static GroupAdmin.Description description(GroupDetails details) {

@@ -32,7 +32,7 @@ public final class Deletion {
       description = "Instead of one name, delete all that start with this text.")
   private String prefix;
 
-  @Option(names = "--dry-run", description = "With --prefix: only list what would be deleted.")
+  @Option(names = "--dry-run", description = "Without a NAME: only list what would be deleted.")
   private boolean dryRun;
 
   /** Returns whether a prefix was given, or throws {@link UsageException}. */
@@ -50,6 +50,13 @@ public final class Deletion {
       throw new UsageException("--prefix '" + prefix + "' would match nothing; omit the *");
     }
     return prefix != null;
+  }
+
+  /** Checks the arguments beside another option that selects names. A prefix is then optional. */
+  public void checkSelectedBy(String option) {
+    if (name != null || (prefix != null && !isByPrefix())) {
+      throw new UsageException("give either a NAME or " + option);
+    }
   }
 
   public String name() {
@@ -74,7 +81,7 @@ public final class Deletion {
     try (MillraceClient client = connect.connect(context)) {
       List<String> names =
           Calls.await(list.apply(client.admin()), timeout).stream()
-              .filter(each -> each.startsWith(prefix))
+              .filter(each -> prefix == null || each.startsWith(prefix))
               .toList();
       Deque<Future<?>> inFlight = new ArrayDeque<>();
       for (int done = 0; done < names.size() && !dryRun; done++) {

@@ -1,10 +1,15 @@
 package io.millrace.tools.group;
 
+import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.internal.admin.GroupDetails;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.DeadLetterTopics;
 import io.millrace.inspect.Formats;
 import io.millrace.inspect.GroupView;
+import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Deletion;
 import io.millrace.tools.cli.Output.Rows;
@@ -12,6 +17,7 @@ import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -54,7 +60,8 @@ public final class GroupCommand {
               "partitions",
               "lagRecords",
               "lagMillis",
-              "retentionLeftMillis");
+              "retentionLeftMillis",
+              "idleMillis");
       for (GroupAdmin.Group group : listing.groups()) {
         if (group.name().equals(DeadLetterTopics.PROGRESS_GROUP)) {
           continue; // An internal group, covered by 'dlq list'.
@@ -66,7 +73,8 @@ public final class GroupCommand {
             group.partitions(),
             group.lagRecords(),
             group.lagTime().toMillis(),
-            group.retentionLeft().map(Duration::toMillis).orElse(null));
+            group.retentionLeft().map(Duration::toMillis).orElse(null),
+            group.idleTime().toMillis());
       }
       output().rows(rows);
       failIfIncomplete(listing.brokerErrors());
@@ -113,26 +121,60 @@ public final class GroupCommand {
 
     @Mixin private Deletion deletion;
 
-    @Option(names = "--force", description = "Remove and fence active members.")
+    @Option(names = "--force", description = "Remove and fence active members, except with --idle.")
     private boolean force;
 
-    private static List<String> names(GroupAdmin.Listing listing) {
+    @Option(
+        names = "--idle",
+        paramLabel = "TIME",
+        description = "Delete all groups without members or commits for this long, such as 30d.")
+    private Duration idle;
+
+    private List<String> names(GroupAdmin.Listing listing) {
       // New leaders list the groups of a broker that is down. If a partition has none, the
       // deletions fail.
       return listing.groups().stream()
+          .filter(
+              group ->
+                  idle == null || (group.members() == 0 && group.idleTime().compareTo(idle) >= 0))
           .map(GroupAdmin.Group::name)
           .filter(name -> !name.equals(DeadLetterTopics.PROGRESS_GROUP))
           .toList();
     }
 
+    /** Checks the group again, because the listing is older and omits unavailable partitions. */
+    private CompletableFuture<Integer> deleteIfIdle(Admin admin, String group) {
+      return ClusterOperations.of(admin)
+          .describeGroup(group)
+          .thenAccept(this::checkIdle)
+          .thenCompose(checked -> admin.groups().delete(group, false));
+    }
+
+    private void checkIdle(GroupDetails group) {
+      if (!group.brokerErrors().isEmpty()
+          || group.partitions().stream().anyMatch(OffsetFetchResult::hasError)) {
+        throw new MillraceException(
+            ErrorCode.NOT_READY,
+            "an unavailable broker or partition may have a recent commit; see 'cluster status'");
+      }
+      if (group.partitions().stream()
+          .anyMatch(each -> each.hasIdleMillis() && each.getIdleMillis() < idle.toMillis())) {
+        throw new MillraceException(ErrorCode.GROUP_ACTIVE, "the group is no longer idle");
+      }
+    }
+
     @Override
     protected void run() throws InterruptedException {
-      if (deletion.isByPrefix()) {
+      if (idle != null) {
+        deletion.checkSelectedBy("--idle");
+      }
+      if (idle != null || deletion.isByPrefix()) {
         deletion.deleteMatching(
             context,
             connect,
-            admin -> admin.groups().list().thenApply(Delete::names),
-            (admin, group) -> admin.groups().delete(group, force));
+            admin -> admin.groups().list().thenApply(this::names),
+            (admin, group) ->
+                idle == null ? admin.groups().delete(group, force) : deleteIfIdle(admin, group));
         return;
       }
       String group = deletion.name();

@@ -10,6 +10,7 @@ import io.millrace.inspect.RaftGroupView;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.FlowFaults;
 import io.millrace.protocol.message.PossibleLoss;
+import io.millrace.protocol.message.ReachedLimit;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.ConnectOptions;
@@ -32,7 +33,7 @@ import picocli.CommandLine.Option;
 @Command(
     name = "status",
     description = {
-      "Show the health of brokers and partitions, and any injected network faults.",
+      "Show the health of brokers and partitions, reached limits and injected network faults.",
       "LAG lists how many records each replica is behind its leader, in the order of REPLICAS.",
       "Exits with 0 only if all brokers are healthy, every replica is present, voting and in sync,",
       "and no partition has stopped committing."
@@ -109,6 +110,7 @@ final class StatusCommand extends Subcommand {
     }
     fields.put("partitions", partitionRows(view, groups));
     fields.put("networkFaults", faultRows(view));
+    fields.put("reachedLimits", limitRows(view));
     if (!view.acceptedLosses().isEmpty()) {
       fields.put("possibleLosses", lossRows(view));
     }
@@ -201,6 +203,24 @@ final class StatusCommand extends Subcommand {
           flow.getLatencyMillis(),
           flow.getJitterMillis(),
           flow.getLossPercent());
+    }
+    return rows;
+  }
+
+  private static Rows limitRows(ClusterHealth view) {
+    var rows = Rows.of("broker", "limitReached", "owner", "used", "max", "remedy");
+    for (ClusterHealth.Broker broker : view.brokers()) {
+      var status = view.status(broker.id()).orElse(BrokerStatusResponse.getDefaultInstance());
+      for (ReachedLimit limit : status.getReachedLimitsList()) {
+        String owner = limit.getOwner().isEmpty() ? null : limit.getOwner();
+        rows.add(
+            broker.id(),
+            limit.getSubject(),
+            owner,
+            limit.getUsed(),
+            limit.getMax(),
+            limit.getRemedy());
+      }
     }
     return rows;
   }

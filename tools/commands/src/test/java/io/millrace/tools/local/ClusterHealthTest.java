@@ -312,4 +312,17 @@ class ClusterHealthTest {
         .hasSize(40);
     assertThat(table(true)).filteredOn(line -> line.startsWith("orders")).hasSize(50);
   }
+
+  @Test
+  void statusListsReachedLimits() {
+    assertThat(table(false)).noneMatch(line -> line.matches("(?i).*limit.*"));
+    statuses
+        .get(2)
+        .addReachedLimitsBuilder()
+        .setSubject("queues")
+        .setUsed(9)
+        .setMax(9)
+        .setRemedy("Delete some");
+    assertThat(table(false)).contains("2 queues - 9 9 Delete some");
+  }
 }
