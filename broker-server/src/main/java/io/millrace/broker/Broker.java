@@ -337,10 +337,10 @@ public final class Broker implements AutoCloseable {
     if (!api.server.drain(DRAIN_TIMEOUT_MILLIS)) {
       LOG.warn("Shutting down with {} requests still in flight", api.server.inFlightRequests());
     }
+    context.clockFile.save();
     stopLayers();
     // After a clean shutdown, the next start trusts every log up to its end.
     if (raft.replicas.allSynced()) {
-      context.clockFile.save();
       context.directory.closeCleanly();
       LOG.info("Broker {} has stopped", context.self.id());
     } else {
@@ -389,6 +389,7 @@ public final class Broker implements AutoCloseable {
     api.server.close();
     raft.peerLoops.shutdownGracefully(0, 2, TimeUnit.SECONDS).awaitUninterruptibly(3000);
     closeOrWarn("the Raft transport", raft.transport::close);
+    context.clockFile.close();
     context.stopThreads();
     closeOrWarn("the Raft hard state", raft.hardState::close);
   }

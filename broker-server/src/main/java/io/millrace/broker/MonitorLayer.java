@@ -34,7 +34,7 @@ final class MonitorLayer {
                 && !raft.replicas.isAnyStarting();
     readiness =
         new Readiness(
-            replicasOpen,
+            () -> replicasOpen.getAsBoolean() && context.clock.isSynchronized(),
             cluster.metadata::hasLeaderContact,
             raft.replicas::isDiskHung,
             context.diskSpace);

@@ -50,6 +50,7 @@ final class RaftLayer {
   final ClusterPeers peers;
 
   private final BrokerContext context;
+  private final long startMillis;
 
   RaftLayer(
       BrokerContext context,
@@ -57,6 +58,7 @@ final class RaftLayer {
       Function<String, Collection<Integer>> replicaLocator)
       throws IOException {
     this.context = context;
+    startMillis = context.scheduler.nowMillis();
     BrokerConfig config = context.config;
     DataDirectory directory = context.directory;
     LocalBroker self = context.self;
@@ -143,15 +145,22 @@ final class RaftLayer {
     ClusterClock clock = context.clock;
     if (!clock.isSynchronized()
         && (metadataGroup.isReady() || clock.hasHeard(metadataGroup.leader()))
-        && network.connectedPeers().stream().noneMatch(this::awaitsTimeFrom)) {
+        && network.peers().stream().noneMatch(this::awaitsTimeFrom)) {
       clock.acceptDowntime();
       network.pingNow();
     }
   }
 
+  /**
+   * Before a long downtime is accepted, a peer that is not connected yet gets time to connect. It
+   * may have kept running, and know that the downtime is only a wrong clock.
+   */
   private boolean awaitsTimeFrom(int peer) {
-    long upMillis = network.detector().upMillis(peer);
-    return !context.clock.hasHeard(peer) && upMillis >= 0 && upMillis < CLOCK_WAIT_MILLIS;
+    long waitedMillis = network.detector().upMillis(peer);
+    if (waitedMillis < 0 && context.clockFile.showedLongDowntime()) {
+      waitedMillis = context.scheduler.nowMillis() - startMillis;
+    }
+    return !context.clock.hasHeard(peer) && waitedMillis >= 0 && waitedMillis < CLOCK_WAIT_MILLIS;
   }
 
   boolean isJoining() {

@@ -650,6 +650,9 @@ class GroupsIT {
     for (int id : cluster.ids()) {
       try (Stream<Path> tree = Files.walk(cluster.dataDirectory(id))) {
         for (Path file : tree.filter(Files::isRegularFile).toList()) {
+          if (file.getFileName().toString().startsWith("clock")) {
+            continue; // It is saved periodically.
+          }
           String written =
               file.toString().endsWith(".log") ? " at " + Files.getLastModifiedTime(file) : "";
           files.put(file.toString(), Files.size(file) + written);

@@ -250,7 +250,7 @@ class RetentionIT {
     assertThat(replica(leader).getHealth()).isEqualTo(ReplicaHealth.HEALTH_OK);
     awaitInStep(away, 90);
     assertThat(replica(away).getLogStartOffset()).isEqualTo(60);
-    try (Stream<Path> files = Files.walk(cluster.dataDirectory(away))) {
+    try (Stream<Path> files = Files.walk(cluster.dataDirectory(away).resolve("topics"))) {
       assertThat(files.filter(f -> f.getFileName().toString().startsWith("aside-")))
           .as("deleted records use no space")
           .isEmpty();

@@ -52,6 +52,9 @@ final class QueueIndex implements AutoCloseable {
     }
   }
 
+  /** Allows for a scan that began before the record was appended. */
+  private static final long MAX_LOG_TIME_LEAD_MILLIS = 60_000;
+
   private final QueueInfo queue;
   private final QueueState state;
   private final OffsetSet due;
@@ -186,7 +189,7 @@ final class QueueIndex implements AutoCloseable {
     } else {
       endOffset = offset + 1;
     }
-    Disposition skipped = screen(record);
+    Disposition skipped = screen(record, now);
     if (state.isFinished(offset)) {
       return null;
     }
@@ -207,7 +210,7 @@ final class QueueIndex implements AutoCloseable {
     return null;
   }
 
-  private Disposition screen(QueueRecord record) {
+  private Disposition screen(QueueRecord record, Moment now) {
     if (record.aborted()) {
       return Disposition.ABORTED; // First, so that its retry is not taken for a duplicate.
     }
@@ -223,8 +226,10 @@ final class QueueIndex implements AutoCloseable {
         return Disposition.FILTERED;
       }
     }
+    // Log time stands still while it is ahead of the cluster, so no window would end.
+    boolean hasTime = record.logTime() - now.elapsed() <= MAX_LOG_TIME_LEAD_MILLIS;
     // A restore writes the records of days within one window, so equal ids need not be duplicates.
-    boolean checksId = deduplicates() && record.offset() >= dedupStart;
+    boolean checksId = deduplicates() && hasTime && record.offset() >= dedupStart;
     byte[] id = checksId ? record.header(QueueHeaders.MESSAGE_ID) : null;
     return id != null && dedup.repeats(hash(id), record.logTime()) ? Disposition.DUPLICATE : null;
   }

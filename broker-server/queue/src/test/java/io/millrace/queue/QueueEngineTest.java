@@ -448,6 +448,17 @@ class QueueEngineTest {
   }
 
   @Example
+  void logThatWasWrittenUnderAFastClockDropsNoJob() {
+    start(QueueSettings.newBuilder().setDedupWindowMillis(5000));
+    model.now += YEAR;
+    append(null, Map.of(QueueHeaders.MESSAGE_ID, "refresh"));
+    append(null, Map.of(QueueHeaders.MESSAGE_ID, "refresh"));
+    model.now -= YEAR;
+    catchUp();
+    assertThat(peek(2)).containsExactly(0L, 1L);
+  }
+
+  @Example
   void forgottenDuplicateDoesNotOpenAWindow() {
     start(QueueSettings.newBuilder().setDedupWindowMillis(5000));
     for (int i = 0; i < 2; i++, model.now += 4000) {

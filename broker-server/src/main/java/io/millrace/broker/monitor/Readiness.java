@@ -18,7 +18,8 @@ public final class Readiness {
   /**
    * Creates the check.
    *
-   * @param replicasOpen whether the broker has loaded the metadata and opened its replicas
+   * @param replicasOpen whether the broker knows the time, has loaded the metadata and opened its
+   *     replicas
    */
   public Readiness(
       BooleanSupplier replicasOpen,

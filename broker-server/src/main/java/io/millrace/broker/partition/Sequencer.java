@@ -342,7 +342,7 @@ final class Sequencer {
     if (logClock.isNewlyAhead(now)) {
       LOG.warn(
           "The log time of {} is {} ms ahead of the cluster, because the log was written under"
-              + " another clock. Its TTLs, deduplication windows and retention wait that long",
+              + " another clock. Its TTLs, deduplication and retention pause that long",
           id,
           logClock.applied() - now);
     }

@@ -133,6 +133,11 @@ public final class PeerNetwork implements AutoCloseable {
     return peers.containsKey(brokerId);
   }
 
+  /** Returns all peers, in no particular order. */
+  public List<Integer> peers() {
+    return List.copyOf(peers.keySet());
+  }
+
   /** Returns the connected peers, in no particular order. */
   public List<Integer> connectedPeers() {
     return peers.keySet().stream().filter(this::isConnected).toList();

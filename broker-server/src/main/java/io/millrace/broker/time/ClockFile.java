@@ -15,7 +15,7 @@ import org.slf4j.LoggerFactory;
  * Saves a reading of the {@link ClusterClock}, so that the elapsed time continues after a restart.
  * Without it, the next start would take every step of the wall clock so far for downtime.
  *
- * <p>Thread-safe. The methods block on the disk.
+ * <p>Thread-safe. Saving blocks on the disk.
  */
 public final class ClockFile {
 
@@ -30,12 +30,14 @@ public final class ClockFile {
   private final ChecksummedProperties file;
   private final String bootId;
   private final ClusterClock clock;
+  private final boolean showedLongDowntime;
 
   /** The reading at startup or at the last attempt to save. */
   private Reading last;
 
   private boolean isSaved;
   private boolean isFailing;
+  private boolean closed;
 
   /** Resumes a new clock from the file in a data directory. */
   public ClockFile(Disk disk, Path dataDir, ClusterClock clock) throws IOException {
@@ -53,6 +55,13 @@ public final class ClockFile {
       clock.resume(EPOCH, -1);
     }
     last = clock.read();
+    showedLongDowntime =
+        content.corruption() == null && last.pendingDowntimeMillis() > ClusterClock.MAX_SKEW_MILLIS;
+  }
+
+  /** Returns whether the broker was down for over a minute, with only the wall clock to say so. */
+  public boolean showedLongDowntime() {
+    return showedLongDowntime;
   }
 
   private void resume(Map<String, String> values) {
@@ -92,6 +101,9 @@ public final class ClockFile {
 
   /** Saves a reading. A failure is logged and retried, because a full disk must stay usable. */
   public synchronized void save() {
+    if (closed) {
+      return;
+    }
     last = clock.read();
     try {
       file.write(
@@ -110,5 +122,10 @@ public final class ClockFile {
       isFailing = true;
     }
     isSaved = !isFailing;
+  }
+
+  /** Waits for a save in progress and prevents later ones, so that the directory can be reused. */
+  public synchronized void close() {
+    closed = true;
   }
 }

@@ -192,7 +192,9 @@ public final class TransactionService {
   private void tick() {
     if (term != 0 && !registry.isEmpty()) {
       scheduleTick();
-      coordinator.tick();
+      if (broker.clock().isSynchronized()) {
+        coordinator.tick();
+      }
     }
   }
 

@@ -132,8 +132,8 @@ public record QueueSpec(
     }
 
     /**
-     * Skips a record whose message id occurred in its partition within this time. Default: zero
-     * (off).
+     * Skips a record whose message id was accepted in its partition within this time. A duplicate
+     * does not extend the window. Default: zero (off).
      */
     public Builder dedupWindow(Duration dedupWindow) {
       this.dedupWindow = dedupWindow;
