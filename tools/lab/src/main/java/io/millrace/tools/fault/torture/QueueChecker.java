@@ -89,8 +89,8 @@ final class QueueChecker {
   /**
    * Creates a checker for a queue that starts at offset 0.
    *
-   * @param clocksSkewed whether a broker's clock was wrong at any time in an interval. Leases and
-   *     delays may then end early.
+   * @param clocksSkewed whether a broker's clock was wrong at any time in an interval. Delays may
+   *     then end early.
    */
   QueueChecker(QueueSpec queue, Checker checker, BiPredicate<Double, Double> clocksSkewed) {
     this.queue = queue;
@@ -190,7 +190,7 @@ final class QueueChecker {
     Lease last = all.isEmpty() ? null : all.get(all.size() - 1);
     if (last != null && last.killedAttempt == attempts) {
       check(
-          last.promisedUntil <= last.killed || clocksSkewed.test(last.received, last.killed),
+          last.promisedUntil <= last.killed,
           Violation.EARLY,
           "%s was dead-lettered because another job killed its worker",
           last);
@@ -245,9 +245,7 @@ final class QueueChecker {
 
   private double heldUntil(Lease lease) {
     double promised = Math.min(lease.promisedUntil, lease.settled);
-    return clocksSkewed.test(lease.received, promised)
-        ? lease.provenUntil
-        : Math.max(lease.provenUntil, promised);
+    return Math.max(lease.provenUntil, promised);
   }
 
   /** Checks that no record of a key arrived while an earlier one was certainly unfinished. */

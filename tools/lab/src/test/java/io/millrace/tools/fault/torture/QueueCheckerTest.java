@@ -92,12 +92,11 @@ class QueueCheckerTest {
   }
 
   @Test
-  void detectsAForgottenLeaseUnlessClocksWereSkewed() {
+  void detectsAForgottenLeaseEvenWithSkewedClocks() {
     hold(0, 1);
     call(hold(0, 9), ACK, OK, 10);
     skewed = true;
-    assertThat(violations(1)).isEmpty();
-    skewed = false;
+
     assertThat(violations(1)).containsExactly("SHARED");
   }
 
