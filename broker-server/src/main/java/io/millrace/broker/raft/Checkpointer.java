@@ -91,6 +91,13 @@ final class Checkpointer {
     return !stopped && writtenIndex >= index;
   }
 
+  /** Writes a checkpoint before it is due, unless the disk is full. Blocks. */
+  void writeEarly(long index, long term) {
+    if (hasFreeSpace()) {
+      writeNow(index, term);
+    }
+  }
+
   /** Disables further checkpoints. */
   void stop() {
     stopped = true;

@@ -71,6 +71,14 @@ public interface ReplicaStateMachine {
     return false;
   }
 
+  /**
+   * Returns whether the applied state has a change that must not wait for the periodic checkpoint.
+   * The apply thread then writes one itself, so this must be rare.
+   */
+  default boolean needsCheckpoint() {
+    return false;
+  }
+
   /** Called on any thread when the replica fails. */
   void failed(String reason);
 }

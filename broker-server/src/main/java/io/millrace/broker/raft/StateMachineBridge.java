@@ -89,6 +89,9 @@ final class StateMachineBridge extends StateMachineAdapter {
     stateMachine.applyBatchEnd(appliedIndex);
     observer.entriesApplied();
     replica.announceCommitIndex();
+    if (stateMachine.needsCheckpoint()) {
+      checkpointer.writeEarly(appliedIndex, appliedTerm);
+    }
     checkpointer.applied(appliedIndex, appliedTerm, bytes);
   }
 

@@ -19,6 +19,7 @@ import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.batch.InvalidBatchException;
 import java.nio.ByteBuffer;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.IntConsumer;
@@ -69,6 +70,8 @@ public final class MetadataGroup implements ReplicaStateMachine {
   private volatile @Nullable String failure;
   // Whether the current apply batch changed the state. Apply thread only.
   private boolean changed;
+  // Whether the brokers or this group's members changed since the checkpoint. Apply thread only.
+  private boolean membersChanged;
 
   private static final class Pending implements ProposalCallback {
     final CompletableFuture<ProposalOutcome> outcome = new CompletableFuture<>();
@@ -274,6 +277,9 @@ public final class MetadataGroup implements ReplicaStateMachine {
   private MetadataResult applyCommand(long index, MetadataCommand command) {
     MetadataState before = state;
     MetadataState.Step step = reportingUnknownField(() -> applied.apply(index, command));
+    membersChanged |=
+        !Objects.equals(applied.metadataGroup(), step.state().metadataGroup())
+            || !applied.brokersById().equals(step.state().brokersById());
     applied = step.state();
     publish();
     changed = true;
@@ -331,8 +337,19 @@ public final class MetadataGroup implements ReplicaStateMachine {
     return true;
   }
 
+  /**
+   * Requests a checkpoint after each change of the brokers or of this group's members. A broker
+   * that restarts without a majority cannot tell which entries are committed, so it knows only its
+   * checkpoint. {@code partition recover} must find the members there.
+   */
+  @Override
+  public boolean needsCheckpoint() {
+    return membersChanged;
+  }
+
   @Override
   public ByteString checkpoint() {
+    membersChanged = false;
     ByteString sidecarImage = sidecar == null ? ByteString.EMPTY : sidecar.checkpoint();
     return MetadataImages.toImage(applied).toBuilder()
         .setSidecar(sidecarImage)

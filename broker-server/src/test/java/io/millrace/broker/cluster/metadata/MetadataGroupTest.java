@@ -37,6 +37,15 @@ class MetadataGroupTest {
   }
 
   @Test
+  void aNewBrokerNeedsACheckpointButANewTopicDoesNot() {
+    apply(3, Commands.register(1));
+    assertThat(group.needsCheckpoint()).isTrue();
+    group.checkpoint();
+    apply(4, Commands.create("a", new UUID(7, 1), List.of(1)));
+    assertThat(group.needsCheckpoint()).isFalse();
+  }
+
+  @Test
   void aCheckpointHoldsTheWholeState() {
     apply(3, Commands.register(1));
     apply(4, Commands.create("a", new UUID(7, 1), List.of(1)));
