@@ -3,7 +3,9 @@ package io.millrace.tools;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.ExitCodes;
+import io.millrace.tools.local.LocalCluster;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -86,6 +88,29 @@ class ExitCodesIT {
     assertThat(code(start(full, err.toFile(), inGroup))).isEqualTo(ExitCodes.FAILED);
     assertThat(errors(err)).hasSize(1);
     assertThat(cluster.succeed(inGroup).out()).isEqualTo("one\ntwo\n");
+  }
+
+  @Test
+  @Tag("faults")
+  void consumeFailsIfItsTimeoutEndsWhileTheBrokerIsPaused() throws Exception {
+    cluster.succeed("topic", "create", "paused", "--partitions", "1");
+    cluster.succeed("queue", "create", "jobs", "--topic", "paused");
+    cluster.succeedWith("one\n", "produce", "paused");
+    var broker = LocalCluster.open(new ClusterHome(cluster.home())).broker(1);
+    for (String mode : List.of("--follow", "--group=readers", "--queue=jobs")) {
+      File out = directory.resolve(mode + ".out").toFile();
+      Path err = directory.resolve(mode + ".err");
+      Process consume = start(out, err.toFile(), "consume", "paused", mode, "--timeout=5s");
+      try {
+        await().until(() -> out.length() > 0);
+        broker.pause();
+        assertThat(code(consume)).as(mode).isEqualTo(ExitCodes.FAILED);
+        assertThat(errors(err)).singleElement().asString().contains("during an outage");
+      } finally {
+        consume.destroyForcibly();
+        broker.resume();
+      }
+    }
   }
 
   @Test

@@ -7,6 +7,7 @@ import io.millrace.common.TopicPartition;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 
 /**
@@ -73,6 +74,12 @@ public interface GroupMember extends AutoCloseable {
 
   /** Describes the member's state and anything that delays records. The format may change. */
   String health();
+
+  /**
+   * Describes why the member currently cannot join, claim, fetch or commit. It is empty for a
+   * member that only waits for records or for its application. The format may change.
+   */
+  Optional<String> problem();
 
   /** Returns a snapshot of the member's counters. */
   ConsumerStats stats();

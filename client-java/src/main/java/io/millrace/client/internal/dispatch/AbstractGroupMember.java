@@ -22,6 +22,7 @@ import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.stream.Stream;
@@ -152,6 +153,11 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
   @Override
   public final String health() {
     return String.join("\n", lock.get(this::healthLines));
+  }
+
+  @Override
+  public final Optional<String> problem() {
+    return lock.get(session::problem);
   }
 
   List<String> healthLines() {

@@ -324,6 +324,11 @@ public final class Fetcher {
       return state.withLock(() -> cursor.describe(Ticks.now()));
     }
 
+    /** Returns true from a retriable error until the next successful fetch. */
+    public boolean isRetrying() {
+      return state.withLock(() -> !cursor.lastError.isEmpty());
+    }
+
     /** Returns true if the partition is healthy and only waits for new records. */
     public boolean isIdle() {
       return state.withLock(() -> cursor.isIdle());

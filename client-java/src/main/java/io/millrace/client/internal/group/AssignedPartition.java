@@ -211,6 +211,10 @@ public final class AssignedPartition {
     return isActive() && !paused && lastError().isEmpty() && progress.open() == 0 && fetch.isIdle();
   }
 
+  boolean hasProblem() {
+    return !lastError().isEmpty() || (isActive() && fetch.isRetrying());
+  }
+
   String health() {
     String text =
         switch (state) {

@@ -285,6 +285,10 @@ final class CoordinatorClient {
         .setReleaseTimeoutMillis((int) config.releaseTimeout().toMillis());
   }
 
+  boolean hasProblem() {
+    return !lastError.isEmpty();
+  }
+
   String health() {
     if (!running) {
       return "out of the group until timed-out handlers return";

@@ -623,6 +623,16 @@ public final class GroupSession {
     return lines;
   }
 
+  /** Returns the first line of {@link #health} that reports trouble with a broker. */
+  public Optional<String> problem() {
+    return coordinator.hasProblem()
+        ? Optional.of(coordinator.health())
+        : partitions.values().stream()
+            .filter(AssignedPartition::hasProblem)
+            .findFirst()
+            .map(AssignedPartition::health);
+  }
+
   List<MemberNote> notes() {
     MemberNotes notes = new MemberNotes();
     missingTopics.forEach(topic -> notes.add(startNanos, missingTopic(topic)));

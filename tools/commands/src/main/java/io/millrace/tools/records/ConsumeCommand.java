@@ -3,6 +3,7 @@ package io.millrace.tools.records;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.QueueSpec;
+import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.Prefetch;
@@ -22,6 +23,7 @@ import java.time.Duration;
 import java.time.ZoneId;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -67,8 +69,8 @@ public final class ConsumeCommand extends ClientCommand {
       names = "--timeout",
       paramLabel = "TIME",
       description =
-          "Stop if no record arrives for this long. Unless following the topic, that is an error,"
-              + " and the default is --request-timeout.")
+          "Stop if no record arrives for this long. That is an error during an outage. Unless"
+              + " following the topic, it always is, and the default is --request-timeout.")
   private Duration timeout;
 
   @Option(
@@ -97,6 +99,7 @@ public final class ConsumeCommand extends ClientCommand {
   @ArgGroup(exclusive = false, heading = "Consumer group and queue options:%n")
   private GroupOptions group;
 
+  private final OutageCheck outages = new OutageCheck(this::confirmLeaders, System::nanoTime);
   private String topic;
   private List<Integer> partitions;
 
@@ -141,7 +144,7 @@ public final class ConsumeCommand extends ClientCommand {
       }
     }
     context.onSignal(handler::stop, SIGNAL_GRACE);
-    new QueueConsumeRun(handler, progress()).run(client(), group.queueConfig());
+    new QueueConsumeRun(handler, outages, progress()).run(client(), group.queueConfig());
   }
 
   private void consumeInGroup(StartPoint start, PrintingHandler handler)
@@ -156,7 +159,7 @@ public final class ConsumeCommand extends ClientCommand {
           "--count with --ack before would lose the prefetched records; use --timeout instead");
     }
     Topics.existing(admin(), topic, requestTimeout());
-    var run = new GroupConsumeRun(client(), config, handler);
+    var run = new GroupConsumeRun(client(), config, handler, outages);
     context.onSignal(handler::stop, SIGNAL_GRACE);
     progress().step(run.summary(run.run(progress())));
   }
@@ -164,7 +167,7 @@ public final class ConsumeCommand extends ClientCommand {
   private void read(StartPoint start, RecordFormat recordFormat)
       throws IOException, InterruptedException {
     try (var reader = client().reader(ReaderConfig.builder().prefetch(PREFETCH).build())) {
-      List<TopicPartition> selected = selectPartitions(admin());
+      List<TopicPartition> selected = select(Topics.existing(admin(), topic, requestTimeout()));
       // Look up the end before the start, so that --from latest without --follow prints nothing.
       var endOffsets = follow ? null : Offsets.list(client(), selected, OffsetSpec.latest());
       if (follow && partitions.isEmpty()) {
@@ -179,14 +182,22 @@ public final class ConsumeCommand extends ClientCommand {
         reader.seek(selected.get(0), start.offset());
       }
       var limits = new ConsumeRun.Limits(endOffsets, max == null ? 0 : max, timeout);
-      var run = new ConsumeRun(reader, recordFormat, context.terminal().out(), limits);
+      var run = new ConsumeRun(reader, recordFormat, context.terminal().out(), limits, outages);
       context.onSignal(run::stop, SIGNAL_GRACE);
       progress().step(Formats.count(run.run(progress()), "record") + " read");
     }
   }
 
-  private List<TopicPartition> selectPartitions(Admin admin) throws InterruptedException {
-    var all = Offsets.partitions(Topics.existing(admin, topic, requestTimeout()));
+  /** A leader returns its latest offset only after a majority has confirmed its leadership. */
+  private CompletableFuture<?> confirmLeaders() {
+    Admin admin = admin();
+    return admin
+        .describeTopic(topic)
+        .thenCompose(found -> admin.listOffsets(select(found), OffsetSpec.latest()));
+  }
+
+  private List<TopicPartition> select(TopicDescription description) {
+    var all = Offsets.partitions(description);
     partitions.forEach(partition -> Topics.requirePartition(topic, partition, all.size()));
     return partitions.isEmpty() ? all : partitions.stream().map(all::get).toList();
   }

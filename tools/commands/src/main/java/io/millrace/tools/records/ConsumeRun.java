@@ -39,28 +39,45 @@ final class ConsumeRun {
   private final RecordFormat format;
   private final PrintStream out;
   private final Limits limits;
+  private final OutageCheck outages;
   private volatile boolean stopped;
   private long records;
 
-  ConsumeRun(Reader<byte[], byte[]> reader, RecordFormat format, PrintStream out, Limits limits) {
+  ConsumeRun(
+      Reader<byte[], byte[]> reader,
+      RecordFormat format,
+      PrintStream out,
+      Limits limits,
+      OutageCheck outages) {
     this.reader = reader;
     this.format = format;
     this.out = out;
     this.limits = limits;
+    this.outages = outages;
   }
 
   /**
    * Returns the number of records printed. Also stops when the output fails or is closed.
    *
-   * @throws CommandException if a signal or the idle timeout comes before the end offsets
+   * @throws CommandException if a signal or the idle timeout comes before the end offsets, or the
+   *     timeout ends during an outage
    */
   long run(Progress progress) throws IOException {
+    try {
+      return printAll(progress);
+    } finally {
+      progress.clear();
+    }
+  }
+
+  private long printAll(Progress progress) throws IOException {
     Stopwatch elapsed = Stopwatch.start();
     Stopwatch idle = elapsed;
     Stopwatch sinceHealthCheck = elapsed;
     while (!isFinished() && !out.checkError()) {
-      if (stopped || (!limits.idleTimeout().isZero() && idle.hasElapsed(limits.idleTimeout()))) {
-        progress.clear();
+      boolean timedOut = !limits.idleTimeout().isZero() && idle.hasElapsed(limits.idleTimeout());
+      if (stopped
+          || (limits.follow() ? outages.isIdle(timedOut, () -> firstError(reader)) : timedOut)) {
         return endEarly();
       }
       if (poll()) {
@@ -75,7 +92,6 @@ final class ConsumeRun {
         progress.show("%,d records, %,d records/s", records, elapsed.rate(records));
       }
     }
-    progress.clear();
     return records;
   }
 

@@ -34,10 +34,15 @@ final class GroupConsumeRun {
   private final MillraceClient client;
   private final ConsumerConfig config;
   private final PrintingHandler handler;
+  private final OutageCheck outages;
   private final boolean polls;
   private final long startNanos = System.nanoTime();
 
-  GroupConsumeRun(MillraceClient client, ConsumerConfig.Builder config, PrintingHandler handler) {
+  GroupConsumeRun(
+      MillraceClient client,
+      ConsumerConfig.Builder config,
+      PrintingHandler handler,
+      OutageCheck outages) {
     this.client = client;
     ConsumerConfig requested = config.errorListener(handler::fail).build();
     this.polls =
@@ -46,6 +51,7 @@ final class GroupConsumeRun {
             && !handler.simulatesWork();
     this.config = polls ? config.ackMode(AckMode.MANUAL).build() : requested;
     this.handler = handler;
+    this.outages = outages;
   }
 
   /** Consumes until a limit is reached or the run is stopped. Throws if it could not consume. */
@@ -115,10 +121,10 @@ final class GroupConsumeRun {
       }
       long idleNanos = handler.isBusy() ? 0 : now - activeNanos;
       boolean timedOut = handler.exceedsTimeout(idleNanos);
-      if (timedOut && assigned) {
+      if (outages.isIdle(timedOut && assigned, member::problem)) {
         return;
       }
-      if (timedOut && idleNanos >= ASSIGNMENT_WAIT_NANOS) {
+      if (timedOut && !assigned && idleNanos >= ASSIGNMENT_WAIT_NANOS) {
         throw new CommandException("no partition was assigned: %s", member.health());
       }
       if (Math.min(idleNanos, now - healthNanos) >= HEALTH_INTERVAL_NANOS) {

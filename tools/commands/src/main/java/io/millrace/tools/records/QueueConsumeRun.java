@@ -22,20 +22,16 @@ final class QueueConsumeRun {
   private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(10);
   private static final Duration OUTAGE_NOTICE = Duration.ofSeconds(10);
 
-  /** How long an error may outlast {@code --timeout}. A change of leader takes less. */
-  private static final Duration OUTAGE_GRACE = Duration.ofSeconds(5);
-
-  /** The time that a partition gets after an error to deliver what it has. */
-  private static final Duration RECOVERY_WAIT = Duration.ofSeconds(1);
-
   private final PrintingHandler handler;
+  private final OutageCheck outages;
   private final Progress progress;
   private final Outcomes acks = new Outcomes();
   private final LongAdder failedAttempts = new LongAdder();
   private volatile Stopwatch idle = Stopwatch.start();
 
-  QueueConsumeRun(PrintingHandler handler, Progress progress) {
+  QueueConsumeRun(PrintingHandler handler, OutageCheck outages, Progress progress) {
     this.handler = handler;
+    this.outages = outages;
     this.progress = progress;
   }
 
@@ -73,24 +69,15 @@ final class QueueConsumeRun {
     }
   }
 
-  /**
-   * Shows progress until the run ends. An outage must not look like an empty queue, so it fails a
-   * run that times out. But a leader that happens to move at that moment is not an outage.
-   */
-  void monitor(Supplier<Optional<MillraceException>> lastError) throws InterruptedException {
+  /** Shows progress until the run ends. */
+  private void monitor(Supplier<Optional<MillraceException>> lastError)
+      throws InterruptedException {
     String shown = "";
-    Stopwatch sinceError = null;
     while (!handler.awaitStop()) {
       Optional<MillraceException> error = lastError.get();
       long idleNanos = handler.isBusy() ? 0 : idle.nanos();
-      if (error.isPresent()) {
-        sinceError = Stopwatch.start();
-        if (handler.exceedsTimeout(idleNanos - OUTAGE_GRACE.toNanos())) {
-          handler.fail(error.get());
-          return;
-        }
-      } else if (handler.exceedsTimeout(idleNanos)
-          && (sinceError == null || sinceError.hasElapsed(RECOVERY_WAIT))) {
+      if (outages.isIdle(
+          handler.exceedsTimeout(idleNanos), () -> error.map(Throwable::getMessage))) {
         return;
       }
       String status =

@@ -24,6 +24,8 @@ import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
 
@@ -37,6 +39,7 @@ class ConsumeRunTest {
   private static final class FakeReader implements Reader<byte[], byte[]> {
     final Deque<List<ConsumerRecord<byte[], byte[]>>> polls = new ArrayDeque<>();
     final Map<TopicPartition, Long> positions = new HashMap<>(Map.of(P0, 0L, P1, 0L));
+    String health = "t-1: waiting to fetch\nt-0: retrying (NOT_LEADER)";
 
     void prepare(ConsumerRecord... records) {
       polls.add(List.of(records));
@@ -58,7 +61,7 @@ class ConsumeRunTest {
 
     @Override
     public String health() {
-      return "t-1: waiting to fetch\nt-0: retrying (NOT_LEADER)";
+      return health;
     }
 
     @Override
@@ -103,6 +106,10 @@ class ConsumeRunTest {
     public void close() {}
   }
 
+  private final AtomicLong nanos = new AtomicLong();
+  private final OutageCheck outages =
+      new OutageCheck(
+          () -> CompletableFuture.completedFuture(null), () -> nanos.addAndGet(1_000_000));
   private final FakeReader reader = new FakeReader();
   private final ByteArrayOutputStream out = new ByteArrayOutputStream();
 
@@ -118,7 +125,11 @@ class ConsumeRunTest {
   private long run(ConsumeRun.Limits limits, OutputStream target) throws IOException {
     return run(
         new ConsumeRun(
-            reader, new RecordFormat("value", "", "\n", ""), new PrintStream(target), limits));
+            reader,
+            new RecordFormat("value", "", "\n", ""),
+            new PrintStream(target),
+            limits,
+            outages));
   }
 
   private static long run(ConsumeRun run) throws IOException {
@@ -140,7 +151,11 @@ class ConsumeRunTest {
         };
     stopping.set(
         new ConsumeRun(
-            reader, new RecordFormat("value", "", "\n", ""), new PrintStream(target), limits));
+            reader,
+            new RecordFormat("value", "", "\n", ""),
+            new PrintStream(target),
+            limits,
+            outages));
     return stopping.get();
   }
 
@@ -189,7 +204,14 @@ class ConsumeRunTest {
   }
 
   @Test
+  void followingFailsIfTheTimeoutEndsDuringAnOutage() {
+    assertThatThrownBy(() -> run(new ConsumeRun.Limits(null, 0, Duration.ofMillis(1))))
+        .hasMessageContainingAll("outage", "NOT_LEADER");
+  }
+
+  @Test
   void followingEndsQuietlyAfterTheTimeout() throws IOException {
+    reader.health = "t-0: waiting to fetch";
     reader.prepare(record(0, 0));
 
     assertThat(run(new ConsumeRun.Limits(null, 0, Duration.ofMillis(50)))).isEqualTo(1);
