@@ -134,6 +134,7 @@ final class ApiLayer {
     MetadataService metadata = cluster.metadata;
     new HandshakeApis(
             context.self,
+            context.config.get(BrokerConfig.CLUSTER_INSTANCE),
             context.config.get(BrokerConfig.MAX_FRAME_BYTES),
             MetadataState.MAX_FEATURE_LEVEL,
             Broker.VERSION,

@@ -4,14 +4,16 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.credentials.ClusterSecretFile;
+import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataDirectoryException;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.replica.BrokerStorage;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -27,6 +29,8 @@ import org.slf4j.LoggerFactory;
 public final class BrokerMain {
 
   private static final Logger LOG = LoggerFactory.getLogger(BrokerMain.class);
+
+  private static final Duration DIRECTORY_CHECK_INTERVAL = Duration.ofMillis(100);
 
   private BrokerMain() {}
 
@@ -68,16 +72,29 @@ public final class BrokerMain {
   private static void run(BrokerConfig config) throws IOException {
     LOG.info("Configuration:\n{}", config.describe());
     Broker broker = Broker.start(config, new LocalDisk(), reason -> halt(reason, 1));
-    CompletableFuture<Void> stopped = new CompletableFuture<>();
-    Runnable shutdown =
-        () -> {
-          broker.close();
-          stopped.complete(null);
-        };
-    Runtime.getRuntime().addShutdownHook(new Thread(shutdown, "shutdown"));
+    Runtime.getRuntime().addShutdownHook(new Thread(broker::close, "shutdown"));
     String address = broker.address().getHostString() + ":" + broker.address().getPort();
     System.out.println("READY broker=" + broker.identity().id() + " listen=" + address);
-    stopped.join(); // The broker's own threads are daemons.
+    haltWhenDisplaced(broker.context.directory);
+  }
+
+  /**
+   * Halts the process once its data directory is moved or deleted. Otherwise the broker would
+   * acknowledge records in deleted files, or create files in whatever takes the old path. Never
+   * returns, which keeps the JVM alive: the broker's own threads are daemons.
+   */
+  private static void haltWhenDisplaced(DataDirectory directory) {
+    while (true) {
+      try {
+        if (!directory.isInPlace()) {
+          halt(directory.path() + " was moved or deleted while the broker was running", 1);
+        }
+      } catch (IOException e) {
+        // A failing disk is no reason to halt. The replicas that use it report it.
+        LOG.debug("Failed to check {}; will retry", directory.path(), e);
+      }
+      LockSupport.parkNanos(DIRECTORY_CHECK_INTERVAL.toNanos());
+    }
   }
 
   /** Exits without running the shutdown hook, which would checkpoint possibly invalid state. */

@@ -129,6 +129,8 @@ public final class ClientConfig {
   /** Builds a {@link ClientConfig}. Not thread-safe. */
   public static final class Builder {
     private final List<BrokerAddress> bootstrap;
+    private String clusterId = "";
+    private String clusterInstance = "";
     private String clientId = "millrace-java";
     private Duration requestTimeout = Duration.ofSeconds(30);
     private Duration connectTimeout = Duration.ofSeconds(5);
@@ -158,6 +160,20 @@ public final class ClientConfig {
      */
     public Builder clientId(String clientId) {
       this.clientId = clientId;
+      return this;
+    }
+
+    /**
+     * Restricts every connection to one cluster. A broker of another counts as unreachable. By
+     * default, the client stays with the cluster id of the first broker that responds.
+     *
+     * @param id the cluster id, or empty for the default
+     * @param instance the brokers' {@code cluster.instance}, which distinguishes copies of a
+     *     cluster, or empty for any. A broker without that setting accepts every instance.
+     */
+    public Builder expectCluster(String id, String instance) {
+      this.clusterId = Checks.notNull("id", id);
+      this.clusterInstance = Checks.notNull("instance", instance);
       return this;
     }
 
@@ -284,6 +300,8 @@ public final class ClientConfig {
       return new ClientConfig(
           new ClientSettings(
               bootstrap,
+              clusterId,
+              clusterInstance,
               clientId,
               millis("requestTimeout", requestTimeout, 1),
               millis("connectTimeout", connectTimeout, 1),

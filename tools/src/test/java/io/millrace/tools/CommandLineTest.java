@@ -389,6 +389,14 @@ class CommandLineTest {
   }
 
   @Test
+  void homeOptionOverridesBootstrapVariable() {
+    var finished =
+        terminal.with("MILLRACE_BOOTSTRAP", "nowhere").run("topic", "list", "--home=/no/home");
+
+    assertThat(finished.err()).contains("there is no cluster in /no/home");
+  }
+
+  @Test
   void validatesBootstrapVariable() {
     TestTerminal.Finished finished =
         terminal.with("MILLRACE_BOOTSTRAP", "nowhere").run("topic", "list");

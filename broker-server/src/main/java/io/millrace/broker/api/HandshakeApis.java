@@ -29,6 +29,7 @@ import org.jspecify.annotations.Nullable;
  */
 public record HandshakeApis(
     LocalBroker self,
+    String instance,
     int maxFrameBytes,
     int featureLevel,
     String version,
@@ -52,14 +53,16 @@ public record HandshakeApis(
   private void hello(RequestContext request, Responder responder) {
     HelloRequest hello = request.header(HelloRequest.parser());
     checkVersion(hello.getMinVersion(), hello.getMaxVersion());
-    if (!hello.getClusterId().isEmpty() && !hello.getClusterId().equals(self.clusterId())) {
-      responder.failAndClose(
-          ErrorCode.CLUSTER_MISMATCH,
-          "Expected cluster %s, but the broker belongs to %s. Check the bootstrap addresses"
-              .formatted(hello.getClusterId(), self.clusterId()));
+    boolean loginRequired = request.connection().requiresLogin();
+    if (conflict(hello.getClusterInstance(), instance)) {
+      // The instance is usually a path, which an anonymous client of a secure broker must not see.
+      rejectCluster(responder, hello.getClusterInstance(), loginRequired ? "another" : instance);
       return;
     }
-    boolean loginRequired = request.connection().requiresLogin();
+    if (conflict(hello.getClusterId(), self.clusterId())) {
+      rejectCluster(responder, hello.getClusterId(), self.clusterId());
+      return;
+    }
     if (!loginRequired) {
       try {
         request.connection().acceptClient();
@@ -79,6 +82,17 @@ public record HandshakeApis(
             .setBrokerVersion(version)
             .setLoginRequired(loginRequired)
             .build());
+  }
+
+  private static boolean conflict(String expected, String actual) {
+    return !expected.isEmpty() && !actual.isEmpty() && !expected.equals(actual);
+  }
+
+  private static void rejectCluster(Responder responder, String expected, String actual) {
+    responder.failAndClose(
+        ErrorCode.CLUSTER_MISMATCH,
+        "Expected cluster %s, but the broker belongs to %s. Check the bootstrap addresses"
+            .formatted(expected, actual));
   }
 
   private void peerHello(RequestContext request, Responder responder) {

@@ -53,6 +53,12 @@ public final class BrokerConfig {
           withDefault("cluster.id", text -> text, ""),
           "If set, the data directory must belong to this cluster.");
 
+  public static final ConfigKey<String> CLUSTER_INSTANCE =
+      define(
+          withDefault("cluster.instance", text -> text, ""),
+          "Distinguishes copies of a cluster, which share its id. If set, clients that expect"
+              + " another instance are rejected. `cluster up` sets it to the cluster's directory.");
+
   public static final ConfigKey<HostPort> LISTEN =
       define(
           required("listen", HostPort::parse),

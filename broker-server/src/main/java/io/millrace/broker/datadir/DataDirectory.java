@@ -138,6 +138,11 @@ public final class DataDirectory implements AutoCloseable {
     return path;
   }
 
+  /** Returns false if the directory was moved, deleted or replaced since it was opened. */
+  public boolean isInPlace() throws IOException {
+    return lock.isAt(path);
+  }
+
   public Path topics() {
     return DataLayout.topics(path);
   }

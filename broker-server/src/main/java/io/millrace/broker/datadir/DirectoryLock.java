@@ -5,10 +5,15 @@ import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.BasicFileAttributes;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An operating system lock that keeps a second broker out of a data directory. The lock file holds
@@ -28,10 +33,12 @@ public final class DirectoryLock implements AutoCloseable {
 
   private final Path directory;
   private final FileChannel channel;
+  private final @Nullable Object fileKey;
 
-  private DirectoryLock(Path directory, FileChannel channel) {
+  private DirectoryLock(Path directory, FileChannel channel) throws IOException {
     this.directory = directory;
     this.channel = channel;
+    this.fileKey = fileKey(directory);
   }
 
   public static DirectoryLock acquire(Path dataDir) throws IOException {
@@ -66,6 +73,22 @@ public final class DirectoryLock implements AutoCloseable {
       }
       throw failed;
     }
+  }
+
+  /**
+   * Returns whether the path still leads to the locked file. It does not after the directory was
+   * moved, deleted or replaced with a copy. The file is open, so no other can reuse its inode.
+   */
+  boolean isAt(Path dataDir) throws IOException {
+    try {
+      return Objects.equals(fileKey, fileKey(dataDir));
+    } catch (NoSuchFileException gone) {
+      return false;
+    }
+  }
+
+  private static @Nullable Object fileKey(Path dataDir) throws IOException {
+    return Files.readAttributes(dataDir.resolve(FILE_NAME), BasicFileAttributes.class).fileKey();
   }
 
   @Override

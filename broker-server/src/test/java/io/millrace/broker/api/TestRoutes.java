@@ -17,7 +17,7 @@ public final class TestRoutes {
       HandshakeApis.PeerAuthorizer authorizer) {
     Routes routes = new Routes();
     var errors = new DeduplicatingErrorLog(LoggerFactory.getLogger(TestRoutes.class));
-    new HandshakeApis(self, maxFrameBytes, 1, "test", credentials, authorizer, errors)
+    new HandshakeApis(self, "original", maxFrameBytes, 1, "test", credentials, authorizer, errors)
         .register(routes);
     return routes;
   }

@@ -69,6 +69,18 @@ class DataDirectoryTest {
   }
 
   @Test
+  void noticesThatItWasMovedOrReplaced() throws IOException {
+    format();
+    try (DataDirectory directory = open()) {
+      assertThat(directory.isInPlace()).isTrue();
+      Files.move(dir, parent.resolve("moved"));
+      assertThat(directory.isInPlace()).isFalse();
+      Files.createFile(Files.createDirectory(dir).resolve("lock"));
+      assertThat(directory.isInPlace()).isFalse();
+    }
+  }
+
+  @Test
   void newDirectoryIsClosedToOtherAccounts() throws IOException {
     format();
     assertThat(mode()).endsWith("---");

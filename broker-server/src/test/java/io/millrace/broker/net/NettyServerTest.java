@@ -246,6 +246,17 @@ class NettyServerTest {
   }
 
   @Test
+  void helloRejectsAClientOfACopy() throws IOException {
+    start(config());
+    try (RawClient client = new RawClient(address)) {
+      var hello = HelloRequest.newBuilder().setMinVersion(1).setMaxVersion(1).setClusterId("shop");
+      client.send(ApiKind.HELLO, 1, hello.setClusterInstance("copy").build());
+      assertThat(client.read().error().getText()).contains("belongs to original");
+      assertThat(client.isClosed()).isTrue();
+    }
+  }
+
+  @Test
   void helloRejectsWrongCluster() throws IOException {
     start(config());
     try (RawClient client = new RawClient(address)) {

@@ -7,6 +7,8 @@ import java.util.List;
 /** The validated settings of a client. {@code ClientConfig.Builder} documents each of them. */
 public record ClientSettings(
     List<BrokerAddress> bootstrap,
+    String clusterId,
+    String clusterInstance,
     String clientId,
     int requestTimeoutMillis,
     int connectTimeoutMillis,

@@ -6,7 +6,8 @@ import io.millrace.protocol.message.RequestContext;
 
 /**
  * The HELLO exchange that opens every connection. It checks the protocol version and pins the
- * client to the cluster of the first broker that responds. Used only on the event loop.
+ * client to the expected cluster, or else to that of the first broker that responds. Used only on
+ * the event loop.
  */
 final class Handshake {
 
@@ -24,7 +25,8 @@ final class Handshake {
         .setClientName(CLIENT_NAME)
         .setMinVersion(VERSION)
         .setMaxVersion(VERSION)
-        .setClusterId(clusterId)
+        .setClusterId(clusterId.isEmpty() ? config.clusterId() : clusterId)
+        .setClusterInstance(config.clusterInstance())
         .build();
   }
 

@@ -2,6 +2,7 @@ package io.millrace.tools.cli;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
+import io.millrace.common.MillraceException;
 import io.millrace.inspect.ClusterOperations;
 import java.io.IOException;
 import java.time.Duration;
@@ -55,6 +56,11 @@ public abstract class ClientCommand extends Subcommand {
   public final Integer call() throws IOException, InterruptedException {
     try {
       return super.call();
+    } catch (CommandException | MillraceException e) {
+      if (client != null) { // Another cluster may have taken the ports while the command ran.
+        connect.otherCluster(context).ifPresent(context.terminal().err()::println);
+      }
+      throw e;
     } finally {
       if (client != null) {
         client.close();

@@ -64,6 +64,10 @@ public final class CommandContext {
         credentials != null || variable.isBlank() ? credentials : Path.of(variable));
   }
 
+  boolean hasHomeOption() {
+    return home != null;
+  }
+
   /** Returns whether the user chose a home, by option or environment variable. */
   public boolean hasExplicitHome() {
     return home != null || !terminal.environment().getOrDefault("MILLRACE_HOME", "").isBlank();

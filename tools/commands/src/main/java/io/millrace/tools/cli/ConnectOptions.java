@@ -6,6 +6,7 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.errors.AuthenticationException;
 import io.millrace.client.errors.UnreachableException;
+import io.millrace.common.ErrorCode;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -13,9 +14,12 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
+import java.util.Optional;
 import java.util.Properties;
+import java.util.TreeMap;
 import java.util.concurrent.Future;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import picocli.CommandLine.Option;
 
 /** The options of every command that connects to brokers. */
@@ -31,7 +35,8 @@ public final class ConnectOptions {
       names = "--bootstrap",
       paramLabel = "HOST:PORT,...",
       description =
-          "Bootstrap brokers. Default: $MILLRACE_BOOTSTRAP, the cluster in --home, or " + DEFAULT)
+          "Bootstrap brokers. Default: the cluster in --home, $MILLRACE_BOOTSTRAP, the local cluster, or "
+              + DEFAULT)
   private String bootstrap;
 
   @Option(
@@ -40,6 +45,9 @@ public final class ConnectOptions {
       defaultValue = "30s",
       description = "Timeout of each request. Default: ${DEFAULT-VALUE}")
   private Duration requestTimeout;
+
+  /** The addresses at which the home's brokers were expected. Empty with bootstrap brokers. */
+  private List<String> homeAddresses = List.of();
 
   /** Creates a mixin whose fields picocli sets. */
   public ConnectOptions() {}
@@ -50,9 +58,12 @@ public final class ConnectOptions {
     this.requestTimeout = requestTimeout;
   }
 
-  /** Returns whether the user specified brokers, by option or environment variable. */
+  /**
+   * Returns whether the user specified brokers, by option or environment variable. The option
+   * {@code --home} overrides the variable.
+   */
   public boolean hasBootstrap(CommandContext context) {
-    return bootstrap != null || !variable(context).isBlank();
+    return bootstrap != null || (!context.hasHomeOption() && !variable(context).isBlank());
   }
 
   public Duration requestTimeout() {
@@ -68,39 +79,51 @@ public final class ConnectOptions {
    */
   public MillraceClient connect(CommandContext context) {
     Duration timeout = requestTimeout();
-    List<String> addresses;
-    String hint;
+    ClientConfig.Builder config;
+    Supplier<String> hint;
     Path credentials = context.home().credentialsOrNull();
     if (hasBootstrap(context)) {
       String source = bootstrap != null ? "--bootstrap" : VARIABLE;
-      addresses = parse(bootstrap != null ? bootstrap : variable(context), source);
-      hint = "check " + source;
+      config =
+          config(parse(bootstrap != null ? bootstrap : variable(context), source), credentials);
+      hint = () -> "check " + source;
     } else if (context.home().hasCluster()) {
       ClusterFile cluster = ClusterFile.read(context.home().clusterFile());
-      addresses = cluster.addresses();
+      homeAddresses = cluster.addresses();
+      config = config(homeAddresses, context.home(), cluster);
       credentials = context.home().credentialsFor(cluster);
-      hint = "see: bin/millrace cluster status";
+      hint = () -> new Ownership(context.home()).remedy(cluster);
     } else if (context.hasExplicitHome()) {
       // With the default ports, a mistyped home would send `topic delete` to another cluster.
       throw new CommandException(context.home().noClusterMessage());
     } else {
-      addresses = List.of(DEFAULT.split(","));
-      hint = context.home().noClusterMessage();
+      // This reaches the Compose cluster, but not the local cluster of another project.
+      homeAddresses = List.of(DEFAULT.split(","));
+      config = new Ownership(context.home()).restrict(config(homeAddresses, credentials), "");
+      hint = context.home()::noClusterMessage;
     }
-    MillraceClient client = connect(config(addresses, credentials), timeout);
+    MillraceClient client = connect(config, timeout);
     try {
       awaitConnected(client, context.progress());
       return client;
     } catch (UnreachableException e) {
       client.close();
-      throw new CommandException("UNREACHABLE: no broker responded %s; %s", e.reasons(), hint);
+      throw new CommandException(
+          otherCluster(context)
+              .orElse(
+                  "UNREACHABLE: no broker responded %s; %s".formatted(e.reasons(), hint.get())));
     } catch (AuthenticationException e) {
       client.close();
-      throw new CommandException(
-          "%s (%s)",
-          e.getMessage(),
-          credentials == null ? "specify --credentials" : "credentials: " + credentials);
+      String login = credentials == null ? "specify --credentials" : "credentials: " + credentials;
+      throw new CommandException(otherCluster(context).orElse(e.getMessage() + " (" + login + ")"));
     }
+  }
+
+  /** Explains a failure if another local cluster has taken the addresses of the home. */
+  Optional<String> otherCluster(CommandContext context) {
+    return homeAddresses.isEmpty()
+        ? Optional.empty()
+        : new Ownership(context.home()).otherCluster(homeAddresses);
   }
 
   /** Connects, waits for the result of one admin operation, and disconnects. */
@@ -111,8 +134,16 @@ public final class ConnectOptions {
     }
   }
 
+  /** Returns the settings of a client that only the brokers of this local cluster accept. */
+  public static ClientConfig.Builder config(
+      List<String> addresses, ClusterHome home, ClusterFile cluster) {
+    home.relocateClientFiles();
+    return new Ownership(home)
+        .restrict(config(addresses, home.credentialsFor(cluster)), cluster.clusterId());
+  }
+
   /** Returns the default client settings, plus those of a credentials file. */
-  public static ClientConfig.Builder config(List<String> addresses, Path credentialsOrNull) {
+  private static ClientConfig.Builder config(List<String> addresses, Path credentialsOrNull) {
     Properties properties =
         credentialsOrNull == null ? new Properties() : readCredentials(credentialsOrNull);
     properties.setProperty("bootstrap.servers", String.join(",", addresses));
@@ -146,16 +177,17 @@ public final class ConnectOptions {
           Duration.ofMillis(Math.min(requestTimeout.toMillis(), NO_LISTENER_MILLIS)));
     } catch (UnreachableException e) {
       long remaining = requestTimeout.toMillis() - NO_LISTENER_MILLIS;
-      if (remaining <= 0 || e.reasons().values().stream().allMatch(ConnectOptions::hasNoListener)) {
+      if (remaining <= 0 || e.reasons().values().stream().allMatch(ConnectOptions::hasNoBroker)) {
         throw e;
       }
-      progress.step("waiting for " + String.join(", ", e.reasons().keySet()));
+      progress.step("waiting for %s", new TreeMap<>(e.reasons()));
       client.awaitConnected(Duration.ofMillis(remaining));
     }
   }
 
-  private static boolean hasNoListener(String reason) {
-    return reason.toLowerCase(Locale.ROOT).contains("connection refused");
+  private static boolean hasNoBroker(String reason) {
+    return reason.toLowerCase(Locale.ROOT).contains("connection refused")
+        || reason.contains(ErrorCode.CLUSTER_MISMATCH.name());
   }
 
   private static String variable(CommandContext context) {

@@ -7,6 +7,7 @@ import io.millrace.inspect.Formats;
 import io.millrace.inspect.ProcessState;
 import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Ownership;
 import io.millrace.tools.cli.Waits;
 import java.io.File;
 import java.io.IOException;
@@ -45,22 +46,26 @@ public final class BrokerProcess {
   private static final Duration KILL_TIMEOUT = Duration.ofSeconds(10);
 
   private final int id;
+  private final String address;
+  private final Ownership ownership;
   private final Path pidFile;
   private final Path logFile;
   private final Path outputFile;
 
-  BrokerProcess(ClusterHome home, int id) {
+  BrokerProcess(ClusterHome home, int id, String address) {
     this.id = id;
+    this.address = address;
+    this.ownership = new Ownership(home);
     this.pidFile = home.pidFile(id);
     this.logFile = home.logFile(id);
     this.outputFile = logFile.resolveSibling("broker.out");
   }
 
   /** Returns the command line that runs a broker with the JVM and class path of this process. */
-  static List<String> javaCommand(String heap, List<String> options, Path config)
-      throws IOException {
+  List<String> javaCommand(String heap, List<String> options, Path config) throws IOException {
     var command = new ArrayList<String>();
     command.add(Path.of(System.getProperty("java.home"), "bin", "java").toString());
+    command.add(ownership.label(address));
     command.add("-Xmx" + heap);
     // bin/millrace exports the options that depend on the JDK and the machine, one per line.
     System.getenv().getOrDefault("MILLRACE_INHERITED_OPTIONS", "").lines().forEach(command::add);
@@ -85,8 +90,13 @@ public final class BrokerProcess {
   }
 
   public ProcessState state() throws IOException {
-    Optional<ProcessIdentity> process = ProcessIdentity.read(pidFile);
+    Optional<ProcessIdentity> process = process();
     return process.isEmpty() ? ProcessState.DOWN : process.get().state();
+  }
+
+  private Optional<ProcessIdentity> process() throws IOException {
+    Optional<ProcessIdentity> process = ProcessIdentity.read(pidFile);
+    return process.isPresent() && ownership.isCopiedPidFile(id) ? Optional.empty() : process;
   }
 
   boolean isDown() throws IOException {
@@ -96,7 +106,7 @@ public final class BrokerProcess {
   /** Returns the process id, or throws {@link CommandException} if the broker is down. */
   public long pid() throws IOException {
     requireAlive();
-    return ProcessIdentity.read(pidFile).orElseThrow().pid();
+    return process().orElseThrow().pid();
   }
 
   /** Throws {@link CommandException} if the broker is down or paused. */
@@ -110,6 +120,7 @@ public final class BrokerProcess {
 
   private void requireAlive() throws IOException {
     if (isDown()) {
+      ownership.requireNoOtherCluster(List.of(address));
       throw new CommandException(
           "broker %d is not running; start it with: bin/millrace cluster start %d", id, id);
     }
@@ -194,7 +205,7 @@ public final class BrokerProcess {
   }
 
   private void signal(String name) throws IOException, InterruptedException {
-    Optional<ProcessIdentity> process = ProcessIdentity.read(pidFile);
+    Optional<ProcessIdentity> process = process();
     if (process.isPresent()) {
       process.get().signal(name);
     }

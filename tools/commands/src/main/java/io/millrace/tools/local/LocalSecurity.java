@@ -1,5 +1,8 @@
 package io.millrace.tools.local;
 
+import static io.millrace.tools.cli.ClusterHome.KAFKA_FILE;
+import static io.millrace.tools.cli.ClusterHome.KCAT_FILE;
+
 import io.millrace.auth.AdminFile;
 import io.millrace.auth.CertificateAuthority;
 import io.millrace.broker.config.TlsFiles;
@@ -22,8 +25,6 @@ import java.util.UUID;
 record LocalSecurity(ClusterHome home, ClusterFile cluster) {
 
   private static final String ADMIN = "admin";
-  private static final String KAFKA_FILE = "kafka.properties";
-  private static final String KCAT_FILE = "kcat.conf";
 
   private static final String CLIENT_SETTINGS =
       """

@@ -44,7 +44,8 @@ final class StatusCommand extends Subcommand {
   @Option(
       names = "--bootstrap",
       paramLabel = "HOST:PORT,...",
-      description = "Bootstrap brokers. Default: $MILLRACE_BOOTSTRAP or the cluster in --home")
+      description =
+          "Bootstrap brokers. Default: the cluster in --home, $MILLRACE_BOOTSTRAP or the local cluster")
   private String bootstrap;
 
   @Option(names = "--all", description = "List all partitions, even more than " + MAX_ROWS + ".")
@@ -55,6 +56,9 @@ final class StatusCommand extends Subcommand {
     var connect = new ConnectOptions(bootstrap, ClusterProbe.REQUEST_TIMEOUT);
     ClusterHealth view = connect.hasBootstrap(context) ? probeRemote(connect) : probeLocal();
     print(view, output(), all);
+    if (!view.problems().isEmpty() && !connect.hasBootstrap(context)) {
+      LocalCluster.open(context.home()).requireNoOtherCluster();
+    }
     failIf(!view.problems().isEmpty());
   }
 

@@ -25,7 +25,7 @@ class BrokerProcessTest {
   @BeforeEach
   void prepare() {
     home = new ClusterHome(directory.resolve("a home with spaces"));
-    broker = new BrokerProcess(home, 2);
+    broker = new BrokerProcess(home, 2, "127.0.0.1:1");
   }
 
   @AfterEach
@@ -141,6 +141,24 @@ class BrokerProcessTest {
   }
 
   @Test
+  void aCopiedPidFileDoesNotCountButAMovedOneDoes() throws IOException, InterruptedException {
+    start("exec sleep 600");
+    Files.writeString(home.configFile(2), "data.dir=" + home.dataDirectory(2));
+    var copy = new ClusterHome(directory.resolve("copy"));
+    Files.createDirectories(copy.brokerDirectory(2));
+    Files.copy(home.configFile(2), copy.configFile(2));
+    Files.copy(home.pidFile(2), copy.pidFile(2));
+
+    var copied = new BrokerProcess(copy, 2, "127.0.0.1:1");
+    copied.killIfAlive();
+    assertThat(broker.isDown()).isFalse();
+
+    var moved = new ClusterHome(Files.move(home.directory(), directory.resolve("moved")));
+    broker = new BrokerProcess(moved, 2, "127.0.0.1:1");
+    assertThat(broker.isDown()).isFalse();
+  }
+
+  @Test
   void ignoresTerminalSignals() throws IOException, InterruptedException {
     start("echo READY broker=2 x; sleep 600");
     await().until(() -> broker.isReady());
@@ -155,7 +173,7 @@ class BrokerProcessTest {
 
   @Test
   void userOptionsOverrideDefaults() throws IOException {
-    assertThat(BrokerProcess.javaCommand("1g", List.of("-Dx=y"), Path.of("broker.properties")))
+    assertThat(broker.javaCommand("1g", List.of("-Dx=y"), Path.of("broker.properties")))
         .containsSubsequence("-Xmx1g", "-XX:+ExitOnOutOfMemoryError", "-Dx=y", "-cp")
         .noneMatch(option -> option.startsWith("#"));
   }

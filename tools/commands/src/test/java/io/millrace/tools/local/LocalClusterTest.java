@@ -191,6 +191,20 @@ class LocalClusterTest {
   }
 
   @Test
+  void clientFilesFollowAMovedHome() throws IOException {
+    Path security = Files.createDirectories(home.securityDirectory()).toRealPath();
+    Path kcat =
+        Files.writeString(
+            security.resolve("kcat.conf"), "ssl.ca.location=/old/security/ca.pem\na=b");
+
+    home.relocateClientFiles();
+
+    assertThat(kcat).hasContent("ssl.ca.location=" + security + "/ca.pem\na=b");
+    assertThat(Files.getPosixFilePermissions(kcat))
+        .containsExactlyInAnyOrder(PosixFilePermission.OWNER_READ, PosixFilePermission.OWNER_WRITE);
+  }
+
+  @Test
   void rejectsUnknownBroker() throws IOException {
     LocalCluster cluster = create(3);
 
