@@ -123,7 +123,9 @@ public final class Authenticator {
     if (!loaded && !users.byName().containsKey(name)) {
       throw new RequestRejectedException(
           ErrorCode.NOT_READY,
-          "The broker cannot check logins until it has reached the metadata leader");
+          "The broker cannot check logins until it has reached the metadata leader. If a majority of"
+              + " the brokers is lost for good, run `broker reset-admin USER --config FILE` on this"
+              + " broker's machine, and log in as that user");
     }
     if (users.byName().isEmpty()) {
       throw new RequestRejectedException(
