@@ -102,7 +102,7 @@ class ExitCodesIT {
       Path err = directory.resolve(mode + ".err");
       Process consume = start(out, err.toFile(), "consume", "paused", mode, "--timeout=5s");
       try {
-        await().until(() -> out.length() > 0);
+        await().until(() -> Files.readAllLines(out.toPath()).contains("one"));
         broker.pause();
         assertThat(code(consume)).as(mode).isEqualTo(ExitCodes.FAILED);
         assertThat(errors(err)).singleElement().asString().contains("during an outage");
