@@ -15,6 +15,7 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.time.ClockFile;
 import io.millrace.broker.time.ClusterClock;
+import io.millrace.protocol.batch.BatchPermit;
 import io.millrace.protocol.message.ReachedLimit;
 import io.netty.util.HashedWheelTimer;
 import java.io.IOException;
@@ -30,11 +31,6 @@ import org.jspecify.annotations.Nullable;
 final class BrokerContext {
 
   private static final int MAX_TIMER_TICK_MILLIS = 200;
-
-  /**
-   * Each decompression needs up to 48 MiB. This limit keeps the total below a fifth of the heap.
-   */
-  private static final long HEAP_PER_DECOMPRESSION_THREAD = 256 << 20;
 
   final BrokerConfig config;
   final PeerCredentials credentials;
@@ -110,10 +106,8 @@ final class BrokerContext {
     readPool = executors.newPool("readers", 4);
     diskPool = executors.newPool("disk", 2);
     adminPool = executors.newPool("admin", 8);
-    Runtime runtime = Runtime.getRuntime();
-    long affordable = Math.max(1, runtime.maxMemory() / HEAP_PER_DECOMPRESSION_THREAD);
-    decompressionPool =
-        executors.newPool("decompress", (int) Math.min(affordable, runtime.availableProcessors()));
+    int processors = Runtime.getRuntime().availableProcessors();
+    decompressionPool = executors.newPool("decompress", Math.min(BatchPermit.COUNT, processors));
   }
 
   void stopThreads() {

@@ -10,6 +10,10 @@ import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.domain.JavaModifier;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
+import io.millrace.protocol.batch.BatchReader;
+import io.millrace.protocol.batch.Codecs;
+import io.millrace.protocol.batch.RecordParser;
+import io.millrace.protocol.batch.RecordView;
 import java.io.FileInputStream;
 import java.io.FileOutputStream;
 import java.io.RandomAccessFile;
@@ -149,6 +153,24 @@ class ArchitectureTest {
             DescribedPredicate.describe(
                 "it reads the wall clock",
                 access -> read.matcher(access.getTarget().getFullName()).matches()))
+        .check(MAIN);
+  }
+
+  /** Decoded records can be many times larger than their batch. */
+  @Test
+  void brokerOpensRecordsOnlyThroughTheCursor() {
+    noClasses()
+        .that()
+        .resideInAnyPackage(
+            "io.millrace.broker..",
+            "io.millrace.auth",
+            "io.millrace.queue",
+            "io.millrace.transaction",
+            "io.millrace.kafka..",
+            "io.millrace.http..")
+        .should()
+        .dependOnClassesThat()
+        .belongToAnyOf(BatchReader.class, RecordView.class, RecordParser.class, Codecs.class)
         .check(MAIN);
   }
 

@@ -4,7 +4,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
@@ -338,19 +337,16 @@ class ConsoleIT {
   }
 
   @Test
-  void doesNotDecodeABatchThatCouldExhaustTheHeap() {
-    long limit = Runtime.getRuntime().maxMemory() / 128;
-    assumeTrue(limit < 12 << 20, "a larger heap has room for any batch");
+  void previewsALargeRecord() throws IOException {
     client
         .admin()
         .createTopic(
             TopicSpec.builder("large").partitions(1).replicas(1).maxRecordBytes(12 << 20).build())
         .join();
-    client.producer().send(ProducerRecord.of("large", new byte[(int) limit])).join();
+    client.producer().send(ProducerRecord.of("large", new byte[10 << 20])).join();
 
-    Reply reply = get(cluster, "/api/records?topic=large&partition=0");
-    assertThat(reply.status()).isEqualTo(422);
-    assertThat(reply.body()).contains("the limit is " + limit);
+    JsonNode page = api(cluster, "records?topic=large&partition=0");
+    assertThat(page.at("/records/0/value/size").asInt()).isEqualTo(10 << 20);
   }
 
   @Test

@@ -11,6 +11,7 @@ import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueAdmin.RecordState;
 import io.millrace.client.admin.QueueSpec;
+import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.errors.InvalidDelayException;
@@ -24,11 +25,13 @@ import io.millrace.client.queue.QueueHandler;
 import io.millrace.client.queue.QueueRecord;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -254,6 +257,53 @@ class QueueConsumerIT extends ConsumerGroupFixture {
     client.subscribeQueue(queueConfig().build(), record -> record.reject("bad"));
     awaitStuckDeadLetter();
     awaitCounts(counts -> counts.dead() + counts.deadLettered() == 4);
+  }
+
+  @Test
+  void deadLetterThatDoesNotFitStaysAndLetsLaterOnesPass() throws Exception {
+    client
+        .admin()
+        .createTopic(
+            TopicSpec.builder(deadLetterTopic()).partitions(1).maxRecordBytes(1024).build())
+        .join();
+    create(1, spec());
+    byte[] large = new byte[100_000];
+    new Random(1).nextBytes(large);
+    send(
+        ProducerRecord.of(topic, large),
+        ProducerRecord.of(topic, large),
+        ProducerRecord.of(topic, new byte[1]));
+    client.subscribeQueue(queueConfig().build(), record -> record.reject("bad"));
+    awaitCounts(counts -> counts.deadLettered() == 1 && counts.dead() == 2);
+    await()
+        .untilAsserted(() -> assertThat(partition().problem()).contains("offset 0 are too large"));
+
+    queues().skip(group, 0, 0).join();
+    client
+        .admin()
+        .alterTopic(deadLetterTopic(), TopicChange.builder().maxRecordBytes(1 << 20).build())
+        .join();
+    awaitCounts(counts -> counts.deadLettered() == 2 && counts.dead() == 0);
+    assertThat(readAll(deadLetterTopic()))
+        .map(letter -> letter.value().length)
+        .containsExactly(1, large.length);
+  }
+
+  @Test
+  void jobAtTheHeaderLimitHasADeadLetterThatCanBeSentBack() throws Exception {
+    create(1, spec());
+    var job = ProducerRecord.<byte[], byte[]>of(topic, new byte[1]);
+    var header = new Header("h", null);
+    assertThatThrownBy(() -> send(job.withHeaders(Collections.nCopies(10_001, header))))
+        .hasMessageContaining("the limit is 10000");
+    send(job.withHeaders(Collections.nCopies(10_000, header)));
+    client.subscribeQueue(queueConfig().build(), record -> record.reject("bad"));
+    awaitCounts(counts -> counts.deadLettered() == 1);
+
+    List<Header> copied = readAll(deadLetterTopic()).get(0).headers();
+    assertThat(Collections.frequency(copied, header)).isEqualTo(10_000);
+    send(job.withHeaders(copied));
+    awaitCounts(counts -> counts.deadLettered() == 2);
   }
 
   private void awaitStuckDeadLetter() {

@@ -33,12 +33,14 @@ final class RecordErrors {
     List<BatchIndexAndErrorMessage> errors = new ArrayList<>();
     int max = 1 + Math.min(Math.max(0, remaining.get()), batch.remaining() / BATCH_BYTES_PER_ERROR);
     boolean timestamp = false;
-    try {
-      RecordCursor record = new RecordCursor(batch);
+    try (RecordCursor record = RecordCursor.open(batch)) {
       for (int index = 0; errors.size() < max && record.next(); index++) {
         var error = new BatchIndexAndErrorMessage().setBatchIndex(index);
         if (limits.keysRequired() && record.key() == null) {
           errors.add(error.setBatchIndexErrorMessage("A compacted topic needs a key"));
+        } else if (BatchValidator.hasTooManyHeaders(record)) {
+          errors.add(
+              error.setBatchIndexErrorMessage(BatchValidator.tooManyHeaders(record.headerCount())));
         } else if (!limits.allows(record.timestamp())) {
           errors.add(
               error.setBatchIndexErrorMessage(

@@ -1,5 +1,6 @@
 package io.millrace.fuzz;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.common.Compression;
@@ -53,15 +54,29 @@ final class BatchTarget implements FuzzTarget {
     }
     assertThat(records).hasSize(header.recordCount());
     var indexed = new IndexedBatch(batch);
-    var cursor = new RecordCursor(batch);
     for (RecordView record : records) {
-      assertThat(indexed.record(record.offset(), true)).isEqualTo(record);
-      assertThat(cursor.next() && cursor.offset() == record.offset()).isTrue();
+      RecordCursor cursor = indexed.record(record.offset());
+      List<Header> headers = new ArrayList<>();
+      for (var each = cursor.headers(); each.next(); ) {
+        headers.add(new Header(new String(copy(each.name()), UTF_8), copy(each.value())));
+      }
+      assertThat(
+              new RecordView(
+                  cursor.offset(),
+                  cursor.timestamp(),
+                  copy(cursor.key()),
+                  copy(cursor.value()),
+                  headers))
+          .isEqualTo(record);
     }
     if (header.compression() == Compression.NONE) {
       assertThat(MemoryRecords.readableRecords(batch).records()).hasSameSizeAs(records);
     }
     return true;
+  }
+
+  private static byte[] copy(ByteBuffer field) {
+    return field == null ? null : FuzzTarget.bytesOf(field);
   }
 
   /** Corrects the length and the checksum, which would otherwise stop almost every mutation. */
@@ -83,7 +98,7 @@ final class BatchTarget implements FuzzTarget {
     }
   }
 
-  /** Each of the four decoders may grow a buffer to the decompression limit by doubling it. */
+  /** Each of the three decoders may double a buffer up to the limit, and fields are copied. */
   @Override
   public long maxAllocatedBytes(byte[] input) {
     boolean compressed =

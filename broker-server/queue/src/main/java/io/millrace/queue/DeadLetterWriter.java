@@ -3,6 +3,7 @@ package io.millrace.queue;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.AppendOptions;
 import io.millrace.broker.partition.AppendResult;
@@ -16,8 +17,11 @@ import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
 import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.BatchPermit;
+import io.millrace.protocol.batch.BatchValidator;
 import io.millrace.protocol.batch.BatchWriter;
-import io.millrace.protocol.batch.RecordView;
+import io.millrace.protocol.batch.InvalidBatchException;
+import io.millrace.protocol.batch.RecordCursor;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.DeadLetterRequest;
@@ -36,6 +40,8 @@ import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * Appends copies of dead records to a dead-letter topic, through its leader. The copies have the
@@ -51,33 +57,90 @@ record DeadLetterWriter(
   private static final int BATCH_BYTES = 512 << 10;
   private static final long TIMEOUT_MILLIS = 10_000;
 
-  /** These headers would keep a copy from being delivered after a redrive. */
+  /** The headers of an earlier failure, and times that would prevent a delivery after a redrive. */
   private static final Set<String> DROPPED_HEADERS =
-      Set.of(
-          QueueHeaders.DELIVER_AT,
-          QueueHeaders.EXPIRES_AT,
-          QueueHeaders.DELAY,
-          QueueHeaders.TTL,
-          QueueHeaders.REDRIVE_GROUP);
+      Stream.concat(
+              FailureHeaderNames.ALL.stream(),
+              Stream.of(
+                  QueueHeaders.DELIVER_AT,
+                  QueueHeaders.EXPIRES_AT,
+                  QueueHeaders.DELAY,
+                  QueueHeaders.TTL))
+          .collect(Collectors.toUnmodifiableSet());
 
-  /** Returns a batch with copies of the first records, and at least one. */
-  static ByteBuffer encode(
-      QueueInfo queue, int partition, List<Long> offsets, QueueLog log, QueueState state) {
-    // The source topic may have accepted a record that fits into a frame only when compressed.
-    BatchWriter batch = new BatchWriter(Compression.GZIP, BATCH_BYTES);
+  /** Returns the record size limit of a queue's dead-letter topic, or 0 if that is missing. */
+  int maxRecordBytes(QueueInfo queue) {
+    TopicEntry topic = metadata.state().topic(Queues.deadLetterTopic(queue));
+    return topic == null ? 0 : topic.settings().getMaxRecordBytes();
+  }
+
+  /**
+   * Writes copies of the first records, and at least one. Call it on the queue's thread.
+   *
+   * @return the offsets of the records whose copies are acknowledged
+   * @throws InvalidBatchException if the copy of the first record is too large for the topic
+   */
+  CompletableFuture<List<Long>> copy(
+      QueueInfo queue, Partition source, List<Long> offsets, QueueLog log, QueueState state)
+      throws InvalidBatchException {
+    TopicEntry topic = metadata.state().topic(Queues.deadLetterTopic(queue));
+    if (topic == null) {
+      return failed(ErrorCode.UNKNOWN_TOPIC, "it does not exist; create it with `topic create`");
+    }
+    if (TopicSetting.isCompacted(topic.settings())) {
+      return failed(ErrorCode.REJECTED, "it is compacted; change its cleanup policy");
+    }
+    // Reserving the uncompressed size first avoids building a copy that cannot be kept.
+    int bytes = log.read(offsets.get(0)).content().remaining();
+    ByteBudget budget = source.appendBudget();
+    if (!budget.tryAcquire(bytes)) {
+      return failed(
+          ErrorCode.THROTTLED,
+          "%s of %s bytes of this broker are waiting to be appended; will retry"
+              .formatted(budget.used(), budget.limit()));
+    }
+    int partition = source.id().partition();
+    ByteBuffer batch;
+    BatchPermit permit = BatchPermit.acquire(bytes);
+    try (permit) {
+      batch = encode(queue, partition, offsets, log, state, topic.settings().getMaxRecordBytes());
+    } finally {
+      budget.release(bytes);
+    }
+    List<Long> copied = offsets.subList(0, BatchHeader.recordCount(batch, 0));
+    return write(topic, partition, batch, budget).thenApply(done -> copied);
+  }
+
+  private static ByteBuffer encode(
+      QueueInfo queue,
+      int partition,
+      List<Long> offsets,
+      QueueLog log,
+      QueueState state,
+      int maxRecordBytes)
+      throws InvalidBatchException {
+    // A record may fit only with its own codec: gzip misses repetitions that zstd finds.
+    Compression codec = log.read(offsets.get(0)).compression();
+    int batchBytes = Math.min(BATCH_BYTES, maxRecordBytes);
+    var writer = new BatchWriter(codec == Compression.NONE ? Compression.GZIP : codec, batchBytes);
     for (long offset : offsets) {
-      RecordView record = log.read(offset);
-      List<Header> headers = headers(queue, partition, record, state.delivery(offset));
-      if (!batch.tryAppend(record.timestamp(), record.key(), record.value(), headers)) {
+      RecordCursor record = log.read(offset);
+      List<Header> failure = headers(queue, partition, record, state.delivery(offset));
+      if (!writer.tryAppendCopy(record, DROPPED_HEADERS, failure)
+          || writer.estimatedBytes() >= batchBytes) {
         break;
       }
     }
-    return batch.build(
-        BatchHeader.NO_PRODUCER_ID, BatchHeader.NO_PRODUCER_EPOCH, BatchHeader.NO_SEQUENCE);
+    ByteBuffer batch =
+        writer.build(
+            BatchHeader.NO_PRODUCER_ID, BatchHeader.NO_PRODUCER_EPOCH, BatchHeader.NO_SEQUENCE);
+    int maxBytes = maxRecordBytes + BatchValidator.OVERHEAD_BYTES;
+    BatchValidator.checkSize(batch, writer.estimatedBytes() - BatchHeader.SIZE, maxBytes, true);
+    return batch;
   }
 
   private static List<Header> headers(
-      QueueInfo queue, int partition, RecordView record, Delivery delivery) {
+      QueueInfo queue, int partition, RecordCursor record, Delivery delivery) {
     Map<String, Object> failure = new LinkedHashMap<>();
     failure.put(FailureHeaderNames.ORIGIN_TOPIC, queue.getTopic());
     failure.put(FailureHeaderNames.ORIGIN_PARTITION, partition);
@@ -90,11 +153,9 @@ record DeadLetterWriter(
     failure.put(FailureHeaderNames.STACK, delivery.getStack());
     failure.put(FailureHeaderNames.FIRST_AT, delivery.getFirstFailureMillis());
     failure.put(FailureHeaderNames.LAST_AT, delivery.getLastFailureMillis());
-    List<Header> headers = new ArrayList<>(record.headers());
-    headers.removeIf(header -> DROPPED_HEADERS.contains(header.key()));
+    List<Header> headers = new ArrayList<>();
     failure.forEach(
         (name, value) -> {
-          headers.removeIf(header -> header.key().equals(name));
           if (!value.equals("")) {
             headers.add(new Header(name, value.toString().getBytes(StandardCharsets.UTF_8)));
           }
@@ -103,14 +164,8 @@ record DeadLetterWriter(
   }
 
   /** Writes a batch. Each source partition has one target partition, which keeps keys in order. */
-  CompletableFuture<Void> write(String topicName, int sourcePartition, ByteBuffer batch) {
-    TopicEntry topic = metadata.state().topic(topicName);
-    if (topic == null) {
-      return failed(ErrorCode.UNKNOWN_TOPIC, "it does not exist; create it with `topic create`");
-    }
-    if (TopicSetting.isCompacted(topic.settings())) {
-      return failed(ErrorCode.REJECTED, "it is compacted; change its cleanup policy");
-    }
+  private CompletableFuture<Void> write(
+      TopicEntry topic, int sourcePartition, ByteBuffer batch, ByteBudget budget) {
     int partition = sourcePartition % topic.settings().getPartitions();
     int leader = leaders.leader(topic.id(), partition).broker();
     if (leader == 0 || leader == brokerId) {
@@ -121,6 +176,9 @@ record DeadLetterWriter(
             .setTopicId(Uuids.toBytes(topic.id()))
             .setPartition(partition)
             .build();
+    // The copy stays on this heap until the call ends. A local partition charges it itself.
+    int bytes = batch.remaining();
+    budget.charge(bytes);
     return peers
         .call(
             leader,
@@ -130,6 +188,7 @@ record DeadLetterWriter(
             Unpooled.wrappedBuffer(batch),
             DeadLetterResponse.parser(),
             TIMEOUT_MILLIS)
+        .whenComplete((response, failure) -> budget.release(bytes))
         .thenAccept(
             response -> {
               if (response.header().getContext().hasError()) {
@@ -156,7 +215,7 @@ record DeadLetterWriter(
         });
   }
 
-  private static CompletableFuture<Void> failed(ErrorCode code, String text) {
+  private static <T> CompletableFuture<T> failed(ErrorCode code, String text) {
     return CompletableFuture.failedFuture(new MillraceException(code, text));
   }
 }

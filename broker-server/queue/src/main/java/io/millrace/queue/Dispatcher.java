@@ -8,7 +8,7 @@ import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.growth.BarrierHold;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.ErrorInfo;
@@ -33,6 +33,7 @@ import java.util.EnumMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
@@ -111,7 +112,12 @@ final class Dispatcher implements PartitionChooser.Candidate {
   private long bitmapBytes;
   private boolean indexFull;
   private boolean copying;
+
+  /** The record size limit of the dead-letter topic, when the oversized records did not fit. */
+  private int deadLetterLimit;
+
   private String deadLetterProblem = "";
+  private String oversizedProblem = "";
   private volatile QueueService.Stats lastStats;
 
   Dispatcher(
@@ -402,20 +408,41 @@ final class Dispatcher implements PartitionChooser.Candidate {
 
   /** No write spans two Raft groups, so: commit DEAD, copy the records, and then finish them. */
   private void copyDeadLetters() {
+    if (engine.hasOversized() && deadLetterLimit != service.deadLetters.maxRecordBytes(queue)) {
+      engine.retryOversized();
+    }
     List<Long> offsets = copying ? List.of() : engine.pendingDeadLetters();
     if (offsets.isEmpty()) {
       return;
     }
-    int source = partition.id().partition();
-    ByteBuffer batch = DeadLetterWriter.encode(queue, source, offsets, log, state);
-    List<Long> copied = offsets.subList(0, BatchHeader.recordCount(batch, 0));
     copying = true;
-    batcher
-        .whenCommitted()
-        .thenCompose(
-            done -> service.deadLetters.write(Queues.deadLetterTopic(queue), source, batch))
-        .whenComplete(
-            (done, failure) -> thread.execute(() -> guarded(() -> copyEnded(copied, failure))));
+    // A failed commit closes the dispatcher.
+    batcher.whenCommitted().thenRun(() -> thread.execute(() -> guarded(() -> copy(offsets))));
+  }
+
+  private void copy(List<Long> committed) {
+    List<Long> offsets = committed.stream().filter(engine::awaitsDeadLetter).toList();
+    if (offsets.isEmpty()) {
+      copyEnded(offsets, null); // They were purged during the commit.
+      return;
+    }
+    if (!engine.hasOversized()) {
+      deadLetterLimit = service.deadLetters.maxRecordBytes(queue);
+    }
+    try {
+      service
+          .deadLetters
+          .copy(queue, partition, offsets, log, state)
+          .whenComplete(
+              (copied, failure) -> thread.execute(() -> guarded(() -> copyEnded(copied, failure))));
+    } catch (InvalidBatchException e) {
+      if (!engine.hasOversized()) {
+        LOG.warn("Keeping dead offset {} in {}: {}", offsets.get(0), this, e.getMessage());
+      }
+      engine.setOversized(offsets.get(0));
+      oversizedProblem = e.getMessage();
+      copyEnded(List.of(), null);
+    }
   }
 
   private void copyEnded(List<Long> offsets, Throwable failure) {
@@ -429,7 +456,9 @@ final class Dispatcher implements PartitionChooser.Candidate {
     }
     String problem =
         "cannot write to the dead-letter topic %s: %s"
-            .formatted(Queues.deadLetterTopic(queue), failure.getCause().getMessage());
+            .formatted(
+                Queues.deadLetterTopic(queue),
+                Objects.requireNonNullElse(failure.getCause(), failure).getMessage());
     if (deadLetterProblem.isEmpty()) {
       LOG.warn("Keeping dead records in {}: {}", this, problem);
     }
@@ -521,9 +550,9 @@ final class Dispatcher implements PartitionChooser.Candidate {
     info.setUntilMillis(service.clock.toWallMillis(info.getUntilMillis()));
     if (!state.isFinished(offset) && offset < partition.readableEnd()) {
       QueueRecord record = log.scan(offset, offset + 1, 1).get(0);
-      byte[] key = record.view().key();
+      ByteBuffer key = record.view().key();
       if (key != null) {
-        info.setKey(ByteString.copyFrom(key, 0, Math.min(key.length, MAX_KEY_BYTES)));
+        info.setKey(ByteString.copyFrom(key, Math.min(key.remaining(), MAX_KEY_BYTES)));
       }
       if (info.getState() == QueueRecordState.RECORD_DELAYED && info.getUntilMillis() == 0) {
         boolean delayEndsFirst =
@@ -543,6 +572,10 @@ final class Dispatcher implements PartitionChooser.Candidate {
     }
     if (stats.getDead() > 0 && !deadLetterProblem.isEmpty()) {
       stats.setProblem(deadLetterProblem);
+    } else if (engine.hasOversized()) {
+      stats.setProblem(
+          "dead records such as offset %d are too large for %s (%s). `queue retry` delivers one again, and `queue skip` discards it"
+              .formatted(engine.firstOversized(), Queues.deadLetterTopic(queue), oversizedProblem));
     } else if (engine.isFull()) {
       stats.setProblem(
           "first deliveries are paused until some of the %s leased, retrying or dead records finish"

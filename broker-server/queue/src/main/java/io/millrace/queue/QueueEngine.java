@@ -107,6 +107,12 @@ final class QueueEngine implements AutoCloseable {
   private final Map<Long, OffsetSet> leases = new HashMap<>();
   private final OffsetSet due = new OffsetSet();
   private final OffsetSet dead = new OffsetSet();
+
+  /**
+   * Dead records whose copies do not fit into the dead-letter topic. Each leader finds them anew.
+   */
+  private final OffsetSet oversized = new OffsetSet();
+
   private final OffsetSet blocking = new OffsetSet();
 
   /** Distinguishes a late ack from a repeated one when the record is already finished. */
@@ -285,7 +291,7 @@ final class QueueEngine implements AutoCloseable {
   /** Dead records take memory, so a mass expiry proceeds at the pace of dead-lettering. */
   private boolean canDiscard() {
     return !index.undeliverable().isEmpty()
-        && (dead.isEmpty() || dead.size() < STEP_RECORDS && !isFull());
+        && (dead.isEmpty() && oversized.isEmpty() || dead.size() < STEP_RECORDS && !isFull());
   }
 
   private void discardUndeliverable() {
@@ -513,12 +519,41 @@ final class QueueEngine implements AutoCloseable {
     return dead.first(STEP_RECORDS);
   }
 
+  boolean awaitsDeadLetter(long offset) {
+    return dead.contains(offset);
+  }
+
+  /** Keeps a dead record unfinished, and lets later dead letters pass it. */
+  void setOversized(long offset) {
+    dead.remove(offset);
+    oversized.add(offset);
+  }
+
+  boolean hasOversized() {
+    return !oversized.isEmpty();
+  }
+
+  long firstOversized() {
+    return oversized.first(1).get(0);
+  }
+
+  /** Makes the oversized records pending again. */
+  void retryOversized() {
+    for (long offset : oversized.first((int) oversized.size())) {
+      oversized.remove(offset);
+      dead.add(offset);
+    }
+  }
+
   /** Finishes records whose copies are acknowledged, unless they were purged meanwhile. */
   void deadLettered(List<Long> offsets) {
     finish(offsets.stream().filter(dead::contains).toList(), Disposition.DEAD_LETTERED);
   }
 
-  /** Dead-letters a failed record, or makes it ready with its attempts reset. */
+  /**
+   * Dead-letters a failed record, or makes it ready with its attempts reset. Skipping an oversized
+   * record purges it.
+   */
   void resolve(long offset, boolean skip) {
     Delivery delivery = state.delivery(offset);
     if (dead.contains(offset)) {
@@ -537,6 +572,8 @@ final class QueueEngine implements AutoCloseable {
     }
     if (!skip) {
       update(List.of(offset), previous -> waiting(previous, 0).setAttempts(0).setExcused(0));
+    } else if (oversized.contains(offset)) {
+      finish(List.of(offset), Disposition.PURGED);
     } else if (delivery.getPhase() == Phase.BLOCKING) {
       update(List.of(offset), previous -> previous.toBuilder().setPhase(Phase.DEAD));
     } else {
@@ -562,7 +599,7 @@ final class QueueEngine implements AutoCloseable {
 
   /** Returns the first records that count as dead. */
   List<Long> failed(int maxCount) {
-    return Stream.of(blocking, dead)
+    return Stream.of(blocking, dead, oversized)
         .flatMap(set -> set.first(maxCount).stream())
         .sorted()
         .limit(maxCount)
@@ -601,7 +638,7 @@ final class QueueEngine implements AutoCloseable {
     }
     long ready = index.ready().freshCount() + due.size();
     long inFlight = leases.values().stream().mapToLong(OffsetSet::size).sum();
-    long failed = dead.size() + blocking.size() + index.undeliverable().size();
+    long failed = dead.size() + oversized.size() + blocking.size() + index.undeliverable().size();
     long others = unindexed + ready + inFlight + failed + index.blockedCount();
     return QueuePartitionStats.newBuilder()
         .setReady(ready)
@@ -681,6 +718,7 @@ final class QueueEngine implements AutoCloseable {
     deadlines.remove(new Deadline(delivery.getUntilMillis(), offset));
     due.remove(offset);
     dead.remove(offset);
+    oversized.remove(offset);
     blocking.remove(offset);
     OffsetSet held = leases.get(delivery.getLease());
     if (held != null && held.remove(offset) && held.isEmpty()) {

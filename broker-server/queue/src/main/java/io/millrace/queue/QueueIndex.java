@@ -47,7 +47,7 @@ final class QueueIndex implements AutoCloseable {
     }
 
     boolean matches(QueueRecord record) {
-      String text = record.text(header);
+      ByteBuffer text = header.isEmpty() ? record.view().key() : record.header(header);
       return text != null && patterns.stream().anyMatch(pattern -> pattern.matches(text));
     }
   }
@@ -196,7 +196,7 @@ final class QueueIndex implements AutoCloseable {
     if (skipped != null && state.delivery(offset) == null) {
       return skipped;
     }
-    byte[] key = record.view().key();
+    ByteBuffer key = record.view().key();
     if (queue.getSettings().getOrdered() && key != null && chains.append(hash(key), offset)) {
       blocked.add(offset);
     }
@@ -230,13 +230,14 @@ final class QueueIndex implements AutoCloseable {
     boolean hasTime = record.logTime() - now.elapsed() <= MAX_LOG_TIME_LEAD_MILLIS;
     // A restore writes the records of days within one window, so equal ids need not be duplicates.
     boolean checksId = deduplicates() && hasTime && record.offset() >= dedupStart;
-    byte[] id = checksId ? record.header(QueueHeaders.MESSAGE_ID) : null;
+    ByteBuffer id = checksId ? record.header(QueueHeaders.MESSAGE_ID) : null;
     return id != null && dedup.repeats(hash(id), record.logTime()) ? Disposition.DUPLICATE : null;
   }
 
   /** Returns a 128-bit hash, which keeps rows small and makes collisions negligible. */
-  private long[] hash(byte[] bytes) {
-    ByteBuffer digest = ByteBuffer.wrap(sha256.digest(bytes));
+  private long[] hash(ByteBuffer bytes) {
+    sha256.update(bytes);
+    ByteBuffer digest = ByteBuffer.wrap(sha256.digest());
     return new long[] {digest.getLong(), digest.getLong()};
   }
 

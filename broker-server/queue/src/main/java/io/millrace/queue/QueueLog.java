@@ -5,7 +5,7 @@ import io.millrace.common.MillraceException;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.IndexedBatch;
 import io.millrace.protocol.batch.InvalidBatchException;
-import io.millrace.protocol.batch.RecordView;
+import io.millrace.protocol.batch.RecordCursor;
 import io.millrace.protocol.message.QueueSettings;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -35,7 +35,11 @@ final class QueueLog {
         owner.cached.put(batch.header().baseOffset(), batch);
         bytes += batch.heapBytes();
       }
-      while (bytes > MAX_BYTES && owners.size() > 1) {
+      trim(1);
+    }
+
+    private void trim(int minBatches) {
+      while (bytes > MAX_BYTES && owners.size() > minBatches) {
         IndexedBatch eldest = owners.keySet().iterator().next();
         owners.remove(eldest).cached.remove(eldest.header().baseOffset());
         bytes -= eldest.heapBytes();
@@ -55,24 +59,29 @@ final class QueueLog {
     this.cache = cache;
   }
 
-  /** Returns consecutive records without their values. The last one may exceed the byte limit. */
+  /**
+   * Returns consecutive records. The last one may exceed the byte limit. The records keep their
+   * batches on the heap, so the scan also ends when those would fill the cache.
+   */
   List<QueueRecord> scan(long from, long end, int maxBytes) {
     List<QueueRecord> records = new ArrayList<>();
     long offset = from;
-    for (long bytes = 0; offset < end && bytes < maxBytes; ) {
+    long heapBytes = 0;
+    for (long bytes = 0; offset < end && bytes < maxBytes && heapBytes < Cache.MAX_BYTES; ) {
       IndexedBatch batch = batchAt(offset);
+      heapBytes += batch.heapBytes();
       long logTime = timeOf(offset);
       boolean aborted = partition.transactions().aborted().contains(offset);
       for (; offset < Math.min(end, batch.header().nextOffset()) && bytes < maxBytes; offset++) {
-        records.add(new QueueRecord(decode(batch, offset, false), logTime, aborted));
+        records.add(new QueueRecord(record(batch, offset), logTime, aborted));
         bytes += batch.sizeOf(offset);
       }
     }
     return records;
   }
 
-  RecordView read(long offset) {
-    return decode(batchAt(offset), offset, true);
+  RecordCursor read(long offset) {
+    return record(batchAt(offset), offset);
   }
 
   /** Encodes as many of the records as fit into the limit, but at least one. */
@@ -144,6 +153,7 @@ final class QueueLog {
   }
 
   private IndexedBatch load(long offset) {
+    cache.trim(0); // Drops a large batch before the next one is decompressed.
     try {
       ByteBuffer batch = partition.log().readAtOffset(offset);
       if (batch == null) {
@@ -155,9 +165,9 @@ final class QueueLog {
     }
   }
 
-  private RecordView decode(IndexedBatch batch, long offset, boolean withValue) {
+  private RecordCursor record(IndexedBatch batch, long offset) {
     try {
-      return batch.record(offset, withValue);
+      return batch.record(offset);
     } catch (InvalidBatchException e) {
       throw failure(offset, e);
     }

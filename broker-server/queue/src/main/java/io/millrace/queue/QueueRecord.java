@@ -4,8 +4,9 @@ import static io.millrace.queue.Expiries.NEVER;
 
 import io.millrace.broker.time.Moment;
 import io.millrace.common.QueueHeaders;
-import io.millrace.protocol.batch.RecordView;
+import io.millrace.protocol.batch.RecordCursor;
 import io.millrace.protocol.message.QueuePriority;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Objects;
@@ -16,7 +17,7 @@ import java.util.Objects;
  * @param logTime the log time at which the record was appended
  * @param aborted whether its transaction was aborted
  */
-record QueueRecord(RecordView view, long logTime, boolean aborted) {
+record QueueRecord(RecordCursor view, long logTime, boolean aborted) {
 
   /** A record is appended less than this long after its log time. */
   static final long LOG_TIME_RESOLUTION_MILLIS = 1000;
@@ -31,6 +32,9 @@ record QueueRecord(RecordView view, long logTime, boolean aborted) {
   /** Includes the day by which a producer's clock may be ahead. */
   private static final long MAX_DELAY_MILLIS = QueueHeaders.MAX_DELAY.plusDays(1).toMillis();
 
+  /** Longer than any time, priority or queue name. */
+  private static final int MAX_TEXT_BYTES = 1024;
+
   private static final int INVALID = -1;
 
   long offset() {
@@ -38,19 +42,22 @@ record QueueRecord(RecordView view, long logTime, boolean aborted) {
   }
 
   /** Returns the value of the last header with this name, or null. */
-  byte[] header(String name) {
-    for (int i = view.headers().size() - 1; i >= 0; i--) {
-      if (view.headers().get(i).key().equals(name)) {
-        return view.headers().get(i).value();
-      }
-    }
-    return null;
+  ByteBuffer header(String name) {
+    return view.header(name);
   }
 
-  /** Returns a header or, for an empty name, the key as text. Returns null if it is absent. */
+  /**
+   * Returns a queue header as text, or null if it is absent. One that is too long is returned as
+   * empty, which is just as invalid.
+   */
   String text(String name) {
-    byte[] value = name.isEmpty() ? view.key() : header(name);
-    return value == null ? null : new String(value, StandardCharsets.UTF_8);
+    ByteBuffer value = header(name);
+    if (value == null) {
+      return null;
+    }
+    return value.remaining() > MAX_TEXT_BYTES
+        ? ""
+        : StandardCharsets.UTF_8.decode(value).toString();
   }
 
   boolean isValid(Moment now) {

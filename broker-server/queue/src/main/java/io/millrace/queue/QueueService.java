@@ -15,6 +15,7 @@ import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.batch.BatchPermit;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueuePartitionStats;
@@ -33,7 +34,8 @@ public final class QueueService implements AutoCloseable {
   /** The statistics of one queue in one partition. */
   public record Stats(String queue, String topic, QueuePartitionStats stats) {}
 
-  private static final int MAX_THREADS = 4;
+  /** Each thread can keep one large batch in its cache, so the heap limits their number. */
+  private static final int MAX_THREADS = Math.min(4, BatchPermit.COUNT);
 
   final MetadataService metadata;
   final ClusterClock clock;

@@ -1,5 +1,8 @@
 package io.millrace.queue;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.nio.ByteBuffer;
 import java.util.HashMap;
 import java.util.Map;
 
@@ -13,7 +16,7 @@ import java.util.Map;
  */
 final class WordPattern {
   // In these masks, bit i describes word i of the pattern.
-  private final Map<String, Long> literals = new HashMap<>();
+  private final Map<ByteBuffer, Long> literals = new HashMap<>();
   private long stars;
   private long hashes;
 
@@ -35,18 +38,22 @@ final class WordPattern {
     switch (word) {
       case "#" -> hashes |= accepting;
       case "*" -> stars |= accepting;
-      default -> literals.put(word, literals.getOrDefault(word, 0L) | accepting);
+      default -> literals.merge(UTF_8.encode(word), accepting, (a, b) -> a | b);
     }
     accepting <<= 1;
   }
 
-  boolean matches(String text) {
+  /** Matches UTF-8 text without copying or consuming it. */
+  boolean matches(ByteBuffer text) {
+    ByteBuffer word = text.duplicate();
     // Bit i is set if the first i words of the pattern match the text so far.
     long states = skipHashes(1);
-    for (int start = 0; start <= text.length() && states != 0; ) {
-      int dot = text.indexOf('.', start);
-      int end = dot < 0 ? text.length() : dot;
-      long matching = stars | literals.getOrDefault(text.substring(start, end), 0L);
+    for (int start = text.position(); start <= text.limit() && states != 0; ) {
+      int end = start;
+      while (end < text.limit() && text.get(end) != '.') {
+        end++;
+      }
+      long matching = stars | literals.getOrDefault(word.limit(end).position(start), 0L);
       states = skipHashes((states & hashes) | (states & matching) << 1);
       start = end + 1;
     }

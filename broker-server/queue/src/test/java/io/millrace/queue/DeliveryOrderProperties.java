@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.common.Header;
 import io.millrace.common.QueueHeaders;
-import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.message.OffsetRange;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueuePriority;
@@ -51,7 +50,7 @@ class DeliveryOrderProperties {
       jobs.add(job);
       var headers = List.of(new Header(QueueHeaders.PRIORITY, priority.getBytes(UTF_8)));
       engine.index(
-          List.of(new QueueRecord(new RecordView(job.offset, 0, null, null, headers), 0, false)));
+          List.of(new QueueRecord(TestRecords.at(job.offset, 0, null, headers), 0, false)));
       return job;
     }
 

@@ -8,7 +8,6 @@ import io.millrace.broker.time.Moment;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Header;
 import io.millrace.common.QueueHeaders;
-import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.message.OffsetRange;
 import io.millrace.protocol.message.QueueFilter;
 import io.millrace.protocol.message.QueueInfo;
@@ -578,8 +577,11 @@ class QueueEngineTest {
         (name, value) -> encoded.add(new Header(name, value.toString().getBytes(UTF_8))));
     log.add(
         new QueueRecord(
-            new RecordView(
-                log.size(), now().wall(), key == null ? null : key.getBytes(UTF_8), null, encoded),
+            TestRecords.at(
+                log.size(),
+                Math.max(0, now().wall()),
+                key == null ? null : key.getBytes(UTF_8),
+                encoded),
             model.now,
             false));
   }

@@ -1,5 +1,6 @@
 package io.millrace.queue;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import net.jqwik.api.Arbitraries;
@@ -15,7 +16,7 @@ class WordPatternProperties {
       @ForAll("patterns") String pattern, @ForAll("texts") String text) {
     String regex =
         ("." + pattern).replace('.', '/').replace("/*", "/[^/]*").replace("/#", "(/[^/]*)*");
-    assertThat(new WordPattern(pattern).matches(text))
+    assertThat(new WordPattern(pattern).matches(UTF_8.encode(text)))
         .isEqualTo(("." + text).replace('.', '/').matches(regex));
   }
 

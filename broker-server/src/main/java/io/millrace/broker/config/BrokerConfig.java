@@ -29,8 +29,11 @@ public final class BrokerConfig {
 
   public static final int MAX_BROKER_ID = 65_535;
 
-  /** Fits an append of 1 MiB plus the largest batch, which has 16 MiB. */
-  private static final int MIN_PEER_FRAME_BYTES = 20 << 20;
+  /**
+   * Fits a few MiB of other batches plus the largest one. That has just over 20 MiB, if compaction
+   * could not compress a record as well as its producer did.
+   */
+  private static final int MIN_PEER_FRAME_BYTES = 24 << 20;
 
   private static final Pattern VARIABLE = Pattern.compile("\\$\\{(\\w+)}");
   private static final int MAX_TYPO_DISTANCE = 2;

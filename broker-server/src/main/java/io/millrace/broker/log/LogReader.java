@@ -5,6 +5,7 @@ import io.millrace.broker.log.segment.HeaderIterator;
 import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogSegment;
 import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.BatchPermit;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordCursor;
 import java.io.IOException;
@@ -151,9 +152,12 @@ final class LogReader {
         if (!batch.isControl()
             && batch.nextOffset() > fromOffset
             && batch.maxTimestamp() >= timestamp) {
-          OffsetAndTimestamp found = firstRecord(batch.readBatch(), timestamp, fromOffset);
-          if (found != null) {
-            return found.offset() < endOffset ? found : null;
+          BatchPermit permit = BatchPermit.acquire(batch.size());
+          try (permit) {
+            OffsetAndTimestamp found = firstRecord(batch.readBatch(), timestamp, fromOffset);
+            if (found != null) {
+              return found.offset() < endOffset ? found : null;
+            }
           }
         }
       }
@@ -163,8 +167,7 @@ final class LogReader {
 
   static @Nullable OffsetAndTimestamp firstRecord(
       ByteBuffer batch, long timestamp, long fromOffset) {
-    try {
-      RecordCursor record = new RecordCursor(batch);
+    try (RecordCursor record = RecordCursor.open(batch)) {
       while (record.next()) {
         if (record.timestamp() >= timestamp && record.offset() >= fromOffset) {
           return new OffsetAndTimestamp(record.offset(), record.timestamp());

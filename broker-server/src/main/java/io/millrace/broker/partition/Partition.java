@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
+import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
@@ -132,11 +133,16 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   /**
-   * Like {@link #append}, for a batch that a broker has built or has validated already. The record
-   * size limit does not apply.
+   * Like {@link #append}, for a batch that a broker has built or has validated already. The caller
+   * must have checked its size against the topic's limit.
    */
   public void appendTrusted(ByteBuffer batch, AppendOptions options, Consumer<AppendResult> done) {
     sequencer.appendValid(batch, options, done);
+  }
+
+  /** Returns the budget that all batches on their way into a log share on this broker. */
+  public ByteBudget appendBudget() {
+    return environment.appendBudget();
   }
 
   /**

@@ -63,6 +63,12 @@ final class Sequencer {
 
   private static final long ANY_TERM = 0;
 
+  /**
+   * Above the largest record, and well below the frame limit between brokers. An entry that
+   * exceeded a frame would never reach the followers, and would block all later entries.
+   */
+  static final int MAX_ENTRY_BYTES = 18 << 20;
+
   private final PartitionId id;
   private final PartitionSettings settings;
   private final PartitionEnvironment environment;
@@ -143,6 +149,7 @@ final class Sequencer {
   void appendControl(
       ByteBuffer entry, Consumer<List<GroupOutcome>> outcomes, Consumer<Status> done) {
     command(
+        entry,
         ANY_TERM,
         done,
         proposals ->
@@ -155,6 +162,7 @@ final class Sequencer {
    */
   void appendWithTime(ByteBuffer entry, Consumer<Status> done) {
     command(
+        entry,
         ANY_TERM,
         done,
         proposals -> {
@@ -166,14 +174,17 @@ final class Sequencer {
   /** Like {@link #appendControl}, for an entry that is valid only in the term that decided it. */
   void appendInTerm(ByteBuffer entry, long term, Consumer<Status> done) {
     var proposal = new Proposal.OfCommand(this, entry, term, outcomes -> {}, done);
-    command(term, done, proposals -> proposals.add(proposal));
+    command(entry, term, done, proposals -> proposals.add(proposal));
   }
 
   /** Proposes control entries if this replica leads in the term and has room for them. */
-  private void command(long term, Consumer<Status> done, Consumer<List<Proposal>> addEntries) {
+  private void command(
+      ByteBuffer entry, long term, Consumer<Status> done, Consumer<List<Proposal>> addEntries) {
     proposeInOrder(
         proposals -> {
-          if (checkState(term).andThen(() -> inFlight.admit(0)) instanceof PartitionError error) {
+          Status fits =
+              checkState(term).andThen(() -> checkSize(entry)).andThen(() -> inFlight.admit(0));
+          if (fits instanceof PartitionError error) {
             return new Admission.Decided<>(error);
           }
           addEntries.accept(proposals);
@@ -249,6 +260,7 @@ final class Sequencer {
         rules
             .checkRouting(options)
             .andThen(() -> rules.checkTransaction(batch, batchId))
+            .andThen(() -> checkSize(batch))
             .andThen(() -> inFlight.admit(batch.remaining()));
     if (fits instanceof PartitionError error) {
       return reject(batchId, error);
@@ -268,6 +280,13 @@ final class Sequencer {
       producers.rejected(batchId);
     }
     return new Admission.Decided<>(rejected(error));
+  }
+
+  private Status checkSize(ByteBuffer entry) {
+    String message = "an entry of %s bytes cannot be replicated; the limit is %s, so split it";
+    return entry.remaining() <= MAX_ENTRY_BYTES
+        ? Status.OK
+        : id.error(ErrorCode.RECORD_TOO_LARGE, message, entry.remaining(), MAX_ENTRY_BYTES);
   }
 
   private Status checkState(long expectedTerm) {

@@ -150,6 +150,22 @@ class SequencerTest {
   }
 
   @Test
+  void rejectsEveryKindOfEntryThatCannotBeReplicated() {
+    fixture.raft.lead(1);
+    ByteBuffer entry = Batches.plain(1, Sequencer.MAX_ENTRY_BYTES);
+    List<Status> results = new ArrayList<>();
+    fixture.sequencer.appendValid(entry, AppendOptions.NONE, result -> results.add(result.error()));
+    fixture.sequencer.appendControl(entry, results::add);
+    fixture.sequencer.appendWithTime(entry, results::add);
+    fixture.sequencer.appendInTerm(entry, 1, results::add);
+    assertThat(results)
+        .hasSize(4)
+        .allMatch(each -> ((PartitionError) each).code() == ErrorCode.RECORD_TOO_LARGE);
+    assertThat(fixture.raft.proposals()).isZero();
+    assertThat(fixture.budget.used()).isZero();
+  }
+
+  @Test
   void followerRedirectsAndNewLeaderIsNotReady() {
     fixture.raft.lead(1);
     fixture.raft.stepDown(3, 0);

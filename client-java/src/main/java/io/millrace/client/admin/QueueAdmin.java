@@ -52,7 +52,10 @@ public interface QueueAdmin {
    */
   CompletableFuture<Void> retry(String queue, int partition, long offset);
 
-  /** Like {@link #retry}, but dead-letters the record, so that its key continues. */
+  /**
+   * Like {@link #retry}, but dead-letters the record, so that its key continues. A dead record that
+   * is too large for the dead-letter topic is purged instead.
+   */
   CompletableFuture<Void> skip(String queue, int partition, long offset);
 
   /**

@@ -8,7 +8,6 @@ import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Set;
 
 /**
  * The origin and failure history of a record in a dead-letter topic. Each field is stored as a
@@ -44,21 +43,6 @@ public record FailureHeaders(
 
   public static final int MAX_STACK_CHARS = 4_096;
   public static final int MAX_REASON_CHARS = 1_024;
-
-  private static final Set<String> NAMES =
-      Set.of(
-          FailureHeaderNames.ORIGIN_TOPIC,
-          FailureHeaderNames.ORIGIN_PARTITION,
-          FailureHeaderNames.ORIGIN_OFFSET,
-          FailureHeaderNames.ORIGIN_TIMESTAMP,
-          FailureHeaderNames.GROUP,
-          FailureHeaderNames.ATTEMPTS,
-          FailureHeaderNames.KIND,
-          FailureHeaderNames.REASON,
-          FailureHeaderNames.STACK,
-          FailureHeaderNames.FIRST_AT,
-          FailureHeaderNames.LAST_AT,
-          REDRIVE_GROUP);
 
   /** Parses a record's failure headers, or returns null if it has none. */
   public static FailureHeaders of(ConsumerRecord<?, ?> record) {
@@ -103,7 +87,7 @@ public record FailureHeaders(
 
   /** Returns the given headers without any failure headers. */
   public static List<Header> without(List<Header> headers) {
-    return headers.stream().filter(h -> !NAMES.contains(h.key())).toList();
+    return headers.stream().filter(h -> !FailureHeaderNames.ALL.contains(h.key())).toList();
   }
 
   /** Returns the given headers with their failure headers replaced by these. */

@@ -27,6 +27,7 @@ public final class ReaderConfig {
   private final int maxBytes;
   private final Duration maxWait;
   private final int maxDecompressedBytes;
+  private final boolean wholeBatches;
 
   private ReaderConfig(Builder builder) {
     start = Checks.notNull("start", builder.start);
@@ -36,6 +37,7 @@ public final class ReaderConfig {
     maxBytes = builder.maxBytes;
     maxWait = builder.maxWait;
     maxDecompressedBytes = builder.maxDecompressedBytes;
+    wholeBatches = builder.wholeBatches;
     Checks.between("maxBytes", maxBytes, 1, 1 << 30);
     Checks.between("minBytes", minBytes, 0, maxBytes);
     Checks.millis("maxWait", maxWait, 0, 60_000);
@@ -97,6 +99,10 @@ public final class ReaderConfig {
     return maxDecompressedBytes;
   }
 
+  public boolean wholeBatches() {
+    return wholeBatches;
+  }
+
   /** Builds a {@link ReaderConfig}. Not thread-safe. */
   public static final class Builder {
     private OffsetSpec start = OffsetSpec.earliest();
@@ -105,6 +111,7 @@ public final class ReaderConfig {
     private int minBytes = 1;
     private int maxBytes = 2 << 20;
     private Duration maxWait = Duration.ofMillis(500);
+    private boolean wholeBatches;
     private int maxDecompressedBytes = 64 << 20;
 
     private Builder() {}
@@ -174,6 +181,16 @@ public final class ReaderConfig {
      */
     public Builder maxDecompressedBytes(int maxDecompressedBytes) {
       this.maxDecompressedBytes = maxDecompressedBytes;
+      return this;
+    }
+
+    /**
+     * Delivers each batch undecoded as one record, for tools that scan batches themselves. The
+     * value is the batch in Kafka's v2 format. The offset is where reading starts in that batch, so
+     * the caller must skip its earlier records. Default: false.
+     */
+    public Builder wholeBatches(boolean wholeBatches) {
+      this.wholeBatches = wholeBatches;
       return this;
     }
 

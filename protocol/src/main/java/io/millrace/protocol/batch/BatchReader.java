@@ -40,6 +40,15 @@ public final class BatchReader {
     return parse(header, records);
   }
 
+  /** Verifies a batch's checksum, and returns the whole batch as the value of a record. */
+  public static RecordView undecoded(ByteBuffer batch, long offset) throws InvalidBatchException {
+    BatchHeader header = BatchChecks.header(batch);
+    BatchChecks.crc(batch);
+    byte[] bytes = new byte[batch.remaining()];
+    batch.get(batch.position(), bytes);
+    return new RecordView(offset, header.maxTimestamp(), null, bytes, List.of());
+  }
+
   /**
    * Splits a payload into one view per batch, using only the length fields. Stops at the first
    * incomplete batch.

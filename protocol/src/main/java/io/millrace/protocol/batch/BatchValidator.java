@@ -13,6 +13,8 @@ import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.TopicSetting;
 import java.nio.ByteBuffer;
 import java.util.List;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /**
  * Validates a produced batch before the leader appends it, like Kafka's {@code LogValidator}. An
@@ -39,6 +41,13 @@ public final class BatchValidator {
   static final int MAX_DECOMPRESSED_BYTES = MAX_ORIGINAL_DECOMPRESSED_BYTES + COPY_ALLOWANCE_BYTES;
 
   static final int MAX_RECORDS = 1_000_000;
+
+  /** The most headers of a new record, apart from those that dead-lettering and redriving add. */
+  public static final int MAX_HEADERS = 10_000;
+
+  private static final List<String> UNCOUNTED_HEADERS =
+      Stream.concat(FailureHeaderNames.ALL.stream(), Stream.of(FailureHeaderNames.REDRIVE_RUN))
+          .toList();
 
   /** A control bit from a client would forge a broker command. */
   private static final int CLIENT_ATTRIBUTES =
@@ -85,9 +94,8 @@ public final class BatchValidator {
   }
 
   /**
-   * Validates the batch between the buffer's position and limit, including every record. It
-   * allocates nothing per record. A compressed batch is decompressed first, which is too slow for
-   * an event loop.
+   * Validates the batch between the buffer's position and limit, including every record. It copies
+   * no record. A compressed batch is decompressed first, which is too slow for an event loop.
    *
    * <p>It changes the header in place if the max timestamp is wrong, or if the topic has its
    * records stamped by the leader.
@@ -96,9 +104,7 @@ public final class BatchValidator {
    */
   public static BatchHeader validate(ByteBuffer batch, int maxBytes, Limits limits)
       throws InvalidBatchException {
-    if (batch.remaining() - COPY_ALLOWANCE_BYTES > maxBytes) {
-      throw tooLarge(batch, maxBytes);
-    }
+    checkSize(batch, 0, maxBytes, true);
     BatchHeader header = BatchChecks.header(batch);
     BatchChecks.crc(batch);
     checkAttributes(header);
@@ -106,25 +112,18 @@ public final class BatchValidator {
     checkProducer(header);
     long maxTimestamp;
     int decompressedBytes;
-    try {
-      ByteBuffer records =
-          Codecs.decompress(header, BatchChecks.records(batch), MAX_DECOMPRESSED_BYTES);
-      decompressedBytes = records.remaining();
-      maxTimestamp = checkRecords(header, records, limits);
+    boolean copy;
+    try (RecordCursor record = RecordCursor.open(batch, MAX_DECOMPRESSED_BYTES)) {
+      decompressedBytes = record.unread().remaining();
+      maxTimestamp = checkRecords(header, record, limits);
+      copy = header.recordCount() == 1 && isCopy(name -> record.header(name) != null);
     } catch (InvalidBatchException e) {
       throw invalid(requireNonNull(e.getMessage()));
     } catch (MillraceException e) {
       throw new InvalidBatchException(
           e.code(), "the broker cannot validate the batch: " + e.getMessage());
     }
-    if (batch.remaining() > maxBytes && !isSingleCopy(header, batch)) {
-      throw tooLarge(batch, maxBytes);
-    }
-    if (decompressedBytes > MAX_ORIGINAL_DECOMPRESSED_BYTES && !isSingleCopy(header, batch)) {
-      throw invalid(
-          "the batch decompresses to %d bytes, and the limit is %d; send smaller batches"
-              .formatted(decompressedBytes, MAX_ORIGINAL_DECOMPRESSED_BYTES));
-    }
+    checkSize(batch, decompressedBytes, maxBytes, copy);
     if (limits.appendTime() != BatchHeader.NO_TIMESTAMP) {
       int stamped = header.attributes() | BatchHeader.LOG_APPEND_TIME_BIT;
       return rewrite(batch.slice(), stamped, limits.appendTime());
@@ -135,20 +134,71 @@ public final class BatchValidator {
         : rewrite(batch.slice(), header.attributes(), maxTimestamp);
   }
 
-  /** Returns whether the headers mark a record as a dead letter, or as redriven from one. */
-  public static boolean isCopy(List<Header> headers) {
-    return headers.stream()
-        .map(Header::key)
-        .anyMatch(
-            name ->
-                name.equals(FailureHeaderNames.ORIGIN_TOPIC)
-                    || name.equals(QueueHeaders.REDRIVE_GROUP));
+  /**
+   * Checks the size of a batch that a client or a broker has built.
+   *
+   * @param maxBytes the topic's limit for the batch as it is stored
+   * @param copy whether it is a single dead letter or redriven record, which may be a little larger
+   */
+  public static void checkSize(ByteBuffer batch, int decompressedBytes, int maxBytes, boolean copy)
+      throws InvalidBatchException {
+    int allowance = copy ? COPY_ALLOWANCE_BYTES : 0;
+    if (batch.remaining() - allowance > maxBytes) {
+      throw tooLarge(batch, maxBytes);
+    }
+    if (decompressedBytes - allowance > MAX_ORIGINAL_DECOMPRESSED_BYTES) {
+      throw invalid(
+          "the batch decompresses to %d bytes, and the limit is %d; send smaller batches"
+              .formatted(decompressedBytes, MAX_ORIGINAL_DECOMPRESSED_BYTES));
+    }
   }
 
-  private static boolean isSingleCopy(BatchHeader header, ByteBuffer batch)
-      throws InvalidBatchException {
-    return header.recordCount() == 1
-        && isCopy(BatchReader.records(batch.duplicate(), MAX_DECOMPRESSED_BYTES).get(0).headers());
+  /** Returns whether the headers mark a record as a dead letter, or as redriven from one. */
+  public static boolean isCopy(List<Header> headers) {
+    return isCopy(name -> contains(headers, name));
+  }
+
+  private static boolean isCopy(Predicate<String> hasHeader) {
+    return hasHeader.test(FailureHeaderNames.ORIGIN_TOPIC)
+        || hasHeader.test(QueueHeaders.REDRIVE_GROUP);
+  }
+
+  /**
+   * Returns whether the last header with this name has a value, like {@link RecordCursor#header}.
+   */
+  private static boolean contains(List<Header> headers, String name) {
+    return headers.stream()
+        .filter(header -> header.key().equals(name))
+        .reduce((earlier, later) -> later)
+        .map(Header::value)
+        .isPresent();
+  }
+
+  /** Returns whether a record with these headers exceeds {@link #MAX_HEADERS}. */
+  public static boolean hasTooManyHeaders(List<Header> headers) {
+    return headers.size() > MAX_HEADERS
+        && !isExcessAllowed(headers.size(), name -> contains(headers, name));
+  }
+
+  /** Returns whether the current record exceeds {@link #MAX_HEADERS}. */
+  public static boolean hasTooManyHeaders(RecordCursor record) {
+    return record.headerCount() > MAX_HEADERS
+        && !isExcessAllowed(record.headerCount(), name -> record.header(name) != null);
+  }
+
+  /**
+   * Allows one more header of each name that a copy gets, so every valid record has a valid copy.
+   */
+  private static boolean isExcessAllowed(int count, Predicate<String> hasHeader) {
+    int excess = count - MAX_HEADERS;
+    return excess <= UNCOUNTED_HEADERS.size()
+        && excess <= UNCOUNTED_HEADERS.stream().filter(hasHeader).count();
+  }
+
+  /** Returns the error message for a record with too many headers. */
+  public static String tooManyHeaders(int count) {
+    return "a record has %d headers, and the limit is %d; move data into its value"
+        .formatted(count, MAX_HEADERS);
   }
 
   private static InvalidBatchException tooLarge(ByteBuffer batch, int maxBytes) {
@@ -167,33 +217,29 @@ public final class BatchValidator {
   }
 
   /** Returns the largest timestamp. */
-  private static long checkRecords(BatchHeader header, ByteBuffer records, Limits limits)
+  private static long checkRecords(BatchHeader header, RecordCursor record, Limits limits)
       throws InvalidBatchException {
-    RecordParser in = new RecordParser(records, header, ErrorCode.INVALID_BATCH);
     long maxTimestamp = BatchHeader.NO_TIMESTAMP;
-    for (int i = 0; i < header.recordCount(); i++) {
-      in.beginRecord();
-      in.readByte();
-      long timestamp = in.readTimestamp();
+    for (int i = 0; record.next(); i++) {
+      long timestamp = record.timestamp();
       if (!limits.allows(timestamp)) {
         throw invalid(
             "the timestamp %s of record %s must be in %s..%s (epoch milliseconds); check the clock"
                 .formatted(timestamp, i, limits.minTimestamp(), limits.maxTimestamp()));
       }
       maxTimestamp = Math.max(maxTimestamp, timestamp);
-      int offsetDelta = in.readVarint();
+      long offsetDelta = record.offset() - header.baseOffset();
       if (offsetDelta != i) {
-        throw in.error("record " + i + " has offset delta " + offsetDelta);
+        throw invalid("malformed batch: record " + i + " has offset delta " + offsetDelta);
       }
-      int keyBytes = in.skipBytes(true);
-      if (keyBytes < 0 && limits.keysRequired()) {
+      if (limits.keysRequired() && record.key() == null) {
         throw invalid("record " + i + " of the batch has no key, which a compacted topic requires");
       }
-      in.skipBytes(true); // value
-      in.skipHeaders();
-      in.endRecord();
+      if (hasTooManyHeaders(record)) {
+        throw invalid(tooManyHeaders(record.headerCount()));
+      }
     }
-    in.endBatch();
+    record.checkEnd();
     return maxTimestamp;
   }
 

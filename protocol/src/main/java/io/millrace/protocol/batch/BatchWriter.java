@@ -7,6 +7,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -76,7 +77,42 @@ public final class BatchWriter {
     }
     at = writeBytes(at, key);
     at = writeBytes(at, value);
-    at = Varints.write(buf, at, headers.size());
+    endRecord(Varints.write(buf, at, headers.size()), headers);
+    return true;
+  }
+
+  /**
+   * Copies the current record of another batch with other headers, for a dead letter. Returns false
+   * if the batch is full.
+   *
+   * @param dropped the names of the record's headers that are left out
+   * @param added the headers that follow the remaining ones
+   */
+  public boolean tryAppendCopy(RecordCursor record, Set<String> dropped, List<Header> added) {
+    byte[][] names =
+        dropped.stream().map(name -> name.getBytes(StandardCharsets.UTF_8)).toArray(byte[][]::new);
+    ByteBuffer fields = record.keyAndValue();
+    long bytes = fields.remaining() + headerBytes(added);
+    int count = added.size();
+    for (var kept = record.headers(); kept.nextExcept(names); count++) {
+      bytes += kept.encodedBytes();
+    }
+    int at = beginRecord(record.timestamp(), recordCount, bytes + Varints.size(count));
+    if (at < 0) {
+      return false;
+    }
+    fields.get(0, buf, at, fields.remaining());
+    at = Varints.write(buf, at + fields.remaining(), count);
+    for (var kept = record.headers(); kept.nextExcept(names); at += kept.encodedBytes()) {
+      kept.copyTo(buf, at);
+    }
+    endRecord(at, added);
+    return true;
+  }
+
+  /** Writes the last headers of a record. */
+  private void endRecord(int position, List<Header> headers) {
+    int at = position;
     for (int i = 0; i < headers.size(); i++) {
       Header header = headers.get(i);
       at = writeString(at, header.key());
@@ -85,7 +121,6 @@ public final class BatchWriter {
     if (at != end) {
       throw new IllegalStateException("the record ends at " + at + ", not " + end);
     }
-    return true;
   }
 
   /**
@@ -247,8 +282,14 @@ public final class BatchWriter {
 
   private static long contentBytes(
       byte @Nullable [] key, byte @Nullable [] value, List<Header> headers) {
-    long bytes = fieldBytes(key) + fieldBytes(value);
-    bytes += Varints.size(headers.size());
+    return fieldBytes(key)
+        + fieldBytes(value)
+        + Varints.size(headers.size())
+        + headerBytes(headers);
+  }
+
+  private static long headerBytes(List<Header> headers) {
+    long bytes = 0;
     for (int i = 0; i < headers.size(); i++) {
       Header header = headers.get(i);
       int keyBytes = utf8Bytes(header.key());

@@ -112,6 +112,19 @@ public final class Codecs {
    */
   public static ByteBuffer decompress(BatchHeader header, ByteBuffer records, int maxBytes)
       throws InvalidBatchException {
+    ByteBuffer result = tryDecompress(header, records, maxBytes);
+    if (result == null) {
+      throw unreadable(
+          header,
+          "the records exceed the limit of " + maxBytes + " bytes after decompression",
+          null);
+    }
+    return result;
+  }
+
+  /** Like {@link #decompress}, but returns null if the records exceed the limit. */
+  static @Nullable ByteBuffer tryDecompress(BatchHeader header, ByteBuffer records, int maxBytes)
+      throws InvalidBatchException {
     Compression compression = header.compression();
     if (compression == Compression.NONE) {
       return records;
@@ -124,20 +137,11 @@ public final class Codecs {
     int length = records.remaining();
     ByteBuffer heap =
         records.hasArray() ? records : ByteBuffer.allocate(length).put(records.duplicate()).flip();
-    ByteBuffer result;
     try {
-      result =
-          codec.decompress(heap.array(), heap.arrayOffset() + heap.position(), length, maxBytes);
+      return codec.decompress(heap.array(), heap.arrayOffset() + heap.position(), length, maxBytes);
     } catch (IOException | RuntimeException e) {
       throw unreadable(header, "invalid " + compression + " data: " + e.getMessage(), e);
     }
-    if (result == null) {
-      throw unreadable(
-          header,
-          "the records exceed the limit of " + maxBytes + " bytes after decompression",
-          null);
-    }
-    return result;
   }
 
   private static InvalidBatchException unreadable(

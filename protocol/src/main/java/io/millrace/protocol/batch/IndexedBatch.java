@@ -7,12 +7,10 @@ import java.util.List;
 
 /**
  * Random access to the records of a stored batch, without decoding the others. The batch must have
- * a verified checksum and no offset gaps. Immutable.
+ * a verified checksum and no offset gaps. The owner must bound the {@link #heapBytes} that it
+ * keeps. Immutable.
  */
 public final class IndexedBatch {
-
-  /** Decoding multiplies the size of empty headers by thirty, so their number needs a limit. */
-  private static final int MAX_DECODED_HEADERS = 100_000;
 
   private final ByteBuffer batch;
   private final BatchHeader header;
@@ -25,9 +23,9 @@ public final class IndexedBatch {
   public IndexedBatch(ByteBuffer batch) throws InvalidBatchException {
     this.batch = batch.slice();
     header = BatchChecks.header(batch);
-    records =
-        Codecs.decompress(
-            header, BatchChecks.records(batch), BatchValidator.MAX_DECOMPRESSED_BYTES);
+    try (RecordCursor opened = RecordCursor.open(batch)) {
+      records = opened.unread();
+    }
     positions = new int[header.recordCount() + 1];
     ByteBuffer cursor = records.duplicate();
     RecordParser in = new RecordParser(cursor, header, ErrorCode.UNREADABLE_BATCH);
@@ -58,24 +56,12 @@ public final class IndexedBatch {
     return positions[(int) (offset - header.baseOffset())];
   }
 
-  /**
-   * Decodes a record with its first 100,000 headers. Without {@code withValue}, its value is null.
-   */
-  public RecordView record(long offset, boolean withValue) throws InvalidBatchException {
-    ByteBuffer cursor = records.duplicate().position(position(offset));
-    RecordParser in = new RecordParser(cursor, header, ErrorCode.UNREADABLE_BATCH);
-    in.beginRecord();
-    in.readByte();
-    long timestamp = in.readTimestamp();
-    in.readVarint();
-    byte[] key = in.readBytes(in.readVarint());
-    byte[] value = null;
-    if (withValue) {
-      value = in.readBytes(in.readVarint());
-    } else {
-      in.skipBytes(true);
-    }
-    return new RecordView(offset, timestamp, key, value, in.readHeaders(MAX_DECODED_HEADERS));
+  /** Returns a cursor that is only for reading this record. It need not be closed. */
+  public RecordCursor record(long offset) throws InvalidBatchException {
+    var record =
+        new RecordCursor(header, records.duplicate().position(position(offset)), BatchPermit.NONE);
+    record.next();
+    return record;
   }
 
   /** Returns a batch with only the given ascending offsets. It has gaps, like a compacted batch. */

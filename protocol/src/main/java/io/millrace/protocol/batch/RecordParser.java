@@ -134,11 +134,7 @@ public final class RecordParser {
   }
 
   List<Header> readHeaders() throws InvalidBatchException {
-    return readHeaders(Integer.MAX_VALUE);
-  }
-
-  List<Header> readHeaders(int maxCount) throws InvalidBatchException {
-    int count = Math.min(maxCount, readHeaderCount());
+    int count = readHeaderCount();
     if (count == 0) {
       return List.of();
     }
@@ -163,14 +159,7 @@ public final class RecordParser {
     return length;
   }
 
-  void skipHeaders() throws InvalidBatchException {
-    for (int count = readHeaderCount(); count > 0; count--) {
-      skipBytes(false);
-      skipBytes(true);
-    }
-  }
-
-  private int readHeaderCount() throws InvalidBatchException {
+  int readHeaderCount() throws InvalidBatchException {
     int count = readVarint();
     if (count < 0 || count > (recordEnd - in.position()) / MIN_HEADER_BYTES) {
       throw error("header count " + count + " does not fit into the record");

@@ -2,6 +2,7 @@ package io.millrace.protocol.batch;
 
 import com.github.luben.zstd.Zstd;
 import com.github.luben.zstd.ZstdException;
+import com.github.luben.zstd.ZstdOutputStreamNoFinalizer;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;
@@ -10,7 +11,14 @@ import org.jspecify.annotations.Nullable;
 final class ZstdCodec implements Codec {
 
   @Override
-  public void compress(byte[] source, int from, int length, BoundedOutput out) {
+  public void compress(byte[] source, int from, int length, BoundedOutput out) throws IOException {
+    if (length > BatchPermit.SMALL_BYTES) {
+      // A stream is slower to set up, but needs no further array of the batch's size.
+      try (var zstd = new ZstdOutputStreamNoFinalizer(out)) {
+        zstd.write(source, from, length);
+      }
+      return;
+    }
     byte[] target = new byte[(int) Zstd.compressBound(length)];
     int level = Zstd.defaultCompressionLevel();
     out.write(

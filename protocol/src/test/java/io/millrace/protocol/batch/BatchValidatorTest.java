@@ -137,10 +137,10 @@ class BatchValidatorTest {
 
     BatchValidator.validate(sealed(batch), MAX_BYTES, new Limits(0, NOW, appendTime, false));
 
-    var cursor = new RecordCursor(batch);
+    var cursor = RecordCursor.open(batch);
     cursor.next();
     assertThat(cursor.timestamp()).isEqualTo(expected);
-    assertThat(new IndexedBatch(batch).record(1, true).timestamp()).isEqualTo(expected);
+    assertThat(new IndexedBatch(batch).record(1).timestamp()).isEqualTo(expected);
     assertThat(BatchReader.records(batch, MAX_BYTES))
         .allMatch(each -> each.timestamp() == expected);
     ByteBuffer part = new IndexedBatch(batch).select(List.of(1L));

@@ -20,25 +20,23 @@ record Preview(String text, boolean binary, boolean truncated, int size) {
       Pattern.compile("[\\p{Cc}\\u202a-\\u202e\\u2066-\\u2069&&[^\\t\\r\\n]]");
 
   /** Returns null for null. */
-  static Preview of(byte[] bytes, int maxBytes) {
+  static Preview of(ByteBuffer bytes, int maxBytes) {
     if (bytes == null) {
       return null;
     }
-    int length = Math.min(bytes.length, maxBytes);
-    boolean truncated = length < bytes.length;
+    int length = Math.min(bytes.remaining(), maxBytes);
+    boolean truncated = length < bytes.remaining();
+    byte[] shown = new byte[length];
+    bytes.get(bytes.position(), shown);
     CharBuffer chars = CharBuffer.allocate(length);
     // A character that the truncation splits is dropped, and does not count as malformed.
     boolean malformed =
-        UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes, 0, length), chars, !truncated).isError();
+        UTF_8.newDecoder().decode(ByteBuffer.wrap(shown), chars, !truncated).isError();
     String text = chars.flip().toString();
     if (malformed || UNPRINTABLE.matcher(text).find()) {
       return new Preview(
-          HexFormat.ofDelimiter(" ").formatHex(bytes, 0, length), true, truncated, bytes.length);
+          HexFormat.ofDelimiter(" ").formatHex(shown), true, truncated, bytes.remaining());
     }
-    return new Preview(text, false, truncated, bytes.length);
-  }
-
-  static Preview ofText(String text, int maxBytes) {
-    return text == null ? null : of(text.getBytes(UTF_8), maxBytes);
+    return new Preview(text, false, truncated, bytes.remaining());
   }
 }

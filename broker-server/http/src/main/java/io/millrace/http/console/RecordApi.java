@@ -6,29 +6,30 @@ import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
-import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.produce.Murmur2;
 import io.millrace.client.internal.util.Deadline;
-import io.millrace.common.Header;
+import io.millrace.common.FailureHeaderNames;
 import io.millrace.common.TopicPartition;
 import io.millrace.http.server.HttpException;
 import io.millrace.inspect.DeadLetterTopics;
 import io.millrace.inspect.RecordScanner;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.InvalidBatchException;
+import io.millrace.protocol.batch.RecordCursor;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
 
 /**
- * Reads pages of records, searches for keys and counts dead letters. Records are decoded on the
+ * Reads pages of records, searches for keys and counts dead letters. Batches are fetched to the
  * broker's heap, so only one request reads at a time and keeps only a {@link Preview} of each
  * record. Thread-safe.
  */
@@ -45,10 +46,6 @@ final class RecordApi {
   private static final int PAGE_RECORDS = 10;
   private static final int MAX_VALUE_BYTES = 4096;
   private static final int MAX_HEADERS = 32;
-
-  /** A batch of empty headers takes about 40 times its size once it is decoded. */
-  private static final int MAX_BATCH_BYTES =
-      (int) Math.min(32 << 20, Runtime.getRuntime().maxMemory() / 128);
 
   /**
    * Selects records. Everything but the partition may be null.
@@ -137,21 +134,28 @@ final class RecordApi {
       throws InterruptedException {
     int partitions = Calls.await(admin.describeTopic(partition.topic())).partitions().size();
     List<Row> rows = new ArrayList<>();
-    long to;
+    long to = end;
     acquireTurn();
     try (var reader = newReader(SEARCH_RECORDS);
         var scanner = new RecordScanner(reader, Map.of(partition, from), Map.of(partition, end))) {
-      var record = scanner.poll(Calls.TIMEOUT);
+      var batch = scanner.poll(Calls.TIMEOUT);
       Deadline deadline = Deadline.after(SEARCH_MILLIS);
-      for (int read = 1; record != null; read++) {
-        if (Arrays.equals(key, record.key())) {
-          rows.add(row(record));
+      for (int read = 0; batch != null; ) {
+        // The record limit can end the search inside a batch.
+        long limit = Math.min(end, batch.offset() + SEARCH_RECORDS - read);
+        if (limit < BatchHeader.nextOffset(ByteBuffer.wrap(batch.value()), 0)) {
+          to = limit;
         }
-        boolean more = read < SEARCH_RECORDS && rows.size() < PAGE_RECORDS;
-        record = more ? scanner.poll(Duration.ofMillis(deadline.remainingMillis())) : null;
+        read += addRows(batch, to, ByteBuffer.wrap(key), rows);
+        boolean more = to == end && read < SEARCH_RECORDS && rows.size() < PAGE_RECORDS;
+        batch = more ? scanner.poll(Duration.ofMillis(deadline.remainingMillis())) : null;
       }
-      // The position also passes aborted records, so a long run of them cannot stall the search.
-      to = scanner.isDone() ? end : reader.position(partition);
+      if (rows.size() == PAGE_RECORDS) {
+        to = rows.get(PAGE_RECORDS - 1).offset() + 1;
+      } else if (to == end) {
+        // The position also passes aborted records, so a long run of them cannot stall the search.
+        to = scanner.isDone() ? end : reader.position(partition);
+      }
       if (to == from && from < end) {
         throw new HttpException(503, "No record arrived in time: " + reader.health());
       }
@@ -218,14 +222,39 @@ final class RecordApi {
     try (var scanner =
         new RecordScanner(
             newReader(PAGE_RECORDS), Map.of(partition, from), Map.of(partition, end))) {
-      return Stream.generate(() -> scanner.next(Calls.TIMEOUT))
-          .limit(PAGE_RECORDS)
-          .takeWhile(Objects::nonNull)
-          .map(RecordApi::row)
-          .toList();
+      List<Row> rows = new ArrayList<>();
+      for (var batch = scanner.next(Calls.TIMEOUT); batch != null; ) {
+        addRows(batch, end, null, rows);
+        batch = rows.size() < PAGE_RECORDS ? scanner.next(Calls.TIMEOUT) : null;
+      }
+      return rows;
     } finally {
       reading.release();
     }
+  }
+
+  /**
+   * Adds a batch's records below {@code end} until the page is full.
+   *
+   * @param key the key that they must have, or null for any
+   * @return the number of records read
+   */
+  private static int addRows(
+      ConsumerRecord<byte[], byte[]> batch, long end, ByteBuffer key, List<Row> rows) {
+    int read = 0;
+    try (RecordCursor record = RecordCursor.open(ByteBuffer.wrap(batch.value()))) {
+      while (rows.size() < PAGE_RECORDS && record.next() && record.offset() < end) {
+        if (record.offset() >= batch.offset()) {
+          read++;
+          if (key == null || key.equals(record.key())) {
+            rows.add(row(record));
+          }
+        }
+      }
+    } catch (InvalidBatchException e) {
+      throw new HttpException(422, "Cannot read offset " + batch.offset() + ": " + e.getMessage());
+    }
+    return read;
   }
 
   private void acquireTurn() throws InterruptedException {
@@ -238,35 +267,48 @@ final class RecordApi {
     return client.reader(
         ReaderConfig.builder()
             .prefetch(Prefetch.of(records).withBytes(1 << 20).withMaxPollRecords(1))
-            .maxDecompressedBytes(MAX_BATCH_BYTES)
+            .wholeBatches(true)
             .dataLossPolicy(DataLossPolicy.SKIP)
             .build());
   }
 
-  private static Row row(ConsumerRecord<byte[], byte[]> record) {
-    FailureHeaders failure = FailureHeaders.of(record);
+  private static Row row(RecordCursor record) {
+    List<Field> headers = new ArrayList<>();
+    for (var each = record.headers(); headers.size() < MAX_HEADERS && each.next(); ) {
+      headers.add(new Field(preview(each.name()), preview(each.value())));
+    }
     return new Row(
         record.offset(),
-        record.timestampMillis(),
-        Preview.of(record.key(), MAX_FIELD_BYTES),
+        record.timestamp(),
+        preview(record.key()),
         Preview.of(record.value(), MAX_VALUE_BYTES),
-        record.headers().stream().limit(MAX_HEADERS).map(RecordApi::field).toList(),
-        record.headers().size(),
-        failure == null ? null : failure(failure));
+        headers,
+        record.headerCount(),
+        failure(record));
   }
 
-  private static Field field(Header header) {
-    return new Field(
-        Preview.ofText(header.key(), MAX_FIELD_BYTES), Preview.of(header.value(), MAX_FIELD_BYTES));
+  private static Preview preview(ByteBuffer field) {
+    return Preview.of(field, MAX_FIELD_BYTES);
   }
 
-  private static Failure failure(FailureHeaders headers) {
+  /** Returns null unless the record is a dead letter. */
+  private static Failure failure(RecordCursor record) {
+    Preview topic = preview(record.header(FailureHeaderNames.ORIGIN_TOPIC));
+    if (topic == null) {
+      return null;
+    }
     return new Failure(
-        Preview.ofText(headers.originTopic(), MAX_FIELD_BYTES).text(),
-        headers.originPartition(),
-        headers.originOffset(),
-        headers.attempts(),
-        Preview.ofText(headers.reason(), MAX_FIELD_BYTES));
+        topic.text(),
+        (int) number(record, FailureHeaderNames.ORIGIN_PARTITION, -1),
+        number(record, FailureHeaderNames.ORIGIN_OFFSET, -1),
+        (int) number(record, FailureHeaderNames.ATTEMPTS, 0),
+        preview(record.header(FailureHeaderNames.REASON)));
+  }
+
+  private static long number(RecordCursor record, String header, long absent) {
+    Preview value = preview(record.header(header));
+    boolean valid = value != null && !value.binary() && value.text().matches("\\d{1,18}");
+    return valid ? Long.parseLong(value.text()) : absent;
   }
 
   /** Lists the partitions of dead-letter topics that contain records. */

@@ -309,10 +309,15 @@ final class ShareFetchApis {
   }
 
   private static void addRecords(PartitionData result, Received received) {
-    var records =
-        ByteBuffer.allocate(received.batches().stream().mapToInt(ByteBuffer::remaining).sum());
-    received.batches().forEach(records::put);
-    result.setRecords(MemoryRecords.readableRecords(records.flip()));
+    ByteBuffer records = received.batches().get(0);
+    // A large record is alone in its response, and the budget does not cover a second copy of it.
+    if (received.batches().size() > 1) {
+      records =
+          ByteBuffer.allocate(received.batches().stream().mapToInt(ByteBuffer::remaining).sum());
+      received.batches().forEach(records::put);
+      records.flip();
+    }
+    result.setRecords(MemoryRecords.readableRecords(records));
     for (AcquiredRange acquired : received.header().getAcquiredList()) {
       var range =
           new AcquiredRecords()

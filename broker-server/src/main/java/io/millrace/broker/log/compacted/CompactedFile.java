@@ -9,6 +9,7 @@ import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.log.segment.SegmentHeader;
 import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.BatchPermit;
 import io.millrace.protocol.batch.Crc32c;
 import io.millrace.protocol.message.CompactedInfo;
 import java.io.IOException;
@@ -123,8 +124,13 @@ public final class CompactedFile implements AutoCloseable {
           || header.lastOffsetDelta() < 0) {
         throw new CorruptException("no valid batch header for offset " + baseOffset, position);
       }
-      if (header.nextOffset() > offset && !visitor.visit(readBatch(header, position), position)) {
-        return;
+      if (header.nextOffset() > offset) {
+        BatchPermit permit = BatchPermit.acquire(header.sizeInBytes());
+        try (permit) {
+          if (!visitor.visit(readBatch(header, position), position)) {
+            return;
+          }
+        }
       }
       position += header.sizeInBytes();
       baseOffset = header.nextOffset();

@@ -74,6 +74,9 @@ public final class CompactedFileWriter {
     }
     digest.update(digestFields.clear().putLong(record.offset()).putLong(record.timestamp()).flip());
     digest.update(record.content());
+    if (requireNonNull(batch).estimatedBytes() > BATCH_BYTES) {
+      flushBatch(); // Frees a large record while its cursor still holds the permit.
+    }
   }
 
   /** Returns the current chunk. The first record starts both a chunk and a batch. */
@@ -83,7 +86,7 @@ public final class CompactedFileWriter {
 
   private boolean tryAppend(RecordCursor record) {
     long delta = record.offset() - baseOffset;
-    return delta < Integer.MAX_VALUE && requireNonNull(batch).tryAppend(record, (int) delta);
+    return batch != null && delta < Integer.MAX_VALUE && batch.tryAppend(record, (int) delta);
   }
 
   private void startBatch(RecordCursor record) throws IOException {
@@ -98,6 +101,7 @@ public final class CompactedFileWriter {
       write(
           batch.build(
               BatchHeader.NO_PRODUCER_ID, BatchHeader.NO_PRODUCER_EPOCH, BatchHeader.NO_SEQUENCE));
+      batch = null;
     }
   }
 

@@ -208,8 +208,7 @@ final class Compactor {
     if (log.isClosed()) {
       throw new ClosedChannelException();
     }
-    try {
-      RecordCursor record = new RecordCursor(batch);
+    try (RecordCursor record = RecordCursor.open(batch)) {
       while (record.next() && record.offset() < endOffset) {
         if (record.offset() >= fromOffset) {
           visitor.visit(record, logTime);

@@ -202,7 +202,7 @@ class CompactorProperties {
     source.tryAppend(1, new byte[1], new byte[1], List.of());
     ByteBuffer batch = source.build(-1, (short) -1, -1);
     BatchHeader.patch(batch, offset, 1);
-    var record = new RecordCursor(batch);
+    var record = RecordCursor.open(batch);
     record.next();
     PartitionLog log = withBatches(1, 0).log;
     try (var output = log.compacted().replace(0)) {

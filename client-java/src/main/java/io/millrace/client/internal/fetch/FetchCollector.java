@@ -1,6 +1,7 @@
 package io.millrace.client.internal.fetch;
 
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.UnreadableBatchException;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
@@ -33,11 +34,11 @@ final class FetchCollector {
           .thenComparingLong(cursor -> cursor.lastDeliveryTurn);
 
   private final FetchState state;
-  private final int maxDecompressedBytes;
+  private final ReaderConfig config;
 
-  FetchCollector(FetchState state, int maxDecompressedBytes) {
+  FetchCollector(FetchState state, ReaderConfig config) {
     this.state = state;
-    this.maxDecompressedBytes = maxDecompressedBytes;
+    this.config = config;
   }
 
   /** Returns true if {@link #collect} would make progress. Requires the lock. */
@@ -119,7 +120,11 @@ final class FetchCollector {
     try {
       if (batch.records == null) {
         batch.records =
-            new ArrayDeque<>(BatchReader.records(batch.bytes.duplicate(), maxDecompressedBytes));
+            new ArrayDeque<>(
+                config.wholeBatches()
+                    ? List.of(
+                        BatchReader.undecoded(batch.bytes, Math.max(position, batch.baseOffset)))
+                    : BatchReader.records(batch.bytes.duplicate(), config.maxDecompressedBytes()));
       }
       return handle.filter().checkBatch(() -> filter(handle, batch.records, position, limit, out));
     } finally {

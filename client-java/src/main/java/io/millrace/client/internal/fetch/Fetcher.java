@@ -81,7 +81,7 @@ public final class Fetcher {
     this.metadata = context.metadata();
     this.state = new FetchState(config.prefetch());
     this.sender = new FetchSender(context, config, state, group, member);
-    this.collector = new FetchCollector(state, config.maxDecompressedBytes());
+    this.collector = new FetchCollector(state, config);
   }
 
   /** Starts fetching a claimed partition at {@code offset}, replacing any earlier handle for it. */

@@ -289,6 +289,9 @@ final class RecordAppender {
 
   private void checkSize(
       TopicRoute.Resolved resolved, ProducerRecord<byte[], byte[]> record, long recordBytes) {
+    if (BatchValidator.hasTooManyHeaders(record.headers())) {
+      throw new RecordTooLargeException(BatchValidator.tooManyHeaders(record.headers().size()));
+    }
     // The topic has accepted the original of a copy, perhaps compressed, so the leader decides.
     if (isTooLarge(recordBytes, resolved.view())
         && isTooLarge(recordBytes, leaders(resolved))

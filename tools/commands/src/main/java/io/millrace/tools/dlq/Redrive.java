@@ -44,7 +44,7 @@ import java.util.TreeSet;
 final class Redrive {
 
   /** The header that identifies the latest run to send a record. */
-  static final String RUN = "redrive-run";
+  static final String RUN = FailureHeaderNames.REDRIVE_RUN;
 
   private static final int MARK_EVERY = 100;
   private static final long MARK_NANOS = 1_000_000_000L;

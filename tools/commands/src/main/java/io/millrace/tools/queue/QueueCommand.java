@@ -110,7 +110,12 @@ public final class QueueCommand {
     }
   }
 
-  @Command(name = "skip", description = "Dead-letter a failed record, so that its key continues.")
+  @Command(
+      name = "skip",
+      description = {
+        "Dead-letter a failed record, so that its key continues.",
+        "Discards a dead record that is too large for the dead-letter topic."
+      })
   static final class Skip extends ClientCommand {
     @Mixin private Target target;
 
