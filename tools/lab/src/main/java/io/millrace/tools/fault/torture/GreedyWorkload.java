@@ -137,6 +137,7 @@ final class GreedyWorkload implements TortureWorkload {
     var topic = TopicSpec.builder(TOPIC).partitions(1).replicas(3);
     // Filling the disk is no bug, because there are no quotas.
     topic.segmentBytes(1 << 20).retentionBytes(1 << 20).maxPartitionBytes(32 << 20);
+    topic.maxRecordBytes(4 << 20); // A million tiny records do not compress below the default.
     UUID id = context.createTopic(topic).id();
     await(admin.queues().create(QueueSpec.builder(QUEUE, TOPIC).build()));
     Login login = secure ? createUser(cluster.adminOrNull()) : null;

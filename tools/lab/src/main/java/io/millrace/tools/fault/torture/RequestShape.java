@@ -87,6 +87,7 @@ final class RequestShape {
 
   private final long seed;
   private final Map<String, Object> echoed = new HashMap<>();
+  private ByteBuffer extremeBatch;
   private long serial;
   private boolean ownsTopic;
   private boolean ownsQueue;
@@ -231,6 +232,9 @@ final class RequestShape {
 
   /** Returns a record batch. If it is idempotent, its producer id is new. */
   ByteBuffer batch() {
+    if (flag("extreme batch") && !extremes.containsKey(".batch.timestamp")) {
+      return extremeBatch();
+    }
     var writer = new BatchWriter(flag("gzip") ? Compression.GZIP : Compression.NONE, 1 << 26);
     long wanted = extremeOr(".batch.timestamp", Long.MAX_VALUE, false, System.currentTimeMillis());
     long timestamp = Math.max(wanted, BatchHeader.NO_TIMESTAMP); // The writer refuses a lower one.
@@ -252,6 +256,21 @@ final class RequestShape {
             ? writer.build(-1, (short) -1, -1)
             : writer.build(producerId + index, (short) 0, 0);
     return wanted == timestamp ? batch : withTimestamp(batch, wanted);
+  }
+
+  private ByteBuffer extremeBatch() {
+    if (extremeBatch == null) {
+      ExtremeBatch kind = ExtremeBatch.values()[choose("kind", ExtremeBatch.values().length)];
+      var codecs = List.of(Compression.GZIP, Compression.SNAPPY, Compression.LZ4, Compression.ZSTD);
+      synchronized (
+          ExtremeBatch.class) { // Building takes 60 MiB, perhaps of the brokers' own heap.
+        extremeBatch =
+            kind.build(codecs.get(choose("codec", codecs.size())), System.currentTimeMillis());
+      }
+    }
+    // The minimum limits a request to a few batches, each of which takes a broker a while to check.
+    bytes += Math.max(extremeBatch.remaining(), MAX_REQUEST_BYTES / 4);
+    return extremeBatch.duplicate();
   }
 
   private static ByteBuffer withTimestamp(ByteBuffer batch, long timestamp) {
