@@ -201,12 +201,15 @@ public final class PeerNetwork implements AutoCloseable {
   public void pinged(int brokerId, PeerPingRequest ping) {
     disks.update(brokerId, ping.getDiskLow(), ping.getDiskHangs());
     if (ping.getClockMillis() != 0) {
+      // An older build sends no elapsed time. It counts as a broker without a clock file.
+      long pending =
+          ping.getElapsedMillis() == 0 ? ping.getClockMillis() : ping.getPendingDowntimeMillis();
       clock.updatePeer(
           brokerId,
           new ClusterClock.Reading(
               ping.getClockMillis(),
               ping.getElapsedMillis(),
-              ping.getPendingDowntimeMillis(),
+              pending,
               ping.getClockSynchronized()));
     }
     detector.pinged(

@@ -89,9 +89,9 @@ public final class ClockFile {
     boolean stepped = Math.abs(step) > ClusterClock.TOLERANCE_MILLIS;
     if (stepped && last.isSynchronized()) {
       LOG.warn(
-          "The wall clock has moved by {}, because it was set or the machine slept. That does not"
+          "The wall clock moved by {} s, because it was set or the machine slept. That does not"
               + " count towards timeouts, deduplication windows, TTLs or retention",
-          Duration.ofMillis(step));
+          Math.round(step / 1e3));
     }
     boolean justSynchronized = now.isSynchronized() && !last.isSynchronized();
     if (!isSaved || stepped || justSynchronized || age >= SAVE_INTERVAL_MILLIS) {

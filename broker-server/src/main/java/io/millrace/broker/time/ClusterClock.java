@@ -68,6 +68,9 @@ public final class ClusterClock {
   /** The elapsed time including the pending downtime. */
   private long estimateOffset;
 
+  /** How far the estimate was ahead of the local wall clock at startup. */
+  private long estimateLead;
+
   private volatile boolean isSynchronized = true;
   private final Map<Integer, Long> peerWallOffsets = new HashMap<>();
   private volatile long[] sortedPeerWallOffsets = {};
@@ -126,6 +129,7 @@ public final class ClusterClock {
     long savedOffset = saved.elapsedMillis - monotonicMillis();
     elapsedOffset = savedOffset + Math.max(0, measuredDowntime);
     estimateOffset = savedOffset + wallDowntime;
+    estimateLead = saved.elapsedMillis + saved.pendingDowntimeMillis - saved.localWallMillis;
     // The monotonic clock stops while a machine sleeps, so a longer wall downtime may be right.
     isSynchronized =
         saved.isSynchronized
@@ -139,8 +143,12 @@ public final class ClusterClock {
     isSynchronized = true;
   }
 
+  /**
+   * The downtime shrinks if a clock that was fast at startup is corrected before it is accepted.
+   */
   private long pendingDowntimeMillis() {
-    return isSynchronized ? 0 : Math.max(0, estimateOffset - elapsedOffset);
+    long estimate = Math.min(estimateOffset + monotonicMillis(), localWallMillis() + estimateLead);
+    return isSynchronized ? 0 : Math.max(0, estimate - elapsedMillis());
   }
 
   // Peers

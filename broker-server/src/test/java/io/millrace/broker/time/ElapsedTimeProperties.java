@@ -123,6 +123,26 @@ class ElapsedTimeProperties {
     }
   }
 
+  @Property(tries = 100)
+  void fastClocksThatAreCorrectedBeforeTheBrokersMeetDoNoHarm(@ForAll long seed)
+      throws IOException {
+    form(seed);
+    nodes.forEach(Node::reboot);
+    realTime += anyDuration();
+    long error = anyDuration();
+    for (Node node : nodes) {
+      node.wallError = error;
+      node.start();
+      node.file.saveIfDue();
+      node.wallError = 0;
+      if (random.nextBoolean()) {
+        node.stop();
+      }
+    }
+    startAll();
+    assertThat(errors()).containsExactly(0L);
+  }
+
   private void form(long seed) throws IOException {
     random = new Random(seed);
     realTime = START;

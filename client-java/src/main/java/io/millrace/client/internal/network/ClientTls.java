@@ -14,6 +14,7 @@ import java.security.SignatureException;
 import java.security.cert.CertPathBuilderException;
 import java.security.cert.CertPathValidatorException;
 import java.security.cert.CertificateExpiredException;
+import java.security.cert.CertificateNotYetValidException;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLHandshakeException;
 
@@ -73,7 +74,13 @@ public final class ClientTls {
       cause = cause.getCause();
     }
     if (cause instanceof CertificateExpiredException) {
-      return "the broker's certificate has expired (" + cause.getMessage() + "); replace it";
+      return "the broker's certificate has expired ("
+          + cause.getMessage()
+          + "); replace it, or correct this machine's clock";
+    }
+    if (cause instanceof CertificateNotYetValidException) {
+      return "the broker's certificate is not valid yet (%s); check this machine's clock"
+          .formatted(cause.getMessage());
     }
     if (cause instanceof CertPathBuilderException
         || cause instanceof CertPathValidatorException

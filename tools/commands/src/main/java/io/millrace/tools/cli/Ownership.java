@@ -63,10 +63,16 @@ public record Ownership(ClusterHome home) {
               "%s belongs to the cluster that was in %s; stop its broker with: kill -9 %s"
                   .formatted(label.group(1), other, process.pid()));
         }
+        if (!other.equals(home.directory())
+            && new ClusterHome(other).real().directory().equals(home.directory())) {
+          return Optional.of(
+              "the cluster moved from %s to %s while it was running; run `cluster down`, then `cluster up`"
+                  .formatted(other, home.directory()));
+        }
         if (!other.equals(home.directory())) {
           return Optional.of(
               ("%s belongs to the cluster in %s (PID %s), not to %s; select that cluster with"
-                      + " --home, or stop it with: bin/millrace cluster down --home %2$s")
+                      + " --home, or stop it with: bin/millrace cluster down --home '%2$s'")
                   .formatted(label.group(1), other, process.pid(), home.directory()));
         }
       }

@@ -92,7 +92,7 @@ final class CreateQueueCommand extends ClientCommand {
   @Option(
       names = "--dedup-window",
       paramLabel = "TIME",
-      description = "Skip records whose message-id header occurred within this time. Default: off")
+      description = "Skip records whose message-id was accepted within this time. Default: off")
   private Duration dedupWindow = Duration.ZERO;
 
   @Option(

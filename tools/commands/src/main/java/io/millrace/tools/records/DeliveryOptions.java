@@ -16,7 +16,7 @@ final class DeliveryOptions {
   @Option(
       names = "--ttl",
       paramLabel = "TIME",
-      description = "Expire each record in queues this long after it is sent.")
+      description = "Expire each record in queues this long after it is stored.")
   private Duration ttl;
 
   @Option(
