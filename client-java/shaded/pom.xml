@@ -50,6 +50,19 @@
               <include>com.ongres.*:*</include>
             </includes>
           </artifactSet>
+          <!-- Packages that neither the client nor the rest of these libraries refer to. -->
+          <filters combine.children="append">
+            <filter>
+              <artifact>*:*</artifact>
+              <excludes>
+                <exclude>com/google/protobuf/compiler/**</exclude>
+                <exclude>io/netty/channel/pool/**</exclude>
+                <exclude>io/netty/handler/ipfilter/**</exclude>
+                <exclude>io/netty/handler/pcap/**</exclude>
+                <exclude>io/netty/handler/traffic/**</exclude>
+              </excludes>
+            </filter>
+          </filters>
           <relocations>
             <relocation>
               <pattern>io.netty</pattern>
