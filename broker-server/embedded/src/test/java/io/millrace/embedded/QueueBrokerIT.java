@@ -134,11 +134,13 @@ class QueueBrokerIT {
     receive(consumer(), 2).forEach(record -> record.reject("no such account").join());
     awaitProblem("does not exist", 2);
 
-    // The target's record size limit does not apply, but its partition size limit does.
+    // The target's record size limit applies, and so does its partition size limit.
     admin
         .createTopic(
             TopicSpec.builder(target).maxRecordBytes(1024).maxPartitionBytes(1 << 20).build())
         .join();
+    awaitProblem("too large", 2);
+    admin.alterTopic(target, TopicChange.builder().maxRecordBytes(800_000).build()).join();
     awaitProblem("PARTITION_FULL", 1);
     admin.alterTopic(target, TopicChange.builder().maxPartitionBytes(0).build()).join();
     awaitCounts(counts -> counts.deadLettered() == 2 && counts.unfinished() == 0);
