@@ -10,13 +10,13 @@
 
   <modules>
     <module>protocol</module>
-    <module>client-java</module>
-    <module>client-java/shaded</module>
+    <module>client-java/core</module>
+    <module>client-java/client</module>
     <module>client-java/jdbc</module>
     <module>client-java/inspect</module>
     <module>client-java/spring-boot-starter</module>
-    <module>broker-server/jraft-patched</module>
-    <module>broker-server</module>
+    <module>broker-server/jraft</module>
+    <module>broker-server/core</module>
     <module>broker-server/auth</module>
     <module>broker-server/queue</module>
     <module>broker-server/transaction</module>
@@ -24,10 +24,9 @@
     <module>broker-server/kafka</module>
     <module>tools/commands</module>
     <module>tools/lab</module>
-    <module>tools</module>
-    <module>broker-server/embedded</module>
+    <module>tools/release</module>
+    <module>broker-server/test</module>
     <module>examples/patterns</module>
-    <module>examples</module>
   </modules>
 
   <properties>
@@ -573,12 +572,15 @@
       </properties>
     </profile>
     <profile>
-      <id>checks</id>
+      <id>tests</id>
       <activation>
         <property>
           <name>!quick</name>
         </property>
       </activation>
+      <modules>
+        <module>tools/cluster-tests</module>
+      </modules>
       <build>
         <plugins>
           <!-- Gives the tests of every module the same time limits. -->
@@ -605,6 +607,14 @@
               </execution>
             </executions>
           </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <!-- Adds the static checks, the Javadoc, the release archive and all short integration tests. -->
+    <profile>
+      <id>extended</id>
+      <build>
+        <plugins>
           <plugin>
             <groupId>com.diffplug.spotless</groupId>
             <artifactId>spotless-maven-plugin</artifactId>

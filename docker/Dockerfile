@@ -2,10 +2,10 @@
 FROM maven:3.9-eclipse-temurin-17 AS build
 WORKDIR /src
 COPY . .
-RUN mvn -B -Dquick -pl tools -am package
+RUN mvn -B -Dquick -pl tools/release -am package
 
 FROM eclipse-temurin:17-jre
-COPY --from=build /src/tools/target/lib /opt/millrace/lib
+COPY --from=build /src/tools/release/target/lib /opt/millrace/lib
 COPY bin/millrace docker/start-broker docker/check-health /opt/millrace/bin/
 COPY docker/broker.properties /etc/millrace/
 ENV PATH=/opt/millrace/bin:$PATH

@@ -10,7 +10,7 @@
   <artifactId>millrace-jdbc</artifactId>
   <description>A transactional outbox, an idempotent handler and a version guard for PostgreSQL.</description>
 
-  <!-- The tests need brokers, so they are in broker-server/embedded. -->
+  <!-- The tests need brokers, so they are in tools/cluster-tests. -->
   <dependencies>
     <dependency>
       <groupId>io.millrace</groupId>

@@ -122,4 +122,62 @@
       </plugin>
     </plugins>
   </build>
+
+  <profiles>
+    <!-- Installs the jars, and builds the Spring Boot example against them as a separate project. -->
+    <profile>
+      <id>extended</id>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-invoker-plugin</artifactId>
+            <configuration>
+              <projectsDirectory>${maven.multiModuleProjectDirectory}/examples/spring-boot</projectsDirectory>
+              <pomIncludes>
+                <pomInclude>pom.xml</pomInclude>
+              </pomIncludes>
+              <goals>
+                <goal>verify</goal>
+              </goals>
+              <scope>test</scope>
+              <streamLogsOnFailures>true</streamLogsOnFailures>
+              <skipInvocation>${skipTests}</skipInvocation>
+            </configuration>
+            <executions>
+              <execution>
+                <goals>
+                  <goal>install</goal>
+                </goals>
+              </execution>
+              <execution>
+                <id>spring-boot-3</id>
+                <goals>
+                  <goal>run</goal>
+                </goals>
+                <configuration>
+                  <cloneProjectsTo>${project.build.directory}/spring-boot-3</cloneProjectsTo>
+                  <properties>
+                    <spring-boot.version>${spring-boot3.version}</spring-boot.version>
+                  </properties>
+                </configuration>
+              </execution>
+              <execution>
+                <id>spring-boot-4</id>
+                <goals>
+                  <goal>run</goal>
+                </goals>
+                <configuration>
+                  <cloneProjectsTo>${project.build.directory}/spring-boot-4</cloneProjectsTo>
+                  <properties>
+                    <spring-boot.version>${spring-boot4.version}</spring-boot.version>
+                  </properties>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+  </profiles>
 </project>

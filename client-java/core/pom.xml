@@ -5,6 +5,7 @@
     <groupId>io.millrace</groupId>
     <artifactId>millrace-parent</artifactId>
     <version>0.1.0-SNAPSHOT</version>
+    <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-client-core</artifactId>
   <description>The Java client before relocation. Applications depend on millrace-client.</description>

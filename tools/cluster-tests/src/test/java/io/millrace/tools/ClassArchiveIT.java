@@ -12,7 +12,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Runs the launcher on a copy of the jars, with the JDK of this test. */
 @Tag("faults")
 class ClassArchiveIT {
-  private static final Path ROOT = Path.of("").toAbsolutePath().getParent();
+  private static final Path ROOT = Path.of("../..").toAbsolutePath().normalize();
   private static final String VERSION = "millrace --version";
 
   @TempDir private Path directory;
@@ -21,7 +21,7 @@ class ClassArchiveIT {
   void archiveIsCreatedOnceAndIgnoredIfUnusable() throws Exception {
     // The space tests the launcher's quoting. The jars are links, because JDK 17 archives no class
     // from a jar whose real path contains a space.
-    run("mkdir jars 'my lib' && cp \"$ROOT\"/tools/target/lib/*.jar jars");
+    run("mkdir jars 'my lib' && cp \"$ROOT\"/tools/release/target/lib/*.jar jars");
     run("ln -s \"$PWD\"/jars/*.jar 'my lib'");
     String version = run("MILLRACE_CDS=off " + VERSION);
 

@@ -52,27 +52,6 @@
       <artifactId>junit-jupiter-api</artifactId>
       <scope>provided</scope>
     </dependency>
-    <dependency>
-      <groupId>io.millrace</groupId>
-      <artifactId>millrace-jdbc</artifactId>
-      <scope>test</scope>
-      <exclusions>
-        <exclusion>
-          <groupId>*</groupId>
-          <artifactId>*</artifactId>
-        </exclusion>
-      </exclusions>
-    </dependency>
-    <dependency>
-      <groupId>org.postgresql</groupId>
-      <artifactId>postgresql</artifactId>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>com.zaxxer</groupId>
-      <artifactId>HikariCP</artifactId>
-      <scope>test</scope>
-    </dependency>
     <!-- Only for SpringSupport, which only an application with Spring loads. -->
     <dependency>
       <groupId>org.springframework</groupId>
@@ -88,39 +67,6 @@
       <version>6.2.19</version>
       <scope>provided</scope>
       <optional>true</optional>
-    </dependency>
-    <dependency>
-      <groupId>org.springframework</groupId>
-      <artifactId>spring-jdbc</artifactId>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>ch.qos.logback</groupId>
-      <artifactId>logback-classic</artifactId>
-      <scope>test</scope>
-    </dependency>
-    <!-- Brings the OpenTelemetry SDK. -->
-    <dependency>
-      <groupId>io.micrometer</groupId>
-      <artifactId>micrometer-tracing-bridge-otel</artifactId>
-      <version>1.8.0</version>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>com.tngtech.archunit</groupId>
-      <artifactId>archunit</artifactId>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>com.fasterxml.jackson.core</groupId>
-      <artifactId>jackson-databind</artifactId>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>tools.jackson.core</groupId>
-      <artifactId>jackson-databind</artifactId>
-      <version>3.3.0</version>
-      <scope>test</scope>
     </dependency>
   </dependencies>
 
@@ -302,68 +248,21 @@
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-javadoc-plugin</artifactId>
       </plugin>
-      <!-- The cluster tests inspect broker internals, so they run on the unrelocated classes. -->
+      <!-- The cluster tests inspect broker internals, so they need the classes before relocation. -->
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
-        <artifactId>maven-failsafe-plugin</artifactId>
-        <configuration>
-          <classesDirectory>${project.build.outputDirectory}</classesDirectory>
-          <systemPropertyVariables>
-            <millrace.version>${project.version}</millrace.version>
-          </systemPropertyVariables>
-          <classpathDependencyExcludes>
-            <classpathDependencyExclude>org.slf4j:slf4j-simple</classpathDependencyExclude>
-          </classpathDependencyExcludes>
-        </configuration>
+        <artifactId>maven-jar-plugin</artifactId>
         <executions>
-          <!-- The long torture runs check progress, so they get the machine to themselves. -->
           <execution>
-            <id>torture</id>
             <goals>
-              <goal>integration-test</goal>
+              <goal>jar</goal>
             </goals>
             <configuration>
-              <skip>${skipTorture}</skip>
-              <groups>torture</groups>
-              <excludedGroups>none()</excludedGroups>
-              <forkCount>1</forkCount>
-              <reportNameSuffix>alone</reportNameSuffix>
+              <classifier>unshaded</classifier>
             </configuration>
           </execution>
         </executions>
       </plugin>
     </plugins>
   </build>
-
-  <profiles>
-    <profile>
-      <id>test-fixtures</id>
-      <activation>
-        <property>
-          <name>!quick</name>
-        </property>
-      </activation>
-      <dependencies>
-        <dependency>
-          <groupId>io.millrace</groupId>
-          <artifactId>millrace-cli</artifactId>
-          <scope>test</scope>
-        </dependency>
-        <dependency>
-          <groupId>io.millrace</groupId>
-          <artifactId>millrace-broker</artifactId>
-          <version>${project.version}</version>
-          <type>test-jar</type>
-          <scope>test</scope>
-        </dependency>
-        <dependency>
-          <groupId>io.millrace</groupId>
-          <artifactId>millrace-commands</artifactId>
-          <version>${project.version}</version>
-          <type>test-jar</type>
-          <scope>test</scope>
-        </dependency>
-      </dependencies>
-    </profile>
-  </profiles>
 </project>

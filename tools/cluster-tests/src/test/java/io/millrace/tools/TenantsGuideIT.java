@@ -15,7 +15,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Runs the shell blocks of the guide to tenants. The comment after a command is its assertion. */
 @EnabledOnOs(OS.LINUX)
 class TenantsGuideIT {
-  private static final Path ROOT = Path.of("").toAbsolutePath().getParent();
+  private static final Path ROOT = Path.of("../..").toAbsolutePath().normalize();
 
   @RegisterExtension static final RunningCluster CLUSTER = new RunningCluster(1, "--secure");
 
@@ -41,7 +41,7 @@ class TenantsGuideIT {
             .redirectErrorStream(true)
             .redirectOutput(log.toFile());
     bash.environment().put("MILLRACE_HOME", CLUSTER.home().toString());
-    bash.environment().put("MILLRACE_APP", ROOT + "/tools/target/lib");
+    bash.environment().put("MILLRACE_APP", ROOT + "/tools/release/target/lib");
     bash.environment().put("MILLRACE_CDS", "off");
 
     assertThat(bash.start().waitFor()).as(Files.readString(log)).isZero();

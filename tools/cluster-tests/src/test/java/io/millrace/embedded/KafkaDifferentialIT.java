@@ -58,7 +58,7 @@ class KafkaDifferentialIT {
   @BeforeAll
   static void start() throws Exception {
     node =
-        new ProcessBuilder("../kafka/compat/run.sh", "serve")
+        new ProcessBuilder("../../broker-server/kafka/compat/run.sh", "serve")
             .redirectError(ProcessBuilder.Redirect.INHERIT)
             .start();
     cluster = EmbeddedCluster.builder().brokers(1).kafka().start();

@@ -38,7 +38,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * Checks logins and ACLs on the HTTP listener. The name of every protected resource has "payroll".
  */
 class HttpSecurityIT {
-  private static final Path SOURCES = Path.of("../http/src/main/java/io/millrace/http");
+  private static final Path SOURCES = Path.of("../../broker-server/http/src/main/java/io/millrace/http");
 
   @TempDir private static Path directory;
   private static SecureCluster secure;

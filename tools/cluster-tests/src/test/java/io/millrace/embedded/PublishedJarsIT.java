@@ -20,8 +20,8 @@ import org.junit.jupiter.api.io.TempDir;
 class PublishedJarsIT {
   private static final String SUFFIX = "-" + System.getProperty("millrace.version") + ".jar";
   private static final String CLIENT_JAR =
-      "../../client-java/shaded/target/millrace-client" + SUFFIX;
-  private static final String TEST_JAR = "target/millrace-test" + SUFFIX;
+      "../../client-java/client/target/millrace-client" + SUFFIX;
+  private static final String TEST_JAR = "../../broker-server/test/target/millrace-test" + SUFFIX;
 
   @Test
   void clientIsSmallAndIsolated() throws IOException {
@@ -53,7 +53,7 @@ class PublishedJarsIT {
 
   @Test
   void testSupportDoesNotBringRocksDb() throws IOException {
-    assertThat(Path.of("dependency-reduced-pom.xml")).content().doesNotContain("rocksdbjni");
+    assertThat(Path.of("../../broker-server/test/dependency-reduced-pom.xml")).content().doesNotContain("rocksdbjni");
   }
 
   /** The application requires only the client and Jackson 3. It logs in and compresses with LZ4. */

@@ -123,7 +123,7 @@ class SecureCommandsIT {
   @Test
   void theContainerHealthCheckSupportsTls() {
     String httpPort = String.valueOf(CLUSTER.basePort() + 100);
-    var check = new ProcessBuilder("../docker/check-health", "127.0.0.1", httpPort);
+    var check = new ProcessBuilder("../../docker/check-health", "127.0.0.1", httpPort);
     await().until(() -> check.start().waitFor() == 0);
   }
 

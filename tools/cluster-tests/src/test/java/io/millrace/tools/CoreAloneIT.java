@@ -26,8 +26,8 @@ import org.junit.jupiter.api.io.TempDir;
 class CoreAloneIT {
 
   private static final String CORE =
-      "../broker-server/target/classes:../broker-server/target/lib/*";
-  private static final String RELEASE = "target/lib/*";
+      "../../broker-server/core/target/classes:../../broker-server/core/target/lib/*";
+  private static final String RELEASE = "../release/target/lib/*";
 
   @TempDir Path directory;
 
@@ -43,7 +43,7 @@ class CoreAloneIT {
 
   @Test
   void threeBrokersServeProducersAndConsumerGroups() throws Exception {
-    try (Stream<Path> jars = Files.list(Path.of("../broker-server/target/lib"))) {
+    try (Stream<Path> jars = Files.list(Path.of("../../broker-server/core/target/lib"))) {
       assertThat(jars.map(jar -> jar.getFileName().toString()))
           .contains("millrace-jraft.jar")
           .noneMatch(name -> name.matches("(?i).*(rocksdb|kafka|roaring).*"));

@@ -5,14 +5,10 @@
     <groupId>io.millrace</groupId>
     <artifactId>millrace-parent</artifactId>
     <version>0.1.0-SNAPSHOT</version>
+    <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-cli</artifactId>
-  <description>The millrace command with every module, its release archive, and the tests that run it.</description>
-
-  <properties>
-    <!-- These integration tests start broker processes, so fewer run at a time. -->
-    <it.forks>2</it.forks>
-  </properties>
+  <description>The millrace command with every module, and its release archive.</description>
 
   <dependencies>
     <dependency>
@@ -89,7 +85,7 @@
               <outputDirectory>${project.build.directory}/lib</outputDirectory>
               <resources>
                 <resource>
-                  <directory>commands/src/main/resources</directory>
+                  <directory>../commands/src/main/resources</directory>
                   <includes>
                     <include>broker-jvm.options</include>
                   </includes>
@@ -164,30 +160,6 @@
           </plugin>
         </plugins>
       </build>
-    </profile>
-    <profile>
-      <id>test-fixtures</id>
-      <activation>
-        <property>
-          <name>!quick</name>
-        </property>
-      </activation>
-      <dependencies>
-        <dependency>
-          <groupId>io.millrace</groupId>
-          <artifactId>millrace-broker</artifactId>
-          <version>${project.version}</version>
-          <type>test-jar</type>
-          <scope>test</scope>
-        </dependency>
-        <dependency>
-          <groupId>io.millrace</groupId>
-          <artifactId>millrace-commands</artifactId>
-          <version>${project.version}</version>
-          <type>test-jar</type>
-          <scope>test</scope>
-        </dependency>
-      </dependencies>
     </profile>
   </profiles>
 </project>

@@ -5,6 +5,7 @@
     <groupId>io.millrace</groupId>
     <artifactId>millrace-parent</artifactId>
     <version>0.1.0-SNAPSHOT</version>
+    <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-broker</artifactId>
   <description>The core of the broker, which runs without its optional modules.</description>

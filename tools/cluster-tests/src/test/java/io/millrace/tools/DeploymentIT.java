@@ -21,7 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Runs the release archive and the container scripts. Only their addresses are changed. */
 @EnabledOnOs(OS.LINUX)
 class DeploymentIT {
-  private static final Path ROOT = Path.of("").toAbsolutePath().getParent();
+  private static final Path ROOT = Path.of("../..").toAbsolutePath().normalize();
 
   @TempDir private Path directory;
   private final List<Process> processes = new ArrayList<>();
@@ -53,7 +53,7 @@ class DeploymentIT {
     start(
         """
         trap 'echo $? >status; wait' EXIT
-        ln -s "$ROOT"/tools/target/millrace-*.tar.gz .
+        ln -s "$ROOT"/tools/release/target/millrace-*.tar.gz .
         unset MILLRACE_APP
         export MILLRACE_LOG_FILE_SIZE=1KB
         %s
@@ -175,7 +175,7 @@ class DeploymentIT {
     var environment = builder.environment();
     environment.put("ROOT", ROOT.toString());
     environment.put("PATH", ROOT + "/bin:" + ROOT + "/docker:" + System.getenv("PATH"));
-    environment.put("MILLRACE_APP", ROOT + "/tools/target/lib");
+    environment.put("MILLRACE_APP", ROOT + "/tools/release/target/lib");
     environment.put("MILLRACE_CDS", "off");
     environment.put("MILLRACE_JAVA_OPTIONS", "-Xmx256m -XX:TieredStopAtLevel=1");
     Process process = builder.start();

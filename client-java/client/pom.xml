@@ -107,7 +107,7 @@
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-javadoc-plugin</artifactId>
         <configuration>
-          <sourcepath>../src/main/java:../../protocol/src/main/java</sourcepath>
+          <sourcepath>../core/src/main/java:../../protocol/src/main/java</sourcepath>
           <sourceFileIncludes>
             <sourceFileInclude>io/millrace/client/**/*.java</sourceFileInclude>
             <sourceFileInclude>io/millrace/common/*.java</sourceFileInclude>
@@ -136,7 +136,7 @@
                   <includeBaseDirectory>false</includeBaseDirectory>
                   <fileSets>
                     <fileSet>
-                      <directory>${project.basedir}/../src/main/java</directory>
+                      <directory>${project.basedir}/../core/src/main/java</directory>
                       <outputDirectory>.</outputDirectory>
                     </fileSet>
                     <fileSet>

@@ -5,7 +5,7 @@
   </formats>
   <fileSets>
     <fileSet>
-      <directory>../bin</directory>
+      <directory>../../bin</directory>
       <outputDirectory>bin</outputDirectory>
       <fileMode>0755</fileMode>
     </fileSet>
@@ -29,11 +29,11 @@
       <outputDirectory>conf</outputDirectory>
     </fileSet>
     <fileSet>
-      <directory>../docker/monitoring</directory>
+      <directory>../../docker/monitoring</directory>
       <outputDirectory>conf/monitoring</outputDirectory>
     </fileSet>
     <fileSet>
-      <directory>..</directory>
+      <directory>../..</directory>
       <outputDirectory/>
       <includes>
         <include>README.md</include>

@@ -24,7 +24,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 @Tag("compat")
 class KafkaCompatIT {
 
-  private static final Path SUITE = Path.of("../kafka/compat");
+  private static final Path SUITE = Path.of("../../broker-server/kafka/compat");
 
   /** What {@code control_broker} in run.sh prints. */
   private static final Pattern BROKER_REQUEST = Pattern.compile("(kill|start) broker (\\d)$");
