@@ -1,0 +1,129 @@
+package io.millrace.cluster.docs;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.platform.engine.discovery.DiscoverySelectors.selectMethod;
+
+import java.io.File;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import javax.tools.ToolProvider;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.platform.launcher.core.LauncherDiscoveryRequestBuilder;
+import org.junit.platform.launcher.core.LauncherFactory;
+import org.junit.platform.launcher.listeners.SummaryGeneratingListener;
+
+/** Checks the patches in docs/exercises against the tests that its table names. */
+class ExercisesIT {
+
+  private static final Path ROOT = Path.of("../..");
+  private static final Path EXERCISES = ROOT.resolve("docs/exercises");
+  private static final Pattern ROW = Pattern.compile("\\((\\S+\\.patch)\\).*`(\\w+#\\w+)`");
+  private static final String CLASS_PATH = System.getProperty("java.class.path");
+  private static final int ASSERTION_FAILED = 3;
+
+  record Exercise(String patch, String test) {}
+
+  @TempDir Path directory;
+
+  static List<Exercise> exercises() throws IOException {
+    List<Exercise> exercises =
+        ROW.matcher(Files.readString(EXERCISES.resolve("README.md")))
+            .results()
+            .map(row -> new Exercise(row.group(1), row.group(2)))
+            .toList();
+    try (Stream<Path> files = Files.list(EXERCISES)) {
+      assertThat(files.filter(file -> file.toString().endsWith(".patch")).toList())
+          .hasSameSizeAs(exercises);
+    }
+    return exercises;
+  }
+
+  @ParameterizedTest
+  @MethodSource("exercises")
+  void patchApplies(Exercise exercise) throws IOException {
+    assertThat(apply(exercise)).content().contains("BUG");
+  }
+
+  /** Runs the test in a new JVM, with the broken class ahead of the real one on the class path. */
+  @Tag("faults")
+  @ParameterizedTest
+  @MethodSource("exercises")
+  void bugIsCaught(Exercise exercise) throws Exception {
+    String[] javac = {
+      "-proc:none", "-cp", CLASS_PATH, "-d", directory.toString(), apply(exercise).toString()
+    };
+    assertThat(ToolProvider.getSystemJavaCompiler().run(null, null, null, javac)).isZero();
+    Path output = directory.resolve("output");
+
+    Process test =
+        new ProcessBuilder(
+                Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                "-XX:TieredStopAtLevel=1",
+                "-cp",
+                directory + File.pathSeparator + CLASS_PATH,
+                ExercisesIT.class.getName(),
+                qualified(exercise.test()))
+            .redirectErrorStream(true)
+            .redirectOutput(output.toFile())
+            .start();
+    try {
+      int status = test.waitFor();
+      System.out.println(Files.readString(output));
+      assertThat(status).isEqualTo(ASSERTION_FAILED);
+    } finally {
+      test.destroyForcibly();
+    }
+  }
+
+  /** Adds the package to the name of a test. */
+  private static String qualified(String test) {
+    return Stream.of("cluster.docs", "broker.state", "broker.peer")
+        .map(name -> "io.millrace." + name + "." + test)
+        .filter(
+            name ->
+                ClassLoader.getSystemResource(name.split("#")[0].replace('.', '/') + ".class")
+                    != null)
+        .findFirst()
+        .orElseThrow();
+  }
+
+  /** Writes a patched copy of a source file. Each patch has one hunk, which may have moved. */
+  private Path apply(Exercise exercise) throws IOException {
+    List<String> patch = Files.readAllLines(EXERCISES.resolve(exercise.patch()));
+    Path source = ROOT.resolve(patch.get(1).substring("+++ b/".length()));
+    List<String> hunk = patch.subList(3, patch.size());
+    String before = without("+", hunk);
+    String text = Files.readString(source);
+    assertThat(text).as(exercise.patch()).containsOnlyOnce(before);
+    return Files.writeString(
+        directory.resolve(source.getFileName()), text.replace(before, without("-", hunk)));
+  }
+
+  private static String without(String marker, List<String> hunk) {
+    return hunk.stream()
+        .filter(line -> !line.startsWith(marker))
+        .map(line -> line.isEmpty() ? line : line.substring(1))
+        .collect(Collectors.joining("\n"));
+  }
+
+  /** Runs one test. A crash or a timeout does not count as catching the bug. */
+  public static void main(String[] arguments) {
+    var summary = new SummaryGeneratingListener();
+    var request = LauncherDiscoveryRequestBuilder.request().selectors(selectMethod(arguments[0]));
+    LauncherFactory.create().execute(request.build(), summary);
+    boolean caught = false;
+    for (var failure : summary.getSummary().getFailures()) {
+      System.out.println(failure.getException());
+      caught |= failure.getException() instanceof AssertionError;
+    }
+    Runtime.getRuntime().halt(caught ? ASSERTION_FAILED : 0);
+  }
+}

@@ -1,0 +1,385 @@
+package io.millrace.cluster.monitoring;
+
+import static io.millrace.client.admin.Acl.Operation.READ;
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.millrace.client.admin.Acl;
+import io.millrace.client.admin.ProcessedRange;
+import io.millrace.client.admin.QueueSpec;
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.queue.QueueConsumerConfig;
+import io.millrace.client.serialization.Serdes;
+import io.millrace.cluster.replication.SteadyLoad;
+import io.millrace.common.Header;
+import io.millrace.common.TopicPartition;
+import io.millrace.embedded.ClusterFixture;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.LocalDateTime;
+import java.time.ZoneId;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.concurrent.Semaphore;
+import java.util.regex.Pattern;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.common.serialization.StringDeserializer;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Uses the web console in a real browser. Run with {@code mvn verify -Pbrowser}. */
+@Tag("browser")
+class ConsoleBrowserIT {
+
+  private static final String MARKUP =
+      "<img id=injected src=x onerror=alert(1)><script>alert(2)</script>";
+
+  private final Browser browser = new Browser();
+
+  @BeforeEach
+  void startBrowser(@TempDir Path directory) throws Exception {
+    browser.start(directory);
+  }
+
+  @AfterEach
+  void pageHadNoErrors() throws Exception {
+    try (browser) {
+      assertThat(browser.errors()).isEmpty();
+    }
+  }
+
+  @Test
+  void showsFailoverRecoveryAndLossOfQuorumWithoutReloading() throws Exception {
+    try (var cluster = ClusterFixture.builder().brokers(3).http().start();
+        var client = cluster.connect()) {
+      client.admin().createTopic(TopicSpec.of("orders", 1, 3)).join();
+      int leader = cluster.leaderOf("orders", 0);
+      int server = leader % 3 + 1;
+      try (var load = new SteadyLoad(client, "orders")) {
+        browser.open(cluster.httpUrl(server));
+        browser.awaitText("[role=status]", "Healthy");
+        browser.awaitText(".u-legend", "orders[1-9]");
+        browser.click("orders");
+        browser.click("orders-0");
+        browser.awaitText(".lane", "Broker " + leader + " leader");
+        browser.awaitText(".story h3", "won by broker " + leader);
+
+        cluster.kill(leader);
+        browser.awaitText(".lane", "Broker " + leader + " offline.*last seen at");
+        browser.awaitText(".lane", "Broker [^" + leader + "] leader");
+        browser.awaitText("td", "Broker [^" + leader + "] leads orders-0");
+        browser.awaitText("[role=status]", "1 broker unhealthy");
+        // Both survivors are needed, so the winner has the pre-vote and the vote of the other one.
+        int winner = cluster.leaderOf("orders", 0);
+        int voter = 6 - leader - winner;
+        browser.awaitText(
+            ".story",
+            ("won by broker %1$s.*%1$s asks for pre-votes.*%2$s grants broker %1$s its pre-vote"
+                    + ".*%1$s becomes a candidate.*%2$s votes for broker %1$s.*%1$s has won")
+                .formatted(winner, voter));
+        browser.awaitText(".story p", "stops following broker " + leader);
+        browser.awaitText(".lane", "Broker " + voter + " follower(term \\d+){2}");
+        browser.awaitText(".lane", "Broker " + leader + " offline(term \\d+)last seen");
+        browser.screenshot("election");
+
+        cluster.start(leader);
+        browser.awaitText("dd", "3 of 3");
+        load.stop(cluster);
+        browser.awaitText(
+            ".scale", String.format(Locale.ROOT, "high watermark %,d$", load.acked()));
+      }
+
+      int last = cluster.leaderOf("orders", 0);
+      browser.open(cluster.httpUrl(last) + "#partition?topic=orders&partition=0");
+      browser.awaitText("dd", "3 of 3");
+      cluster.ids().stream().filter(id -> id != last).forEach(cluster::kill);
+      String why = "needs 2 of 3 votes, but only broker " + last + " is reachable";
+      browser.awaitText(".notice", why);
+      browser.awaitText(".story p", last + " steps down: it has lost contact with a majority");
+      browser.screenshot("no-majority");
+      browser.awaitText("[role=status]", "No metadata leader");
+      browser.click("Overview");
+      browser.awaitText(".cell.leaderless", "follower|candidate");
+      browser.awaitText(".notice", "metadata group has no leader.*" + why);
+      browser.click("metadata group");
+      browser.awaitText(".story p", "Broker " + last + " (steps down|stops following)");
+      browser.awaitText(".term", "term \\d");
+      browser.screenshot("metadata");
+
+      cluster.kill(last);
+      browser.awaitText("[role=alert]", "does not respond. Showing the state at");
+      browser.awaitText("[role=status]", "Status unknown");
+    }
+  }
+
+  @Test
+  void showsThatPreVotesProtectALeaderFromOneCutOffFollower() throws Exception {
+    try (var cluster =
+            ClusterFixture.builder()
+                .brokers(3)
+                .stableLeaders(false)
+                .setting("leader.balancing.enabled", false)
+                .http()
+                .start();
+        var client = cluster.connect()) {
+      client.admin().createTopic(TopicSpec.of("orders", 1, 3)).join();
+      browser.open(cluster.httpUrl(1) + "#partition?topic=orders&partition=0");
+      browser.awaitText("dd", "3 of 3");
+      int leader = await().until(() -> cluster.leaderOf("orders", 0), id -> id != 0);
+      int cutOff = leader % 3 + 1;
+      cluster.blockOneWay(leader, cutOff);
+      String denied = "not started.*denies broker " + cutOff + " its pre-vote: ";
+      browser.awaitText(".story", denied + "the leader is still broker " + leader);
+      client.producer().send(ProducerRecord.of("orders", new byte[1])).join();
+      browser.awaitText(".story", denied + "its own log is more up to date");
+      browser.screenshot("pre-vote-denied");
+    }
+  }
+
+  @Test
+  void showsHostileRecordsAsText() throws Exception {
+    try (var cluster = ClusterFixture.builder().brokers(1).http().start();
+        var client = cluster.connect()) {
+      client.admin().createTopic(TopicSpec.of("orders", 1, 1)).join();
+      byte[] markup = MARKUP.getBytes(UTF_8);
+      var producer = client.producer();
+      producer
+          .send(
+              ProducerRecord.of("orders", markup, markup)
+                  .withHeaders(List.of(new Header(MARKUP, markup))))
+          .join();
+      producer.send(ProducerRecord.of("orders", new byte[] {0, -1, 0x1b})).join();
+      client
+          .admin()
+          .markProcessed(
+              "billing", new TopicPartition("orders", 0), 0, List.of(new ProcessedRange(1, 2)))
+          .join();
+
+      browser.open(cluster.httpUrl(1) + "#topics");
+      browser.click("orders");
+      browser.awaitText("summary", "hex 00 ff 1b");
+      assertShowsMarkupIn("summary");
+
+      browser.click("Consumers");
+      browser.click("billing");
+      browser.awaitText("td", "the group has no members");
+      browser.click("orders-0");
+      browser.awaitText(".lane", "billing group.*1 unprocessed");
+
+      client.admin().queues().create(QueueSpec.of("mailer", "orders")).join();
+      browser.awaitText(".lane", "mailer queue.*2 unprocessed");
+      browser.click("mailer");
+      browser.awaitText("td", "no consumer holds a lease");
+      client.subscribeQueue(
+          QueueConsumerConfig.builder("mailer").build(), job -> job.reject("bad " + MARKUP));
+      browser.awaitText("td", "up to date");
+      browser.click("Overview");
+      browser.awaitText("[role=status]", "2 open dead letters");
+      browser.awaitText("tr:has(a[href*=mailer]) a.badge", "^2$");
+      browser.screenshot("dead-letters");
+      browser.click("2");
+      browser.awaitText(".heading", "2 open");
+      assertShowsMarkupIn("td > p");
+    }
+  }
+
+  @Test
+  void followsTheLogAndFindsKeysAndTimes() throws Exception {
+    try (var cluster = ClusterFixture.builder().brokers(1).http().start();
+        var client = cluster.connect();
+        var producer = client.producer(Serdes.string(), Serdes.string())) {
+      client.admin().createTopic(TopicSpec.of("orders", 2, 1)).join();
+      int home = producer.send(ProducerRecord.of("orders", MARKUP, "first")).join().partition();
+      String url = cluster.httpUrl(1) + "#partition?topic=orders&partition=";
+      browser.open(url + (1 - home));
+      browser.awaitText(".records", "following.*No records here");
+      browser.fill(Map.of("key", MARKUP));
+      browser.click("Find");
+      browser.awaitText(".records", "nothing to search.*send this key to partition " + home);
+      browser.screenshot("find-elsewhere");
+      browser.click("Search there");
+      assertShowsMarkupIn(".key");
+
+      browser.open(url + home);
+      browser.awaitText(".records", "following.*first");
+      var soon = LocalDateTime.now(ZoneId.systemDefault()).plusMinutes(5).withNano(0);
+      long millis = soon.atZone(ZoneId.systemDefault()).toInstant().toEpochMilli();
+      for (int i = 1; i <= 30; i++) {
+        var record = ProducerRecord.of("orders", home, i % 2 == 0 ? "even" : "odd", "v" + i);
+        producer.send(record.withTimestamp(millis + 1000L * (i - 12))).join();
+      }
+      browser.awaitText("summary", "^v21\n(.*\n){8}v30$");
+      browser.screenshot("follow");
+
+      browser.click("Pause");
+      producer.send(ProducerRecord.of("orders", home, "odd", "v31")).join();
+      browser.awaitText(".scale", "high watermark 32");
+      // A second round trip, during which a page that still followed would have shown v31.
+      producer.send(ProducerRecord.of("orders", home, "even", "v32")).join();
+      browser.awaitText(".scale", "high watermark 33");
+      assertThat(browser.texts("summary")).endsWith("v30");
+      browser.click("Newer →");
+      browser.awaitText("summary", "^v31\nv32$");
+      browser.click("Follow");
+      browser.awaitText(".records", "following.*v23");
+      browser.click("v23");
+      browser.awaitText(".records .badge", "paused");
+
+      browser.fill(Map.of("key", "even"));
+      browser.click("Find");
+      browser.awaitText(".records", "offsets 0 to 20 and found 10 records. 12 offsets left");
+      browser.screenshot("find-key");
+      browser.click("Continue");
+      browser.awaitText(".records", "offsets 21 to 32 and found 6 records. That is the end");
+
+      browser.fill(Map.of("time", soon.toString()));
+      browser.click("Find");
+      browser.awaitText("summary", "^v12\n");
+      browser.screenshot("find-time");
+      browser.fill(Map.of("time", soon.plusDays(1).toString()));
+      browser.click("Find");
+      browser.awaitText(".records .notice", "No record is from .* or later");
+      browser.fill(Map.of("key", "<b>", "hex", "on"));
+      browser.click("Find");
+      browser.awaitText(".records .notice", "The key '<b>' is not hex");
+
+      client.admin().deleteRecords(new TopicPartition("orders", home), 5).join();
+      browser.fill(Map.of("offset", "2"));
+      browser.click("Find");
+      browser.awaitText(".records .notice", "Offset 2 was deleted. The log starts at 5");
+
+      browser.click("Follow");
+      try (var writer = client.transactionalProducer("tail", Serdes.string(), Serdes.string())) {
+        writer.transact(
+            tx -> {
+              tx.send(ProducerRecord.of("orders", home, "odd", "v33")).join();
+              browser.awaitText(".records .notice", "transaction hides the records from offset 33");
+            });
+      }
+      browser.awaitText("summary", "v33$");
+    }
+  }
+
+  @Test
+  void explainsWhyNativeAndKafkaGroupsLag() throws Exception {
+    var permits = new Semaphore(0);
+    try (var cluster = ClusterFixture.builder().brokers(1).http().kafka().start();
+        var client = cluster.connect();
+        var kafka = kafkaConsumer(cluster, "reports")) {
+      client.admin().createTopic(TopicSpec.of("orders", 1, 1)).join();
+      client.admin().createTopic(TopicSpec.of("orders.billing.dlq", 1, 1)).join();
+      client.producer().send(ProducerRecord.of("orders.billing.dlq", new byte[1])).join();
+      client
+          .admin()
+          .groups()
+          .reset("billing", Map.of(new TopicPartition("orders", 0), 0L), false)
+          .join();
+      kafka.subscribe(List.of("orders"));
+      Runnable crawl =
+          () -> {
+            permits.release(5);
+            kafka.poll(Duration.ofMillis(100));
+            kafka.commitSync();
+          };
+      try (var load = new SteadyLoad(client, "orders")) {
+        browser.open(cluster.httpUrl(1));
+        browser.awaitText("tr:has(a[href*=billing])", "1the group has no members");
+        client.subscribe(
+            ConsumerConfig.builder("billing", "orders").workers(1).build(),
+            record -> permits.acquire());
+        browser.click("billing");
+        browser.awaitText(
+            ".summary", "stuck: producers write [1-9].*/s and the group commits nothing");
+        browser.awaitText("td > p", "offset 0: handling");
+        browser.screenshot("group-stuck");
+
+        String grows = "write [1-9]\\d*/s and the group finishes [\\d.]+/s, so the lag grows by";
+        browser.awaitText("td > p", grows, crawl);
+        browser.click("Overview");
+        browser.awaitText("tr:has(a[href*=reports])", "the lag grows by", crawl);
+        browser.screenshot("overview");
+        browser.click("reports");
+        browser.awaitText("h1", "reports.*Kafka");
+        browser.awaitText(".summary", grows, crawl);
+        browser.screenshot("group-slow");
+        load.stop(cluster);
+      }
+      browser.click("Consumers");
+      browser.click("billing");
+      browser.awaitText(".summary", "write 0/s .* catching up, done in about \\d", crawl);
+      browser.screenshot("group-catching-up");
+      permits.release(1_000_000);
+      browser.awaitText(".summary", "up to date");
+    }
+  }
+
+  private static KafkaConsumer<String, String> kafkaConsumer(ClusterFixture cluster, String group) {
+    Map<String, Object> config =
+        Map.of(
+            "bootstrap.servers",
+            cluster.kafkaBootstrapServers(),
+            "group.id",
+            group,
+            "auto.offset.reset",
+            "earliest",
+            "enable.auto.commit",
+            false,
+            "max.poll.records",
+            5);
+    return new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
+  }
+
+  @Test
+  void namesTheLeaderlessPartitionOfAGroup() throws Exception {
+    try (var cluster = ClusterFixture.builder().brokers(3).http().start();
+        var client = cluster.connect()) {
+      client.admin().createTopic(TopicSpec.of("orders", 3, 1)).join();
+      for (int i = 0; i < 3; i++) {
+        client
+            .admin()
+            .markProcessed("billing", new TopicPartition("orders", i), 0, List.of())
+            .join();
+      }
+      int leader = await().until(() -> cluster.leaderOf("orders", 0), id -> id != 0);
+      browser.open(cluster.httpUrl(leader % 3 + 1) + "#group?name=billing");
+      browser.awaitText(".summary", "up to date");
+      cluster.kill(leader);
+      browser.awaitText(".notice", "cannot read orders-0, which has no leader. No replica");
+      browser.screenshot("group-leaderless");
+    }
+  }
+
+  @Test
+  void showsTheOverviewToAUserWhoMayNotCountDeadLetters(@TempDir Path directory) throws Exception {
+    try (var secure = ClusterFixture.builder().brokers(1).http().secure(directory).start()) {
+      var admin = secure.client().admin();
+      for (String topic : List.of("orders", "payroll")) {
+        admin.createTopic(TopicSpec.of(topic, 1, 1)).join();
+        admin.queues().create(QueueSpec.of("jobs-" + topic, topic)).join();
+      }
+      secure.addUser("ann", Acl.topic("ann", READ, "orders*"), Acl.group("ann", READ, "jobs*"));
+      String url = secure.httpUrl(1);
+      // The browser remembers the login. A page whose own address contains one cannot fetch.
+      browser.open(
+          url.replace("//", "//ann:" + ClusterFixture.passwordOf("ann") + "@")
+              + "/console/icon.svg");
+      browser.open(url);
+      browser.awaitText("[role=status]", "HealthyDead letters unknown");
+      browser.awaitText("tr:has(a[href*=jobs-orders])", "–up to date");
+      browser.awaitText("tr:has(a[href*=jobs-payroll])", "need a permission on the topic payroll");
+      browser.screenshot("restricted");
+    }
+  }
+
+  private void assertShowsMarkupIn(String selector) throws Exception {
+    browser.awaitText(selector, Pattern.quote(MARKUP));
+    assertThat(browser.texts("#injected, body script")).isEmpty();
+  }
+}

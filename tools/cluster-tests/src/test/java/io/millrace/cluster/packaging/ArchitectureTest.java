@@ -1,0 +1,213 @@
+package io.millrace.cluster.packaging;
+
+import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.classes;
+import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
+import static com.tngtech.archunit.library.dependencies.SlicesRuleDefinition.slices;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.tngtech.archunit.base.DescribedPredicate;
+import com.tngtech.archunit.core.domain.JavaClass;
+import com.tngtech.archunit.core.domain.JavaClasses;
+import com.tngtech.archunit.core.domain.JavaModifier;
+import com.tngtech.archunit.core.importer.ClassFileImporter;
+import io.millrace.protocol.batch.BatchReader;
+import io.millrace.protocol.batch.Codecs;
+import io.millrace.protocol.batch.RecordParser;
+import io.millrace.protocol.batch.RecordView;
+import java.io.FileInputStream;
+import java.io.FileOutputStream;
+import java.io.RandomAccessFile;
+import java.nio.file.Files;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+
+/** The dependency rules of all modules. They are described in docs/architecture.md. */
+class ArchitectureTest {
+
+  /** The broker's layers, from top to bottom. */
+  private static final List<String> LAYERS =
+      Stream.of(
+              ("net admin api monitor growth replica.. cluster.controller group cluster cluster.metadata"
+                      + " partition partition.growth state raft.. peer time credentials datadir log.. io limit config common")
+                  .split(" "))
+          .map(name -> "io.millrace.broker." + name)
+          .toList();
+
+  /** Main classes, without generated ones. */
+  private static final JavaClasses MAIN =
+      new ClassFileImporter()
+          .withImportOption(
+              file ->
+                  Stream.of("/test-classes/", "-tests.jar", "/message/").noneMatch(file::contains))
+          .importPackages("io.millrace");
+
+  @Test
+  void packagesHaveNoCycles() {
+    slices().matching("io.millrace.(**)").should().beFreeOfCycles().check(MAIN);
+  }
+
+  @Test
+  void packagesAreDocumented() {
+    assertThat(MAIN.stream().map(JavaClass::getPackageName).distinct())
+        .filteredOn(name -> !MAIN.contain(name + ".package-info"))
+        .isEmpty();
+  }
+
+  @Test
+  void brokerLayersDependOnlyOnLowerLayers() {
+    List<String> higher = new ArrayList<>(List.of("io.millrace.broker"));
+    for (String layer : LAYERS) {
+      forbid(layer, higher.toArray(String[]::new));
+      higher.add(layer);
+    }
+    classes()
+        .that()
+        .resideInAPackage("io.millrace.broker..")
+        .should()
+        .resideInAnyPackage(higher.toArray(String[]::new))
+        .check(MAIN);
+  }
+
+  @Test
+  void clientWorksWithoutMicrometer() {
+    noClasses()
+        .that()
+        .resideInAnyPackage("io.millrace.client..", "io.millrace.protocol..", "io.millrace.common")
+        .and()
+        .resideOutsideOfPackage("..client.metrics")
+        .should()
+        .dependOnClassesThat()
+        .resideInAnyPackage("io.micrometer..", "..client.metrics")
+        .check(MAIN);
+  }
+
+  @Test
+  void jdbcLibraryUsesOnlyThePublicClientApi() {
+    forbid("io.millrace.jdbc", "io.millrace.client.internal..", "io.millrace.protocol..");
+  }
+
+  @Test
+  void storageIsIndependentOfNetty() {
+    forbid("io.millrace.broker.log..", "io.netty..");
+    forbid("io.millrace.broker.io", "io.netty..");
+  }
+
+  @Test
+  void onlyReplicationUsesJRaft() {
+    noClasses()
+        .that()
+        .resideInAnyPackage(
+            "io.millrace.broker.*..",
+            "io.millrace.auth",
+            "io.millrace.queue",
+            "io.millrace.transaction")
+        .and()
+        .resideOutsideOfPackages("..broker.raft..", "..broker.replica..", "..broker.admin")
+        .should()
+        .dependOnClassesThat()
+        .resideInAPackage("com.alipay..")
+        .check(MAIN);
+  }
+
+  /** Fault tests inject failures through Disk, so no data may bypass it. */
+  @Test
+  void brokerAccessesDataThroughDisk() {
+    noClasses()
+        .that()
+        .resideInAnyPackage(
+            "io.millrace.broker..",
+            "io.millrace.auth",
+            "io.millrace.queue",
+            "io.millrace.transaction")
+        .and()
+        .resideOutsideOfPackages("..broker.config", "..broker.credentials")
+        .and()
+        .haveNameNotMatching(
+            ".*\\.(LocalDisk|LocalFile|PrivateFiles|DirectoryLock|DataDirectory)(\\$.*)?")
+        .and()
+        .haveSimpleNameNotEndingWith("CertificateAuthority") // Runs in tools, never in a broker.
+        .should()
+        .accessClassesThat()
+        .belongToAnyOf(
+            Files.class, RandomAccessFile.class, FileOutputStream.class, FileInputStream.class)
+        .check(MAIN);
+  }
+
+  /** A duration that is measured on the wall clock changes when that clock is set. */
+  @Test
+  void onlyClusterClockReadsTheWallClock() {
+    Pattern read =
+        Pattern.compile(
+            "java.lang.System.currentTimeMillis.*|java.time.\\w+.(now|system|tick).*"
+                + "|java.util.(Date.<init>\\(\\)|\\w*Calendar.*)|.*Utils.nowMs.*");
+    noClasses()
+        .that()
+        .haveNameMatching("io.millrace.(broker|jraft|auth|queue|transaction|kafka|http)\\..*")
+        .and()
+        .doNotHaveSimpleName("ClusterClock")
+        .should()
+        .accessTargetWhere(
+            DescribedPredicate.describe(
+                "it reads the wall clock",
+                access -> read.matcher(access.getTarget().getFullName()).matches()))
+        .check(MAIN);
+  }
+
+  /** Decoded records can be many times larger than their batch. */
+  @Test
+  void brokerOpensRecordsOnlyThroughTheCursor() {
+    noClasses()
+        .that()
+        .resideInAnyPackage(
+            "io.millrace.broker..",
+            "io.millrace.auth",
+            "io.millrace.queue",
+            "io.millrace.transaction",
+            "io.millrace.kafka..",
+            "io.millrace.http..")
+        .should()
+        .dependOnClassesThat()
+        .belongToAnyOf(BatchReader.class, RecordView.class, RecordParser.class, Codecs.class)
+        .check(MAIN);
+  }
+
+  @Test
+  void publicApiExposesNoInternalTypes() {
+    List<String> leaks = new ArrayList<>();
+    for (JavaClass type : MAIN) {
+      if (isApi(type) && type.getModifiers().contains(JavaModifier.PUBLIC)) {
+        type.getMembers().stream()
+            .filter(member -> member.getModifiers().contains(JavaModifier.PUBLIC))
+            .filter(
+                member ->
+                    member.getAllInvolvedRawTypes().stream().anyMatch(ArchitectureTest::isInternal))
+            .forEach(member -> leaks.add(member.getFullName()));
+        type.getAllClassesSelfIsAssignableTo().stream()
+            .filter(ArchitectureTest::isInternal)
+            .forEach(parent -> leaks.add(type.getName() + " extends " + parent.getName()));
+      }
+    }
+    assertThat(leaks).isEmpty();
+  }
+
+  private static boolean isApi(JavaClass type) {
+    return type.getName().matches("io\\.millrace\\.(client|common|embedded)\\.(?!internal).*");
+  }
+
+  private static boolean isInternal(JavaClass type) {
+    return !isApi(type) && type.getName().matches("(io\\.millrace|io\\.netty|com\\.google)\\..*");
+  }
+
+  private static void forbid(String from, String... to) {
+    noClasses()
+        .that()
+        .resideInAPackage(from)
+        .should()
+        .dependOnClassesThat()
+        .resideInAnyPackage(to)
+        .check(MAIN);
+  }
+}
