@@ -35,9 +35,16 @@
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <notices.directory>${maven.multiModuleProjectDirectory}/docs/third-party</notices.directory>
     <test.limits.directory>${maven.multiModuleProjectDirectory}/.mvn/test-limits</test.limits.directory>
-    <test.forks>3</test.forks>
+    <test.forks>1</test.forks>
     <it.forks>3</it.forks>
     <skipTests>false</skipTests>
+    <skipUnitTests>${skipTests}</skipUnitTests>
+    <!-- The integration tests that run without a profile. A module with many of them lists some. -->
+    <it.default>*IT</it.default>
+    <it.includes>${it.default}</it.includes>
+    <it.excludes>none</it.excludes>
+    <maven.javadoc.skip>true</maven.javadoc.skip>
+    <skipReleaseArchive>true</skipReleaseArchive>
     <!-- Tests with one of these tags run only with the profile of the same name. -->
     <excludedGroups>faults,compat,browser,torture</excludedGroups>
     <!-- The tag torture is the exception. The profiles faults and full run it in a later step. -->
@@ -501,6 +508,19 @@
             </execution>
           </executions>
         </plugin>
+        <plugin>
+          <groupId>com.diffplug.spotless</groupId>
+          <artifactId>spotless-maven-plugin</artifactId>
+          <version>3.5.1</version>
+          <configuration>
+            <java>
+              <googleJavaFormat>
+                <version>${google-java-format.version}</version>
+              </googleJavaFormat>
+              <removeUnusedImports/>
+            </java>
+          </configuration>
+        </plugin>
       </plugins>
     </pluginManagement>
     <plugins>
@@ -523,6 +543,7 @@
             <include>**/*Test.java</include>
             <include>**/*Properties.java</include>
           </includes>
+          <skipTests>${skipUnitTests}</skipTests>
           <forkCount>${test.forks}</forkCount>
           <!-- Tracking every buffer costs a stack trace per access, too much for whole clusters. -->
           <argLine>@{argLine} ${test.jvm} -Dio.netty.leakDetection.level=paranoid</argLine>
@@ -536,8 +557,11 @@
         <version>3.5.3</version>
         <configuration>
           <includes>
-            <include>**/*IT.java</include>
+            <include>${it.includes}</include>
           </includes>
+          <excludes>
+            <exclude>${it.excludes}</exclude>
+          </excludes>
           <forkCount>${it.forks}</forkCount>
           <!-- Starts TortureIT, a long class, early, so that it does not run alone at the end. -->
           <runOrder>reversealphabetical</runOrder>
@@ -567,6 +591,7 @@
         </property>
       </activation>
       <properties>
+        <maven.javadoc.skip>false</maven.javadoc.skip>
         <maven.test.skip>true</maven.test.skip>
         <skipTests>true</skipTests>
       </properties>
@@ -613,20 +638,38 @@
     <!-- Adds the static checks, the Javadoc, the release archive and all short integration tests. -->
     <profile>
       <id>extended</id>
+      <properties>
+        <it.includes>*IT</it.includes>
+        <maven.javadoc.skip>false</maven.javadoc.skip>
+        <skipReleaseArchive>false</skipReleaseArchive>
+      </properties>
       <build>
         <plugins>
+          <!-- Deletes the classes of an earlier build, which the compiler would not check again. -->
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-clean-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>unchecked-classes</id>
+                <phase>initialize</phase>
+                <goals>
+                  <goal>clean</goal>
+                </goals>
+                <configuration>
+                  <excludeDefaultDirectories>true</excludeDefaultDirectories>
+                  <filesets>
+                    <fileset>
+                      <directory>${project.build.outputDirectory}</directory>
+                    </fileset>
+                  </filesets>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
           <plugin>
             <groupId>com.diffplug.spotless</groupId>
             <artifactId>spotless-maven-plugin</artifactId>
-            <version>3.5.1</version>
-            <configuration>
-              <java>
-                <googleJavaFormat>
-                  <version>${google-java-format.version}</version>
-                </googleJavaFormat>
-                <removeUnusedImports/>
-              </java>
-            </configuration>
             <executions>
               <execution>
                 <phase>verify</phase>
@@ -719,10 +762,27 @@
         </plugins>
       </build>
     </profile>
-    <!-- Adds the long fault matrices. -->
+    <!-- Leaves out the tests of a plain `mvn verify`, for a script that has just run them. -->
+    <profile>
+      <id>without-default</id>
+      <properties>
+        <skipUnitTests>true</skipUnitTests>
+        <it.excludes>${it.default}</it.excludes>
+      </properties>
+    </profile>
+    <!-- Builds the release archive in tools/release/target. -->
+    <profile>
+      <id>release</id>
+      <properties>
+        <skipReleaseArchive>false</skipReleaseArchive>
+      </properties>
+    </profile>
+    <!-- Adds the other integration tests and the long fault matrices. -->
     <profile>
       <id>faults</id>
       <properties>
+        <it.includes>*IT</it.includes>
+        <skipReleaseArchive>false</skipReleaseArchive>
         <excludedGroups>compat,browser,torture</excludedGroups>
         <skipTorture>${skipTests}</skipTorture>
       </properties>
@@ -731,6 +791,7 @@
     <profile>
       <id>compat</id>
       <properties>
+        <it.includes>*IT</it.includes>
         <groups>compat</groups>
         <excludedGroups/>
       </properties>
@@ -739,6 +800,7 @@
     <profile>
       <id>browser</id>
       <properties>
+        <it.includes>*IT</it.includes>
         <groups>browser</groups>
         <excludedGroups/>
       </properties>
@@ -747,6 +809,8 @@
     <profile>
       <id>full</id>
       <properties>
+        <it.includes>*IT</it.includes>
+        <skipReleaseArchive>false</skipReleaseArchive>
         <excludedGroups>torture</excludedGroups>
         <skipTorture>${skipTests}</skipTorture>
       </properties>

@@ -12,6 +12,7 @@
 
   <properties>
     <it.forks>2</it.forks>
+    <it.default>ExampleCommandIT</it.default>
   </properties>
 
   <dependencies>

@@ -12,6 +12,16 @@
 
   <properties>
     <maven.install.skip>true</maven.install.skip>
+    <!-- The tests that docs/guarantees.md cites. -->
+    <it.guarantees>
+      ClockStepIT, ConsumerBoundsIT, EmbeddedClusterIT, GroupsIT, KafkaTransactionIT, LeadershipIT,
+      MinorityIT, NetworkFaultsIT, PowerLossIT, QueueBrokerIT, QueueConsumerIT, ResyncIT,
+      RetentionIT, TransactionIT
+    </it.guarantees>
+    <!-- Adds a short test for security, the console, the command line and the documentation. -->
+    <it.default>
+      ${it.guarantees}, LoginIT, ConsoleIT, GroupCommandIT, TourIT, DocumentationIT
+    </it.default>
   </properties>
 
   <dependencies>
@@ -125,6 +135,7 @@
         <configuration>
           <systemPropertyVariables>
             <millrace.version>${project.version}</millrace.version>
+            <millrace.default.tests>${it.default}</millrace.default.tests>
           </systemPropertyVariables>
         </configuration>
         <executions>

@@ -124,6 +124,9 @@
           <plugin>
             <groupId>org.apache.maven.plugins</groupId>
             <artifactId>maven-assembly-plugin</artifactId>
+            <configuration>
+              <skipAssembly>${skipReleaseArchive}</skipAssembly>
+            </configuration>
             <executions>
               <execution>
                 <id>rocksdb</id>

@@ -118,6 +118,31 @@ class DocumentationIT {
     assertThat(broken).isEmpty();
   }
 
+  /** Unit and property tests always run. An integration test must be listed in the POM. */
+  @Test
+  void defaultBuildRunsTheTestsOfEveryGuarantee() throws IOException {
+    String guarantees = Files.readString(docs().resolve("guarantees.md"));
+    List<Path> cited =
+        LINK.matcher(guarantees)
+            .results()
+            .map(link -> link.group(1))
+            .filter(link -> link.contains("/src/test/"))
+            .map(docs()::resolve)
+            .toList();
+    String[] listed = System.getProperty("millrace.default.tests").split("[,\\s]+");
+
+    assertThat(cited).isNotEmpty();
+    for (Path test : cited) {
+      String name = test.getFileName().toString().replace(".java", "");
+      if (name.endsWith("IT")) {
+        assertThat(listed).contains(name);
+      }
+      assertThat(Files.readAllLines(test))
+          .as("tags of the class %s", name)
+          .noneMatch(line -> line.startsWith("@Tag("));
+    }
+  }
+
   private static List<String> anchors(Path page) throws IOException {
     return Files.readAllLines(page).stream()
         .filter(line -> line.startsWith("#"))
