@@ -4,7 +4,7 @@ import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.common.EventLog;
@@ -300,7 +300,7 @@ public final class Broker implements AutoCloseable {
 
   /** Transfers metadata leadership, and returns whether the transfer has started. */
   public boolean moveMetadataLeader(int to) {
-    Replica replica = raft.replicas.running(MetadataGroup.NAME);
+    Replica replica = raft.replicas.running(MetadataRaftGroup.NAME);
     return replica != null && raft.metadataGroup.isReady() && replica.transferLeadership(to);
   }
 

@@ -9,7 +9,7 @@ import io.millrace.broker.cluster.BrokerLiveness;
 import io.millrace.broker.cluster.ClusterMetadata;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.controller.LeaderMover;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataSidecar;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.EventLog;
@@ -172,7 +172,7 @@ public final class BrokerServices {
     return broker.api.groupApis;
   }
 
-  public MetadataGroup metadataGroup() {
+  public MetadataRaftGroup metadataGroup() {
     return broker.raft.metadataGroup;
   }
 

@@ -9,7 +9,7 @@ import io.millrace.broker.cluster.controller.ClusterRpc;
 import io.millrace.broker.cluster.controller.LeaderBalancer;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.config.BrokerConfig;
@@ -38,7 +38,7 @@ final class ClusterLayer {
     balancing = context.config.get(BrokerConfig.LEADER_BALANCING_ENABLED);
     int id = context.self.id();
     Scheduler scheduler = context.scheduler;
-    MetadataGroup group = raft.metadataGroup;
+    MetadataRaftGroup group = raft.metadataGroup;
     ClusterPeers peers = raft.peers;
     leaders = new LeaderDirectory(id);
     ClusterRpc rpc = new ClusterRpc(raft.network, localMover::move);

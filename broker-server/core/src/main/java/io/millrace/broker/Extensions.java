@@ -2,7 +2,7 @@ package io.millrace.broker;
 
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
@@ -27,7 +27,8 @@ public record Extensions(List<Extension> all) {
 
   /** Each module has ten field numbers in the metadata; see {@code MetadataPart}. */
   private static final Map<Integer, String> MODULE_BY_FIRST_FIELD =
-      Map.of(30, QUEUE, 40, AUTH, 50, "millrace-kafka", MetadataGroup.SIDECAR_FIELD, TRANSACTION);
+      Map.of(
+          30, QUEUE, 40, AUTH, 50, "millrace-kafka", MetadataRaftGroup.SIDECAR_FIELD, TRANSACTION);
 
   /** Returns the settings of all modules on the class path, for {@link BrokerConfig#load}. */
   public static List<ConfigKey<?>> settings() {

@@ -1,8 +1,8 @@
 package io.millrace.broker;
 
 import io.micrometer.core.instrument.MeterRegistry;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataLimits;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.common.Meters;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.monitor.ClusterEvents;
@@ -65,7 +65,7 @@ final class MonitorLayer {
             MetadataLimits.reached(raft.metadataGroup.state(), context.self.id(), context.config));
   }
 
-  private void trackTopics(MetadataGroup metadata, PartitionMetrics traffic) {
+  private void trackTopics(MetadataRaftGroup metadata, PartitionMetrics traffic) {
     Runnable removeDeleted =
         () -> traffic.retainTopics(name -> metadata.state().topic(name) != null);
     metadata.addListener(removeDeleted::run);

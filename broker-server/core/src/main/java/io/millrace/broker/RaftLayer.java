@@ -4,7 +4,7 @@ import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.ClusterPeers;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataDirectory;
@@ -45,7 +45,7 @@ final class RaftLayer {
   final PeerNetwork network;
   final RaftTransport transport;
   final ReplicaManager replicas;
-  final MetadataGroup metadataGroup = new MetadataGroup();
+  final MetadataRaftGroup metadataGroup = new MetadataRaftGroup();
   final MetadataReplica metadataReplica;
   final ClusterPeers peers;
 

@@ -10,7 +10,7 @@ import com.google.protobuf.UnknownFieldSet;
 import io.millrace.broker.api.RequestHandler;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.message.MetadataCommand;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
@@ -71,7 +71,7 @@ class ExtensionsTest {
   void metadataOfAMissingModuleIsFatal(int field, String module) {
     List<String> fatal = new ArrayList<>();
     var extensions = Extensions.load(config("auth.enabled", "false"));
-    var metadata = new MetadataGroup();
+    var metadata = new MetadataRaftGroup();
     metadata.onUnknownField(
         unknown -> extensions.unknownMetadataField(unknown, new FatalErrorHandler(fatal::add)));
     UnknownFieldSet stored =
@@ -91,12 +91,12 @@ class ExtensionsTest {
   @Test
   void transactionsWithoutTheirModuleAreFatal() {
     List<Integer> fields = new ArrayList<>();
-    var metadata = new MetadataGroup();
+    var metadata = new MetadataRaftGroup();
     metadata.onUnknownField(fields::add);
     ByteBuffer entry =
         ControlBatch.encode(ControlType.TRANSACTION, MetadataCommand.getDefaultInstance());
     assertThatIllegalArgumentException().isThrownBy(() -> metadata.apply(1, 1, entry, null));
-    assertThat(fields).containsExactly(MetadataGroup.SIDECAR_FIELD);
+    assertThat(fields).containsExactly(MetadataRaftGroup.SIDECAR_FIELD);
 
     var stops = new AtomicInteger();
     var partition = PartitionTransactions.missing(stops::incrementAndGet);

@@ -4,7 +4,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.common.Futures;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.KafkaRequest;
@@ -99,7 +99,7 @@ final class QuorumApi {
 
   private static ReplicaStatus metadataReplica(List<ReplicaStatus> replicas) {
     return replicas.stream()
-        .filter(replica -> replica.getGroup().equals(MetadataGroup.NAME))
+        .filter(replica -> replica.getGroup().equals(MetadataRaftGroup.NAME))
         .findAny()
         .orElse(ReplicaStatus.getDefaultInstance());
   }

@@ -4,7 +4,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
@@ -111,14 +111,14 @@ record TransactionApis(BrokerServices broker, TransactionCalls transactions) {
             data.v3AndBelowTransactionalId(),
             data.v3AndBelowProducerId(),
             data.v3AndBelowProducerEpoch());
-    List<GroupPartition> partitions = new ArrayList<>();
+    List<PartitionKey> partitions = new ArrayList<>();
     Map<TopicPartition, Errors> problems = new HashMap<>();
     for (var named : data.v3AndBelowTopics()) {
       boolean allowed = request.caller().authorize(Permission.TOPIC_WRITE, named.name());
       TopicEntry topic = broker.metadata().state().topic(named.name());
       for (int number : named.partitions()) {
         if (allowed && topic != null && topic.partition(number) != null) {
-          partitions.add(new GroupPartition(topic.id(), number));
+          partitions.add(new PartitionKey(topic.id(), number));
         } else {
           problems.put(
               new TopicPartition(named.name(), number),
@@ -164,7 +164,7 @@ record TransactionApis(BrokerServices broker, TransactionCalls transactions) {
   }
 
   private CompletableFuture<TransactionState> add(
-      KafkaRequest<?> request, TransactionRef sender, List<GroupPartition> partitions) {
+      KafkaRequest<?> request, TransactionRef sender, List<PartitionKey> partitions) {
     return transactions.submit(
         request.version() >= FIRST_VERSION_WITH_FENCED,
         coordinator -> {

@@ -1,6 +1,6 @@
 package io.millrace.transaction;
 
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.protocol.message.TransactionMarker;
 import io.millrace.transaction.message.TransactionState;
@@ -64,9 +64,9 @@ final class MarkerSender {
   private final TransactionRegistry registry;
   private final TransactionCoordinator.Environment environment;
   private final Map<Long, Delivery> byNumber = new HashMap<>();
-  private final Map<GroupPartition, Backlog> backlogs = new HashMap<>();
-  private final Set<GroupPartition> toContinue = new LinkedHashSet<>();
-  private final Set<GroupPartition> toRetry = new LinkedHashSet<>();
+  private final Map<PartitionKey, Backlog> backlogs = new HashMap<>();
+  private final Set<PartitionKey> toContinue = new LinkedHashSet<>();
+  private final Set<PartitionKey> toRetry = new LinkedHashSet<>();
   private int sharedInFlight;
   private boolean closed;
 
@@ -88,12 +88,12 @@ final class MarkerSender {
 
   private Delivery start(TransactionState state) {
     Delivery delivery = new Delivery(state);
-    Set<GroupPartition> partitions = TransactionRegistry.partitions(state);
+    Set<PartitionKey> partitions = TransactionRegistry.partitions(state);
     delivery.missing = partitions.size();
     if (partitions.isEmpty()) {
       delivery.applied.complete(null);
     }
-    for (GroupPartition partition : partitions) {
+    for (PartitionKey partition : partitions) {
       backlogs.computeIfAbsent(partition, absent -> new Backlog()).waiting.add(delivery);
     }
     sendWaiting(partitions, false);
@@ -101,9 +101,9 @@ final class MarkerSender {
   }
 
   /** Sends what the limits allow to either the failing or the healthy ones of the partitions. */
-  private void sendWaiting(Collection<GroupPartition> partitions, boolean failing) {
-    Map<Delivery, List<GroupPartition>> attempts = new LinkedHashMap<>();
-    for (GroupPartition partition : partitions) {
+  private void sendWaiting(Collection<PartitionKey> partitions, boolean failing) {
+    Map<Delivery, List<PartitionKey>> attempts = new LinkedHashMap<>();
+    for (PartitionKey partition : partitions) {
       Backlog backlog = backlogs.get(partition);
       while (backlog != null && backlog.failing == failing && maySend(backlog)) {
         if (backlog.inFlight++ > 0) {
@@ -124,7 +124,7 @@ final class MarkerSender {
     return !closed && !backlog.waiting.isEmpty() && backlog.inFlight < limit;
   }
 
-  private void attemptEnded(Delivery delivery, GroupPartition partition, boolean succeeded) {
+  private void attemptEnded(Delivery delivery, PartitionKey partition, boolean succeeded) {
     Backlog backlog = backlogs.get(partition);
     if (--backlog.inFlight > 0) {
       sharedInFlight--;
@@ -144,12 +144,12 @@ final class MarkerSender {
   }
 
   /** Collects the partitions of a response, so that their next markers share a request too. */
-  private void sendLater(GroupPartition partition, boolean failing) {
-    Set<GroupPartition> due = failing ? toRetry : toContinue;
+  private void sendLater(PartitionKey partition, boolean failing) {
+    Set<PartitionKey> due = failing ? toRetry : toContinue;
     if (due.add(partition) && due.size() == 1) {
       Runnable send =
           () -> {
-            List<GroupPartition> partitions = List.copyOf(due);
+            List<PartitionKey> partitions = List.copyOf(due);
             due.clear();
             sendWaiting(partitions, failing);
           };

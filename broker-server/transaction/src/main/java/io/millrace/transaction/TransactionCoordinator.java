@@ -17,7 +17,7 @@ import static io.millrace.protocol.message.TransactionPhase.TRANSACTION_OPEN;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.GroupNames;
@@ -100,8 +100,8 @@ public final class TransactionCoordinator {
      */
     void send(
         TransactionMarker marker,
-        Collection<GroupPartition> partitions,
-        BiConsumer<GroupPartition, Boolean> done);
+        Collection<PartitionKey> partitions,
+        BiConsumer<PartitionKey, Boolean> done);
 
     /** Reports a decision that was logged. */
     void decided(TransactionState state);
@@ -125,7 +125,7 @@ public final class TransactionCoordinator {
   /** A queued call of {@link #add}, which later ones may join until it starts. */
   private record Add(
       TransactionRef sender,
-      Set<GroupPartition> partitions,
+      Set<PartitionKey> partitions,
       CompletableFuture<TransactionState> result) {}
 
   /** The requests of one id. */
@@ -250,14 +250,14 @@ public final class TransactionCoordinator {
    * batches arrive together, so the calls that wait for one entry share the next.
    */
   public CompletableFuture<TransactionState> add(
-      TransactionRef sender, Collection<GroupPartition> partitions, AddMode mode) {
+      TransactionRef sender, Collection<PartitionKey> partitions, AddMode mode) {
     RequestQueue queue = queues.get(sender.getId());
     boolean opens = mode == AddMode.OPEN_OR_EXTEND;
     if (opens && queue != null && queue.joinable != null && queue.joinable.sender.equals(sender)) {
       queue.joinable.partitions.addAll(partitions);
       return queue.joinable.result;
     }
-    Set<GroupPartition> added = new HashSet<>(partitions);
+    Set<PartitionKey> added = new HashSet<>(partitions);
     boolean waits = queue != null;
     var result = enqueue(sender.getId(), () -> addNow(sender, added, mode));
     if (opens && waits && !result.isDone()) {
@@ -267,7 +267,7 @@ public final class TransactionCoordinator {
   }
 
   private CompletableFuture<TransactionState> addNow(
-      TransactionRef sender, Set<GroupPartition> added, AddMode mode) {
+      TransactionRef sender, Set<PartitionKey> added, AddMode mode) {
     TransactionState state = requireCurrent(sender);
     if (state.getPhase() != TRANSACTION_OPEN) {
       if (mode != AddMode.OPEN_OR_EXTEND) {
@@ -278,7 +278,7 @@ public final class TransactionCoordinator {
     if (sender.getNumber() != 0 && sender.getNumber() != state.getNumber()) {
       throw error(INVALID_TRANSACTION_STATE, "the write belongs to an earlier transaction");
     }
-    SortedSet<GroupPartition> partitions = TransactionRegistry.partitions(state);
+    SortedSet<PartitionKey> partitions = TransactionRegistry.partitions(state);
     if (!partitions.addAll(added)) {
       return confirmed(state);
     }
@@ -290,7 +290,7 @@ public final class TransactionCoordinator {
   }
 
   private CompletableFuture<TransactionState> open(
-      TransactionState state, Set<GroupPartition> added) {
+      TransactionState state, Set<PartitionKey> added) {
     if (state.getProducer().getEpoch() > MAX_EPOCH) {
       throw error(
           ErrorCode.TRANSACTION_ABORTED, "the epochs are used up; abort to get a new producer id");

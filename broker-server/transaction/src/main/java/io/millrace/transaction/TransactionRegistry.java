@@ -8,8 +8,8 @@ import static io.millrace.protocol.message.TransactionPhase.TRANSACTION_OPEN;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Parser;
-import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MetadataSidecar;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.limit.Quota;
 import io.millrace.protocol.message.TransactionMarker;
@@ -186,18 +186,18 @@ public final class TransactionRegistry implements MetadataSidecar {
     return ID_BYTES + 2L * state.getId().length() + Math.max(PREPAID_BYTES, partitionBytes);
   }
 
-  static SortedSet<GroupPartition> partitions(TransactionState state) {
-    SortedSet<GroupPartition> partitions = new TreeSet<>();
+  static SortedSet<PartitionKey> partitions(TransactionState state) {
+    SortedSet<PartitionKey> partitions = new TreeSet<>();
     for (TopicPartitions topic : state.getTopicsList()) {
       UUID id = Uuids.of(topic.getTopicId());
-      topic.getPartitionsList().forEach(number -> partitions.add(new GroupPartition(id, number)));
+      topic.getPartitionsList().forEach(number -> partitions.add(new PartitionKey(id, number)));
     }
     return partitions;
   }
 
-  static List<TopicPartitions> byTopic(SortedSet<GroupPartition> partitions) {
+  static List<TopicPartitions> byTopic(SortedSet<PartitionKey> partitions) {
     Map<UUID, TopicPartitions.Builder> topics = new LinkedHashMap<>();
-    for (GroupPartition each : partitions) {
+    for (PartitionKey each : partitions) {
       topics
           .computeIfAbsent(
               each.topicId(), id -> TopicPartitions.newBuilder().setTopicId(Uuids.toBytes(id)))

@@ -5,8 +5,8 @@ import com.google.protobuf.Parser;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionMessages;
 import io.millrace.broker.api.PartitionWrites;
-import io.millrace.broker.cluster.metadata.GroupPartition;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.ProposalOutcome;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.ByteBudget;
@@ -76,7 +76,7 @@ public final class TransactionService {
   final DiskSpace diskSpace;
 
   private final BrokerServices broker;
-  private final MetadataGroup metadata;
+  private final MetadataRaftGroup metadata;
   private final Quota idMemory;
   private final Scheduler thread;
   private final TransactionMetrics metrics;
@@ -262,8 +262,8 @@ public final class TransactionService {
     @Override
     public void send(
         TransactionMarker marker,
-        Collection<GroupPartition> partitions,
-        BiConsumer<GroupPartition, Boolean> done) {
+        Collection<PartitionKey> partitions,
+        BiConsumer<PartitionKey, Boolean> done) {
       partitions.stream()
           .collect(Collectors.groupingBy(TransactionService.this::leaderOf))
           .forEach(
@@ -294,7 +294,7 @@ public final class TransactionService {
   // Markers
 
   /** Without a known leader, the request goes to this broker, where it fails and is retried. */
-  private int leaderOf(GroupPartition partition) {
+  private int leaderOf(PartitionKey partition) {
     int leader = broker.leaders().leader(partition.topicId(), partition.partition()).broker();
     return leader == 0 ? broker.identity().id() : leader;
   }
@@ -302,10 +302,10 @@ public final class TransactionService {
   private void sendMarkers(
       int leader,
       TransactionMarker marker,
-      List<GroupPartition> partitions,
-      BiConsumer<GroupPartition, Boolean> done) {
+      List<PartitionKey> partitions,
+      BiConsumer<PartitionKey, Boolean> done) {
     var request = TransactionMarkerRequest.newBuilder().setMarker(marker);
-    for (GroupPartition each : partitions) {
+    for (PartitionKey each : partitions) {
       request
           .addPartitionsBuilder()
           .setTopicId(Uuids.toBytes(each.topicId()))
@@ -324,7 +324,7 @@ public final class TransactionService {
             .thenAccept(
                 results -> {
                   for (int i = 0; i < partitions.size(); i++) {
-                    GroupPartition partition = partitions.get(i);
+                    PartitionKey partition = partitions.get(i);
                     boolean applied =
                         i < results.getResultsCount() && results.getResults(i).getCode() == 0;
                     done.accept(
@@ -386,7 +386,7 @@ public final class TransactionService {
 
   CompletableFuture<TransactionEnlistResponse> enlist(TransactionEnlistRequest request) {
     TransactionRef sender = request.getTransaction();
-    var partition = new GroupPartition(Uuids.of(request.getTopicId()), request.getPartition());
+    var partition = new PartitionKey(Uuids.of(request.getTopicId()), request.getPartition());
     var mode = sender.getVerifyOnly() ? AddMode.VERIFY : AddMode.OPEN_OR_EXTEND;
     return submit(current -> current.add(sender, List.of(partition), mode))
         .thenApply(

@@ -2,7 +2,7 @@ package io.millrace.transaction;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.limit.Quota;
 import io.millrace.protocol.message.TransactionMarker;
 import io.millrace.protocol.message.TransactionPhase;
@@ -21,7 +21,7 @@ import org.junit.jupiter.api.Test;
 class MarkerSenderTest implements TransactionCoordinator.Environment {
 
   private record Request(
-      Collection<GroupPartition> partitions, BiConsumer<GroupPartition, Boolean> done) {}
+      Collection<PartitionKey> partitions, BiConsumer<PartitionKey, Boolean> done) {}
 
   private final MarkerSender sender =
       new MarkerSender(new TransactionRegistry(new Quota(TransactionExtension.ID_MEMORY, 1)), this);
@@ -72,9 +72,9 @@ class MarkerSenderTest implements TransactionCoordinator.Environment {
 
   private List<CompletableFuture<Void>> abort(
       int transactions, int firstPartition, int endPartition) {
-    var partitions = new TreeSet<GroupPartition>();
+    var partitions = new TreeSet<PartitionKey>();
     for (int i = firstPartition; i < endPartition; i++) {
-      partitions.add(new GroupPartition(new UUID(1, 1), i));
+      partitions.add(new PartitionKey(new UUID(1, 1), i));
     }
     var state = TransactionState.newBuilder().setPhase(TransactionPhase.TRANSACTION_ABORTING);
     state.addAllTopics(TransactionRegistry.byTopic(partitions));
@@ -98,8 +98,8 @@ class MarkerSenderTest implements TransactionCoordinator.Environment {
   @Override
   public void send(
       TransactionMarker marker,
-      Collection<GroupPartition> partitions,
-      BiConsumer<GroupPartition, Boolean> done) {
+      Collection<PartitionKey> partitions,
+      BiConsumer<PartitionKey, Boolean> done) {
     inFlight.add(new Request(partitions, done));
   }
 

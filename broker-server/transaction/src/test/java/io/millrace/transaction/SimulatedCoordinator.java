@@ -1,6 +1,6 @@
 package io.millrace.transaction;
 
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.limit.Quota;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
@@ -170,9 +170,9 @@ final class SimulatedCoordinator {
     @Override
     public void send(
         TransactionMarker marker,
-        Collection<GroupPartition> targets,
-        BiConsumer<GroupPartition, Boolean> done) {
-      for (GroupPartition target : targets) {
+        Collection<PartitionKey> targets,
+        BiConsumer<PartitionKey, Boolean> done) {
+      for (PartitionKey target : targets) {
         schedule.watch(
             schedule
                 .call(() -> partitions.get(target.partition()).end(marker))

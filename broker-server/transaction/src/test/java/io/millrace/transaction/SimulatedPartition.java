@@ -3,7 +3,7 @@ package io.millrace.transaction;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.GroupOffsets;
 import io.millrace.broker.state.GroupOutcome;
@@ -36,7 +36,7 @@ final class SimulatedPartition {
 
   private record Entry(Supplier<ErrorCode> apply, CompletableFuture<Void> applied) {}
 
-  final GroupPartition id;
+  final PartitionKey id;
 
   /** The writes that a reader of committed data has seen: records, and stored offsets. */
   final List<String> visible = new ArrayList<>();
@@ -50,7 +50,7 @@ final class SimulatedPartition {
   private int readerPosition;
 
   SimulatedPartition(int number, Schedule schedule, Supplier<SimulatedCoordinator> coordinator) {
-    this.id = new GroupPartition(new UUID(1, 1), number);
+    this.id = new PartitionKey(new UUID(1, 1), number);
     this.schedule = schedule;
     this.coordinator = coordinator;
   }

@@ -3,7 +3,7 @@ package io.millrace.transaction;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.TransactionRef;
@@ -155,7 +155,7 @@ final class SimulatedProducer {
     if (raisesEpoch()) {
       return completedFuture(sender);
     }
-    List<GroupPartition> ids = targets.stream().map(target -> target.id).toList();
+    List<PartitionKey> ids = targets.stream().map(target -> target.id).toList();
     return toCoordinator(true, leader -> leader.add(sender, ids, AddMode.OPEN_OR_EXTEND))
         .thenApply(
             state -> sender.toBuilder().setVerifyOnly(true).setNumber(state.getNumber()).build());

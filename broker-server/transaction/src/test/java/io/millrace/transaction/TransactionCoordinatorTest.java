@@ -4,7 +4,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.limit.Quota;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
@@ -27,8 +27,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 class TransactionCoordinatorTest implements TransactionCoordinator.Environment {
 
   private static final int TIMEOUT_MILLIS = 60_000;
-  private static final List<GroupPartition> PARTITION =
-      List.of(new GroupPartition(new UUID(1, 1), 0));
+  private static final List<PartitionKey> PARTITION = List.of(new PartitionKey(new UUID(1, 1), 0));
   private static final Client ANNA = new Client("anna", id -> id);
   private static final Client BERT = new Client("bert", id -> id);
 
@@ -111,9 +110,7 @@ class TransactionCoordinatorTest implements TransactionCoordinator.Environment {
     TransactionRef producer = refOf(init("slow", ANNA));
     open(producer);
     advance(TIMEOUT_MILLIS - 1);
-    coordinator
-        .add(producer, List.of(new GroupPartition(new UUID(1, 1), 1)), AddMode.EXTEND)
-        .join();
+    coordinator.add(producer, List.of(new PartitionKey(new UUID(1, 1), 1)), AddMode.EXTEND).join();
     assertThat(markers).isEmpty();
 
     advance(1);
@@ -246,8 +243,8 @@ class TransactionCoordinatorTest implements TransactionCoordinator.Environment {
   @Override
   public void send(
       TransactionMarker marker,
-      Collection<GroupPartition> partitions,
-      BiConsumer<GroupPartition, Boolean> done) {
+      Collection<PartitionKey> partitions,
+      BiConsumer<PartitionKey, Boolean> done) {
     markers.add(marker);
     partitions.forEach(partition -> done.accept(partition, true));
   }

@@ -9,7 +9,7 @@ import io.millrace.broker.cluster.metadata.RaftMember;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.peer.PeerClient;
-import io.millrace.broker.raft.GroupMembers;
+import io.millrace.broker.raft.RaftGroupMembers;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.broker.replica.ReplicaManager;
@@ -69,7 +69,7 @@ public final class LocalRaftGroups implements LedRaftGroups {
       return null;
     }
     Replica replica = replicas.running(key.groupName());
-    GroupMembers members = replica == null ? null : replica.groupMembers();
+    RaftGroupMembers members = replica == null ? null : replica.groupMembers();
     // A leader without quorum contact may have been deposed.
     if (replica == null || members == null || members.settled() && !replica.hasQuorumContact()) {
       return null;

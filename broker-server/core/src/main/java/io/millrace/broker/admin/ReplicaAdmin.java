@@ -4,7 +4,7 @@ import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
@@ -13,7 +13,7 @@ import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.datadir.LocalBroker;
-import io.millrace.broker.raft.GroupMembers;
+import io.millrace.broker.raft.RaftGroupMembers;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.repair.RepairJob;
@@ -57,7 +57,7 @@ public final class ReplicaAdmin {
 
   private final String clusterId;
   private final int brokerId;
-  private final MetadataGroup metadataGroup;
+  private final MetadataRaftGroup metadataGroup;
   private final MetadataService metadata;
   private final ReplicaManager replicas;
   private final LocalRaftGroups groups;
@@ -67,7 +67,7 @@ public final class ReplicaAdmin {
 
   public ReplicaAdmin(
       LocalBroker identity,
-      MetadataGroup metadataGroup,
+      MetadataRaftGroup metadataGroup,
       MetadataService metadata,
       ReplicaManager replicas,
       LocalRaftGroups groups,
@@ -258,9 +258,9 @@ public final class ReplicaAdmin {
     try {
       long startNanos = System.nanoTime();
       while (!(leadsMetadataAlone() && metadataGroup.isReady())) {
-        Replica replica = replicas.running(MetadataGroup.NAME);
+        Replica replica = replicas.running(MetadataRaftGroup.NAME);
         if (replica == null) {
-          replicas.forceStart(MetadataGroup.NAME);
+          replicas.forceStart(MetadataRaftGroup.NAME);
         } else {
           replica.becomeOnlyMember();
         }
@@ -278,8 +278,8 @@ public final class ReplicaAdmin {
   }
 
   private boolean leadsMetadataAlone() {
-    Replica replica = replicas.running(MetadataGroup.NAME);
-    GroupMembers members = replica == null ? null : replica.groupMembers();
+    Replica replica = replicas.running(MetadataRaftGroup.NAME);
+    RaftGroupMembers members = replica == null ? null : replica.groupMembers();
     return members != null && members.voters().size() == 1;
   }
 

@@ -3,7 +3,7 @@ package io.millrace.broker.admin;
 import com.alipay.sofa.jraft.core.State;
 import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -39,7 +39,7 @@ import java.util.stream.Stream;
  */
 public record StatusReport(
     ClusterClock clock,
-    MetadataGroup metadataGroup,
+    MetadataRaftGroup metadataGroup,
     ReplicaManager replicas,
     LocalPartitions partitions,
     DiskSpace diskSpace,

@@ -5,7 +5,7 @@ import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.message.PartitionAssignment;
 import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
@@ -45,7 +45,7 @@ public final class ClusterMetadata implements MetadataService {
 
   private static final String NOT_APPLIED = "this broker has not applied the change yet";
 
-  private final MetadataGroup group;
+  private final MetadataRaftGroup group;
   private final LeaderDirectory leaders;
   private final Scheduler scheduler;
   private final Supplier<UUID> topicIds;
@@ -61,7 +61,7 @@ public final class ClusterMetadata implements MetadataService {
    */
   public ClusterMetadata(
       LocalBroker self,
-      MetadataGroup group,
+      MetadataRaftGroup group,
       LeaderDirectory leaders,
       BrokerLiveness liveness,
       MetadataForwarder forwarder,

@@ -1,7 +1,7 @@
 package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.metadata.BrokerEntry;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
@@ -37,7 +37,7 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
   private final BrokerAddresses addresses;
   private final KnownPeers knownPeers;
   private final PeerNetwork network;
-  private final MetadataGroup metadataGroup;
+  private final MetadataRaftGroup metadataGroup;
   private final AtomicInteger roundRobin = new AtomicInteger();
 
   /**
@@ -51,7 +51,7 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
       BrokerAddresses addresses,
       KnownPeers knownPeers,
       PeerNetwork network,
-      MetadataGroup metadataGroup) {
+      MetadataRaftGroup metadataGroup) {
     this.self = directory.identity().id();
     this.directory = directory;
     this.configured = configured;
@@ -91,7 +91,7 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
    */
   public Collection<Integer> holdersOf(String groupName, @Nullable ReplicaId id) {
     RaftGroupId key =
-        groupName.equals(MetadataGroup.NAME)
+        groupName.equals(MetadataRaftGroup.NAME)
             ? RaftGroupId.METADATA
             : id == null ? null : new RaftGroupId(id.topicId(), id.partition());
     PartitionEntry group = key == null ? null : metadataGroup.state().group(key);

@@ -10,8 +10,8 @@ import io.millrace.broker.cluster.message.SetTargets;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataLimits;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
@@ -34,7 +34,7 @@ import java.util.UUID;
  */
 final class CommandPreparer {
 
-  private final MetadataGroup group;
+  private final MetadataRaftGroup group;
   private final BrokerLiveness liveness;
   private final LeaderDirectory leaders;
   private final MetadataLimits limits;
@@ -42,7 +42,7 @@ final class CommandPreparer {
   /** Uncommitted placements, so that concurrently created topics are spread out too. */
   private final Map<UUID, List<List<Integer>>> inFlight = new HashMap<>();
 
-  CommandPreparer(MetadataGroup group, BrokerLiveness liveness, LeaderDirectory leaders) {
+  CommandPreparer(MetadataRaftGroup group, BrokerLiveness liveness, LeaderDirectory leaders) {
     this.group = group;
     this.liveness = liveness;
     this.leaders = leaders;

@@ -6,7 +6,7 @@ import static java.util.Objects.requireNonNull;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.CommandRejectedException;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.ProposalOutcome;
 import io.millrace.broker.common.FatalErrorHandler;
@@ -39,7 +39,7 @@ final class CommandSubmitter {
   /** Time without a leader after which all peers are tried. A removed replica never sees one. */
   static final long TRY_ALL_PEERS_AFTER_MILLIS = 2000;
 
-  private final MetadataGroup group;
+  private final MetadataRaftGroup group;
   private final int self;
   private final BrokerLiveness liveness;
   private final CommandPreparer preparer;
@@ -47,7 +47,7 @@ final class CommandSubmitter {
   private final Scheduler scheduler;
 
   CommandSubmitter(
-      MetadataGroup group,
+      MetadataRaftGroup group,
       int self,
       BrokerLiveness liveness,
       LeaderDirectory leaders,

@@ -3,7 +3,7 @@ package io.millrace.broker.cluster;
 import io.millrace.broker.cluster.metadata.AcceptedLoss;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.CommandRejectedException;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
@@ -25,7 +25,7 @@ import java.util.LinkedHashSet;
 
 /** Serves metadata requests from the local state. Thread-safe. */
 record MetadataDescriber(
-    LocalBroker self, MetadataGroup group, LeaderDirectory leaders, BrokerLiveness liveness) {
+    LocalBroker self, MetadataRaftGroup group, LeaderDirectory leaders, BrokerLiveness liveness) {
 
   /**
    * Returns whether this broker is receiving metadata updates. An isolated broker must not tell

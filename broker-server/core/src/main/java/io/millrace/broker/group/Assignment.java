@@ -1,8 +1,8 @@
 package io.millrace.broker.group;
 
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.common.Uuids;
 import io.millrace.protocol.message.AssignedPartition;
 import java.util.ArrayList;
@@ -27,12 +27,12 @@ record Assignment(List<AssignedPartition> assigned, List<AssignedPartition> pend
       ConsumerGroupEntry entry,
       MemberEntry member,
       ClusterTopics topics,
-      Predicate<GroupPartition> free) {
+      Predicate<PartitionKey> free) {
     List<AssignedPartition> assigned = new ArrayList<>();
     List<AssignedPartition> pending = new ArrayList<>();
 
-    for (Map.Entry<GroupPartition, Long> each : member.target().entrySet()) {
-      GroupPartition partition = each.getKey();
+    for (Map.Entry<PartitionKey, Long> each : member.target().entrySet()) {
+      PartitionKey partition = each.getKey();
       ClusterTopics.Topic topic = topics.get(partition.topicId());
       if (topic == null) {
         continue;

@@ -2,8 +2,8 @@ package io.millrace.broker.group;
 
 import static java.util.Objects.requireNonNull;
 
-import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -47,10 +47,10 @@ enum Assignor {
    * @param current the current owner of each partition, which may be a departed member
    */
   record Input(
-      Collection<MemberEntry> members, ClusterTopics topics, Map<GroupPartition, String> current) {}
+      Collection<MemberEntry> members, ClusterTopics topics, Map<PartitionKey, String> current) {}
 
   /** Returns the partitions of each member, by member id. */
-  Map<String, NavigableSet<GroupPartition>> assign(Input input) {
+  Map<String, NavigableSet<PartitionKey>> assign(Input input) {
     Builder builder = new Builder(input);
     switch (this) {
       case STICKY -> {
@@ -65,13 +65,13 @@ enum Assignor {
   }
 
   private static final class Builder {
-    final Map<String, NavigableSet<GroupPartition>> assignment = new TreeMap<>();
+    final Map<String, NavigableSet<PartitionKey>> assignment = new TreeMap<>();
 
     /** The members that subscribe to each topic, in member order. */
     private final Map<UUID, List<String>> subscribers = new HashMap<>();
 
-    private final List<GroupPartition> partitions = new ArrayList<>();
-    private final Map<GroupPartition, String> owners = new HashMap<>();
+    private final List<PartitionKey> partitions = new ArrayList<>();
+    private final Map<PartitionKey, String> owners = new HashMap<>();
     private final Collection<ClusterTopics.Topic> topics;
 
     Builder(Input input) {
@@ -89,13 +89,13 @@ enum Assignor {
         if (!subscribed.isEmpty()) {
           subscribers.put(topic.id(), subscribed);
           for (int p = 0; p < topic.partitions(); p++) {
-            partitions.add(new GroupPartition(topic.id(), p));
+            partitions.add(new PartitionKey(topic.id(), p));
           }
         }
       }
     }
 
-    private NavigableSet<GroupPartition> partitionsOf(String member) {
+    private NavigableSet<PartitionKey> partitionsOf(String member) {
       return requireNonNull(assignment.get(member));
     }
 
@@ -104,11 +104,11 @@ enum Assignor {
     }
 
     /** Only partitions with at least one subscriber are assigned. */
-    private List<String> subscribersOf(GroupPartition partition) {
+    private List<String> subscribersOf(PartitionKey partition) {
       return requireNonNull(subscribers.get(partition.topicId()));
     }
 
-    private void assign(GroupPartition partition, String member) {
+    private void assign(PartitionKey partition, String member) {
       String before = owners.put(partition, member);
       if (before != null) {
         partitionsOf(before).remove(partition);
@@ -116,8 +116,8 @@ enum Assignor {
       partitionsOf(member).add(partition);
     }
 
-    void keep(Map<GroupPartition, String> current) {
-      for (GroupPartition partition : partitions) {
+    void keep(Map<PartitionKey, String> current) {
+      for (PartitionKey partition : partitions) {
         String owner = current.get(partition);
         if (owner != null && subscribersOf(partition).contains(owner)) {
           assign(partition, owner);
@@ -126,14 +126,14 @@ enum Assignor {
     }
 
     void assignRemaining() {
-      for (GroupPartition partition : partitions) {
+      for (PartitionKey partition : partitions) {
         if (!owners.containsKey(partition)) {
           assign(partition, leastLoadedSubscriber(partition));
         }
       }
     }
 
-    private String leastLoadedSubscriber(GroupPartition partition) {
+    private String leastLoadedSubscriber(PartitionKey partition) {
       return Collections.min(subscribersOf(partition), Comparator.comparingInt(this::load));
     }
 
@@ -153,7 +153,7 @@ enum Assignor {
 
     /** Moves the donor's last partition whose move improves the balance, if there is one. */
     private boolean moveOnePartition(String donor) {
-      for (GroupPartition partition : partitionsOf(donor).descendingSet()) {
+      for (PartitionKey partition : partitionsOf(donor).descendingSet()) {
         String recipient = leastLoadedSubscriber(partition);
         if (load(donor) - load(recipient) >= 2) {
           assign(partition, recipient);
@@ -175,7 +175,7 @@ enum Assignor {
         for (int i = 0; i < members.size(); i++) {
           int count = each + (i < more ? 1 : 0);
           for (int n = 0; n < count; n++) {
-            assign(new GroupPartition(topic.id(), next++), members.get(i));
+            assign(new PartitionKey(topic.id(), next++), members.get(i));
           }
         }
       }

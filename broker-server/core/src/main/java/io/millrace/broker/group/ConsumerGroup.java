@@ -5,8 +5,8 @@ import static java.util.Objects.requireNonNull;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.message.RemoveGroup;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.broker.limit.Limit;
@@ -55,7 +55,7 @@ final class ConsumerGroup {
       @Nullable ConsumerGroupEntry next,
       AdminOperation.@Nullable Request request) {
 
-    boolean keepsAssigned(GroupPartition partition, String member) {
+    boolean keepsAssigned(PartitionKey partition, String member) {
       MemberEntry proposed = next == null ? null : next.members().get(member);
       return proposed != null && proposed.target().containsKey(partition);
     }
@@ -135,12 +135,12 @@ final class ConsumerGroup {
   }
 
   /** Returns the possible owners of each partition. */
-  private Map<GroupPartition, Set<String>> holders(long nowMillis) {
-    Map<GroupPartition, Set<String>> holders = new HashMap<>();
+  private Map<PartitionKey, Set<String>> holders(long nowMillis) {
+    Map<PartitionKey, Set<String>> holders = new HashMap<>();
     for (MemberEntry member : members()) {
       MemberSession session = session(member.id());
       session.trackRevocations(member, nowMillis);
-      for (GroupPartition partition : session.mayHold().keySet()) {
+      for (PartitionKey partition : session.mayHold().keySet()) {
         holders.computeIfAbsent(partition, p -> new HashSet<>()).add(member.id());
       }
     }
@@ -383,7 +383,7 @@ final class ConsumerGroup {
       joining.respondToAll(waiting -> GroupResponses.usedByOtherKind(name, kafka), effects);
     }
     if (entry != null) {
-      Map<GroupPartition, Set<String>> holders = holders(nowMillis);
+      Map<PartitionKey, Set<String>> holders = holders(nowMillis);
       for (MemberEntry member : entry.members().values()) {
         MemberSession session = session(member.id());
         if (session.isParked()) {
@@ -437,8 +437,8 @@ final class ConsumerGroup {
    * <p>A member always keeps a partition that it holds at its target epoch. The previous owner has
    * released it, even if the committed entry still lists it as releasing.
    */
-  private Assignment assignment(MemberEntry member, Map<GroupPartition, Set<String>> holders) {
-    Map<GroupPartition, Long> held = session(member.id()).held();
+  private Assignment assignment(MemberEntry member, Map<PartitionKey, Set<String>> holders) {
+    Map<PartitionKey, Long> held = session(member.id()).held();
     return Assignment.of(
         existingEntry(),
         member,

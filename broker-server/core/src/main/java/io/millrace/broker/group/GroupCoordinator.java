@@ -1,7 +1,7 @@
 package io.millrace.broker.group;
 
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.limit.Quota;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.GroupListing;
@@ -130,7 +130,7 @@ public final class GroupCoordinator {
   }
 
   /** Returns the partitions that a member may own, with their claim epochs. */
-  public Map<GroupPartition, Long> mayHold(String group, String member) {
+  public Map<PartitionKey, Long> mayHold(String group, String member) {
     ConsumerGroup known = sessions.get(group);
     return known == null || known.memberOrNull(member) == null
         ? Map.of()

@@ -3,10 +3,10 @@ package io.millrace.broker.group;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.broker.cluster.metadata.GroupPartition;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.ProposalOutcome;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.FatalErrorHandler;
@@ -38,7 +38,7 @@ import org.slf4j.LoggerFactory;
  * are thread-safe and do not block. Each request gets exactly one response: NOT_LEADER on another
  * broker, and NOT_READY while a majority appears to be down.
  */
-public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable {
+public final class GroupRuntime implements MetadataRaftGroup.Listener, AutoCloseable {
 
   private static final Logger LOG = LoggerFactory.getLogger(GroupRuntime.class);
 
@@ -52,7 +52,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
   }
 
   private final int self;
-  private final MetadataGroup group;
+  private final MetadataRaftGroup group;
   private final GroupCoordinator coordinator;
   private final Quota memory;
   private final ClusterClock clock;
@@ -80,7 +80,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
    */
   public GroupRuntime(
       int self,
-      MetadataGroup group,
+      MetadataRaftGroup group,
       Quota memory,
       ClusterClock clock,
       Scheduler scheduler,
@@ -128,7 +128,7 @@ public final class GroupRuntime implements MetadataGroup.Listener, AutoCloseable
    * Returns the partitions that a member may own, with their claim epochs. Call it on the
    * coordinator thread only.
    */
-  public Map<GroupPartition, Long> mayHold(String name, String member) {
+  public Map<PartitionKey, Long> mayHold(String name, String member) {
     return coordinator.mayHold(name, member);
   }
 

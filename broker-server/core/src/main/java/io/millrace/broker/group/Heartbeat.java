@@ -2,8 +2,8 @@ package io.millrace.broker.group;
 
 import static java.util.Objects.requireNonNull;
 
-import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.Subscription;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.limit.Limit;
@@ -44,8 +44,8 @@ public record Heartbeat(
     int waitMillis,
     int releaseMillis,
     long revision,
-    NavigableMap<GroupPartition, Long> held,
-    Map<GroupPartition, Long> rejected,
+    NavigableMap<PartitionKey, Long> held,
+    Map<PartitionKey, Long> rejected,
     List<MemberNote> notes,
     String clientId,
     String host,
@@ -123,17 +123,16 @@ public record Heartbeat(
         request.getSessionTimeoutMillis() == 0
             ? DEFAULT_SESSION_MILLIS
             : request.getSessionTimeoutMillis();
-    NavigableMap<GroupPartition, Long> held = new TreeMap<>();
+    NavigableMap<PartitionKey, Long> held = new TreeMap<>();
     for (HeldPartition each : request.getHeldList()) {
       held.put(
-          new GroupPartition(Uuids.of(each.getTopicId()), each.getPartition()),
-          each.getClaimEpoch());
+          new PartitionKey(Uuids.of(each.getTopicId()), each.getPartition()), each.getClaimEpoch());
     }
-    Map<GroupPartition, Long> rejected = new TreeMap<>();
+    Map<PartitionKey, Long> rejected = new TreeMap<>();
     for (RejectedClaim each : request.getRejectedList()) {
       UUID topicId = Uuids.orNull(each.getTopicId());
       if (topicId != null) {
-        rejected.put(new GroupPartition(topicId, each.getPartition()), each.getFenceEpoch());
+        rejected.put(new PartitionKey(topicId, each.getPartition()), each.getFenceEpoch());
       }
     }
     return new Heartbeat(
@@ -170,7 +169,7 @@ public record Heartbeat(
 
   /** Returns the member's replicated state with the given partitions. */
   MemberEntry toMember(
-      NavigableMap<GroupPartition, Long> target, NavigableMap<GroupPartition, Long> releasing) {
+      NavigableMap<PartitionKey, Long> target, NavigableMap<PartitionKey, Long> releasing) {
     return new MemberEntry(
         member,
         instance,

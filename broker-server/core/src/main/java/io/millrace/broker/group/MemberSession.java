@@ -2,8 +2,8 @@ package io.millrace.broker.group;
 
 import static java.util.Objects.requireNonNull;
 
-import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.common.Uuids;
 import io.millrace.protocol.message.AssignedPartition;
 import java.util.HashMap;
@@ -26,9 +26,9 @@ final class MemberSession {
 
   private @Nullable Heartbeat last;
   private long lastHeartbeatMillis;
-  private Map<GroupPartition, Long> held = new TreeMap<>();
-  private final Map<GroupPartition, Long> offered = new TreeMap<>();
-  private final Map<GroupPartition, Long> releasingSince = new HashMap<>();
+  private Map<PartitionKey, Long> held = new TreeMap<>();
+  private final Map<PartitionKey, Long> offered = new TreeMap<>();
+  private final Map<PartitionKey, Long> releasingSince = new HashMap<>();
 
   /** The revision of the last response, or 0. */
   private long revision;
@@ -118,7 +118,7 @@ final class MemberSession {
     }
     for (AssignedPartition assigned : assignment.assigned()) {
       offered.put(
-          new GroupPartition(Uuids.of(assigned.getTopicId()), assigned.getPartition()),
+          new PartitionKey(Uuids.of(assigned.getTopicId()), assigned.getPartition()),
           assigned.getClaimEpoch());
     }
     return revision;
@@ -129,10 +129,10 @@ final class MemberSession {
    * timeout has expired. The claim of their next owner fences this member.
    */
   void trackRevocations(MemberEntry entry, long nowMillis) {
-    Map<GroupPartition, Long> releasing = mayHold();
+    Map<PartitionKey, Long> releasing = mayHold();
     releasing.keySet().removeAll(entry.target().keySet());
     releasingSince.keySet().retainAll(releasing.keySet());
-    for (GroupPartition partition : releasing.keySet()) {
+    for (PartitionKey partition : releasing.keySet()) {
       long since = releasingSince.computeIfAbsent(partition, revoked -> nowMillis);
       if (entry.releaseMillis() > 0 && nowMillis - since >= entry.releaseMillis()) {
         releasingSince.remove(partition);
@@ -143,8 +143,8 @@ final class MemberSession {
   }
 
   /** Returns the partitions that the member may own, with their claim epochs. */
-  Map<GroupPartition, Long> mayHold() {
-    Map<GroupPartition, Long> all = new TreeMap<>(offered);
+  Map<PartitionKey, Long> mayHold() {
+    Map<PartitionKey, Long> all = new TreeMap<>(offered);
     all.putAll(held);
     return all;
   }
@@ -154,7 +154,7 @@ final class MemberSession {
     return last;
   }
 
-  Map<GroupPartition, Long> held() {
+  Map<PartitionKey, Long> held() {
     return held;
   }
 

@@ -1,8 +1,8 @@
 package io.millrace.broker.group;
 
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.Map;
@@ -38,8 +38,8 @@ record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
     long minEpoch = nextEpoch(entry);
     Map<String, MemberEntry> members = new TreeMap<>();
     Map<String, String> successors = new HashMap<>();
-    Map<String, Map<GroupPartition, Long>> ownedPartitions = new HashMap<>();
-    Map<String, Map<GroupPartition, Long>> rejected = new HashMap<>();
+    Map<String, Map<PartitionKey, Long>> ownedPartitions = new HashMap<>();
+    Map<String, Map<PartitionKey, Long>> rejected = new HashMap<>();
     if (entry != null) {
       for (MemberEntry member : entry.members().values()) {
         if (!removed.contains(member.id())) {
@@ -82,9 +82,9 @@ record Rebalance(long minEpoch, Set<String> removed, ConsumerGroupEntry next) {
     return entry == null ? 0 : entry.epoch() + 1;
   }
 
-  private static long aboveFences(MemberEntry member, Map<GroupPartition, Long> rejected) {
+  private static long aboveFences(MemberEntry member, Map<PartitionKey, Long> rejected) {
     long min = 0;
-    for (Map.Entry<GroupPartition, Long> each : rejected.entrySet()) {
+    for (Map.Entry<PartitionKey, Long> each : rejected.entrySet()) {
       Long given = member.target().get(each.getKey());
       if (given != null && each.getValue() >= given) {
         min = Math.max(min, each.getValue() + 1);

@@ -3,8 +3,8 @@ package io.millrace.broker.group;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.Subscription;
 import io.millrace.broker.limit.Quota;
 import java.util.Collection;
@@ -43,30 +43,30 @@ final class TargetAssignment {
       @Nullable ConsumerGroupEntry current,
       Collection<MemberEntry> members,
       Map<String, String> successors,
-      Map<String, Map<GroupPartition, Long>> ownedPartitions,
-      Map<String, Map<GroupPartition, Long>> rejected,
+      Map<String, Map<PartitionKey, Long>> ownedPartitions,
+      Map<String, Map<PartitionKey, Long>> rejected,
       ClusterTopics topics) {}
 
   private TargetAssignment() {}
 
   static ConsumerGroupEntry of(Input input) {
     Assignor assignor = assignor(input);
-    Map<GroupPartition, String> owners = new HashMap<>();
+    Map<PartitionKey, String> owners = new HashMap<>();
     if (input.current != null) {
       for (MemberEntry member : input.current.members().values()) {
         String owner = input.successors.getOrDefault(member.id(), member.id());
         member.target().keySet().forEach(partition -> owners.put(partition, owner));
       }
     }
-    Map<String, NavigableSet<GroupPartition>> assignment =
+    Map<String, NavigableSet<PartitionKey>> assignment =
         assignor.assign(new Assignor.Input(input.members, input.topics, owners));
     NavigableMap<String, MemberEntry> members = new TreeMap<>();
     for (MemberEntry member : input.members) {
-      NavigableMap<GroupPartition, Long> target = new TreeMap<>();
-      for (GroupPartition partition : requireNonNull(assignment.get(member.id()))) {
+      NavigableMap<PartitionKey, Long> target = new TreeMap<>();
+      for (PartitionKey partition : requireNonNull(assignment.get(member.id()))) {
         target.put(partition, epoch(input, member.id(), partition));
       }
-      NavigableMap<GroupPartition, Long> releasing =
+      NavigableMap<PartitionKey, Long> releasing =
           new TreeMap<>(input.ownedPartitions.getOrDefault(member.id(), Map.of()));
       releasing.keySet().removeAll(target.keySet());
       members.put(member.id(), member.with(target, releasing));
@@ -83,7 +83,7 @@ final class TargetAssignment {
         0);
   }
 
-  private static long epoch(Input input, String member, GroupPartition partition) {
+  private static long epoch(Input input, String member, PartitionKey partition) {
     MemberEntry before = input.current == null ? null : input.current.members().get(member);
     Long given = before == null ? null : before.target().get(partition);
     if (given == null) {

@@ -10,7 +10,7 @@ import io.millrace.broker.cluster.message.LossAccepted;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.MemberEntry;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
@@ -34,7 +34,7 @@ import org.jspecify.annotations.Nullable;
  * Reports elections and metadata changes. Every running broker reports all events, so any console
  * shows them. Only the leader counts one, so the counters can be summed over brokers. Thread-safe.
  */
-public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirectory.Listener {
+public final class ClusterEvents implements MetadataRaftGroup.Listener, LeaderDirectory.Listener {
 
   /** Reports a successful command, unless the broker only replays it at startup. Must not block. */
   public interface Reporter {
@@ -43,7 +43,7 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
 
   private final List<Reporter> reporters = new CopyOnWriteArrayList<>();
   private final int brokerId;
-  private final MetadataGroup metadata;
+  private final MetadataRaftGroup metadata;
   private final Predicate<MetadataState> caughtUp;
   private final EventLog events;
   private final Counter elections;
@@ -59,7 +59,7 @@ public final class ClusterEvents implements MetadataGroup.Listener, LeaderDirect
    */
   public ClusterEvents(
       int brokerId,
-      MetadataGroup metadata,
+      MetadataRaftGroup metadata,
       Predicate<MetadataState> caughtUp,
       EventLog events,
       MeterRegistry meters) {

@@ -6,7 +6,7 @@ import static io.millrace.broker.monitor.SampledMetric.Type.SUM;
 
 import io.micrometer.core.instrument.Tags;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.partition.GroupOffsetManager;
@@ -19,14 +19,14 @@ import io.millrace.broker.partition.PartitionLookup;
  */
 public final class GroupMetrics {
 
-  private final MetadataGroup metadata;
+  private final MetadataRaftGroup metadata;
   private final PartitionLookup partitions;
   private final SampledMetric members;
   private final SampledMetric lagRecords;
   private final SampledMetric lagSeconds;
   private final SampledMetric retentionLeft;
 
-  public GroupMetrics(Sampler sampler, MetadataGroup metadata, PartitionLookup partitions) {
+  public GroupMetrics(Sampler sampler, MetadataRaftGroup metadata, PartitionLookup partitions) {
     this.metadata = metadata;
     this.partitions = partitions;
     members = sampler.metric(SUM, "millrace.group.members", "Members of a consumer group");

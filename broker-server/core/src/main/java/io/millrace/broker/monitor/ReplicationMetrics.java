@@ -5,7 +5,7 @@ import static io.millrace.broker.monitor.SampledMetric.Type.SUM;
 import io.micrometer.core.instrument.Tags;
 import io.millrace.broker.cluster.ClusterPeers;
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.raft.Replica;
@@ -16,7 +16,7 @@ import java.util.List;
 /** Samples the size and replication of partitions, without taking the locks of Raft nodes. */
 public final class ReplicationMetrics {
 
-  private final MetadataGroup metadata;
+  private final MetadataRaftGroup metadata;
   private final ReplicaManager replicas;
   private final LeaderDirectory leaders;
   private final ClusterPeers peers;
@@ -27,7 +27,7 @@ public final class ReplicationMetrics {
 
   public ReplicationMetrics(
       Sampler sampler,
-      MetadataGroup metadata,
+      MetadataRaftGroup metadata,
       ReplicaManager replicas,
       LeaderDirectory leaders,
       ClusterPeers peers) {

@@ -3,7 +3,7 @@ package io.millrace.broker.raft;
 import com.alipay.sofa.jraft.option.ApplyTaskMode;
 import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.option.ReadOnlyOption;
-import io.millrace.broker.raft.transport.GroupNodeOptions;
+import io.millrace.broker.raft.transport.RaftNodeOptions;
 
 /**
  * Sets every JRaft option explicitly and documents the choice. A test fails if a JRaft upgrade adds
@@ -28,7 +28,7 @@ final class NodeOptionsFactory {
   private NodeOptionsFactory() {}
 
   /** Sets the options common to all groups. The caller adds storage, state machine and members. */
-  static void apply(GroupNodeOptions options, RaftSettings settings) {
+  static void apply(RaftNodeOptions options, RaftSettings settings) {
     options.setElectionTimeoutMs(settings.electionTimeoutMillis());
     // Priority decay would delay failover. Leaders are balanced by leadership transfer instead.
     options.setElectionPriority(-1);

@@ -19,10 +19,10 @@ import io.millrace.broker.raft.storage.HardStateMetaStorage;
 import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.raft.storage.SegmentLogStorage;
 import io.millrace.broker.raft.transport.AppendEntriesGuard;
-import io.millrace.broker.raft.transport.GroupNodeOptions;
 import io.millrace.broker.raft.transport.InstallSnapshotGuard;
 import io.millrace.broker.raft.transport.NodeMessages;
 import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.broker.raft.transport.RaftNodeOptions;
 import io.millrace.jraft.RaftPools;
 import io.millrace.protocol.message.ElectionStep.Kind;
 import java.io.IOException;
@@ -203,9 +203,9 @@ public final class Replica implements RaftGroup {
         log.recovery().summary());
   }
 
-  private GroupNodeOptions options(SegmentLogStorage storage, CheckpointSnapshotStorage snapshots) {
-    GroupNodeOptions.Group group =
-        new GroupNodeOptions.Group(
+  private RaftNodeOptions options(SegmentLogStorage storage, CheckpointSnapshotStorage snapshots) {
+    RaftNodeOptions.Group group =
+        new RaftNodeOptions.Group(
             spec.groupId(),
             context.network(),
             context.requests(),
@@ -219,7 +219,7 @@ public final class Replica implements RaftGroup {
             patience::followerResponded,
             this::campaigned,
             () -> log.config().fsync() == FsyncPolicy.ALWAYS);
-    GroupNodeOptions options = new GroupNodeOptions(group);
+    RaftNodeOptions options = new RaftNodeOptions(group);
     NodeOptionsFactory.apply(options, context.settings());
     options.extendTimeoutsTo(this::patienceMillis);
     options.setServiceFactory(new ReplicaStorages(storage, snapshots, metaStorage));
@@ -516,7 +516,7 @@ public final class Replica implements RaftGroup {
   }
 
   /** Returns the group's configuration, or null if this replica is not the leader. */
-  public @Nullable GroupMembers groupMembers() {
+  public @Nullable RaftGroupMembers groupMembers() {
     return members.leaderView(leaderTerm, jraftAppliedIndex());
   }
 

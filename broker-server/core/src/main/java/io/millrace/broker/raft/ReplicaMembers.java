@@ -271,12 +271,12 @@ public final class ReplicaMembers {
   }
 
   /** Returns the configuration, or null if {@code term} is 0 (not the leader). */
-  @Nullable GroupMembers leaderView(long term, long appliedIndex) {
+  @Nullable RaftGroupMembers leaderView(long term, long appliedIndex) {
     ConfigurationAt newest = configurations.newest();
     if (term == 0 || newest == null) {
       return null;
     }
-    return new GroupMembers(
+    return new RaftGroupMembers(
         term,
         newest.getIndex(),
         newest.getTerm(),

@@ -2,7 +2,7 @@ package io.millrace.broker.replica;
 
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.common.BrokerExecutors;
@@ -75,7 +75,7 @@ public final class LeaderTransfers implements AutoCloseable {
   }
 
   private void transferMetadata(boolean canVote) {
-    Replica metadata = replicas.running(MetadataGroup.NAME);
+    Replica metadata = replicas.running(MetadataRaftGroup.NAME);
     Integer to = metadata == null || !metadata.isLeader() ? null : successor(metadata, canVote);
     if (metadata != null && to != null) {
       metadata.transferLeadership(to);

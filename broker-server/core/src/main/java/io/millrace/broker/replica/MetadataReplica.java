@@ -1,6 +1,6 @@
 package io.millrace.broker.replica;
 
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.DataLayout;
@@ -42,7 +42,7 @@ public final class MetadataReplica {
 
   private final DataDirectory directory;
   private final ReplicaManager replicas;
-  private final MetadataGroup group;
+  private final MetadataRaftGroup group;
   private final Executor executor;
   private final MirroredProperties file;
   private volatile int idx; // -1 until assigned. Written under this.
@@ -51,7 +51,7 @@ public final class MetadataReplica {
       DataDirectory directory,
       Disk disk,
       ReplicaManager replicas,
-      MetadataGroup group,
+      MetadataRaftGroup group,
       Executor executor)
       throws IOException {
     this.directory = directory;
@@ -85,8 +85,8 @@ public final class MetadataReplica {
   private ReplicaSpec spec(int replicaIdx) {
     String clusterId = directory.identity().clusterId();
     return new ReplicaSpec(
-        MetadataGroup.NAME,
-        MetadataGroup.NAME + "-" + clusterId,
+        MetadataRaftGroup.NAME,
+        MetadataRaftGroup.NAME + "-" + clusterId,
         "metadata",
         DataLayout.metadataLog(directory.path()),
         new LogIdentity(clusterId, RaftGroupId.METADATA.topicId(), 0),
@@ -117,7 +117,7 @@ public final class MetadataReplica {
     try {
       if (idx >= 0) {
         LOG.warn("The local metadata replica was replaced; quarantining its files");
-        replicas.stop(MetadataGroup.NAME);
+        replicas.stop(MetadataRaftGroup.NAME);
       }
       replicas.resetToJoining(next, this::resetStateMachine);
       file.write(Map.of(IDX, Integer.toString(givenIdx)));

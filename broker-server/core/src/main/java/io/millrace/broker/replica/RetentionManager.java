@@ -1,7 +1,7 @@
 package io.millrace.broker.replica;
 
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
@@ -170,7 +170,7 @@ public final class RetentionManager implements AutoCloseable {
       return;
     }
     try {
-      if (group.equals(MetadataGroup.NAME)) {
+      if (group.equals(MetadataRaftGroup.NAME)) {
         checkMetadata(replica);
       } else {
         checkPartition(group, replica);
@@ -191,7 +191,7 @@ public final class RetentionManager implements AutoCloseable {
         .retainNewest(
             hasSpace ? METADATA_BYTES : METADATA_BYTES_WHEN_LOW,
             new DeleteDelay(deleteDelayMillis, hasSpace ? METADATA_BYTES / 4 : 0),
-            () -> wake(MetadataGroup.NAME));
+            () -> wake(MetadataRaftGroup.NAME));
   }
 
   /** Schedules an immediate check of one Raft group. */

@@ -3,7 +3,7 @@ package io.millrace.broker.cluster;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.log.segment.CorruptLogException;
@@ -59,7 +59,7 @@ public final class FakeCluster {
   public final class Node implements RaftGroup, BrokerLiveness {
     IntSupplier connectedPeers = () -> 0;
     public final LocalBroker self;
-    public final MetadataGroup group = new MetadataGroup();
+    public final MetadataRaftGroup group = new MetadataRaftGroup();
     public final LeaderDirectory leaders;
     public final ClusterMetadata metadata;
     boolean lagging;

@@ -5,7 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.ControlLoop;
 import io.millrace.broker.common.TestExecutors;
@@ -35,7 +35,7 @@ class ReconcilerLoopTest {
 
   @Test
   void metadataChangeTriggersAPass() {
-    MetadataGroup group = new MetadataGroup();
+    MetadataRaftGroup group = new MetadataRaftGroup();
     FakeMetadata metadata = new FakeMetadata();
     for (int id = 1; id <= 3; id++) {
       metadata.commit(Commands.register(id));

@@ -2,8 +2,8 @@ package io.millrace.broker.group;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.Subscription;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -64,9 +64,8 @@ class AssignorProperties {
     return members;
   }
 
-  private static Map<GroupPartition, String> owners(
-      Map<String, NavigableSet<GroupPartition>> given) {
-    Map<GroupPartition, String> owners = new HashMap<>();
+  private static Map<PartitionKey, String> owners(Map<String, NavigableSet<PartitionKey>> given) {
+    Map<PartitionKey, String> owners = new HashMap<>();
     given.forEach(
         (member, partitions) ->
             partitions.forEach(partition -> assertThat(owners.put(partition, member)).isNull()));
@@ -80,7 +79,7 @@ class AssignorProperties {
       @ForAll List<@IntRange(min = 1, max = 9) Integer> partitions) {
     ClusterTopics topics = topics(partitions.subList(0, Math.min(3, partitions.size())));
     List<MemberEntry> members = members(wishes);
-    Map<GroupPartition, String> owners =
+    Map<PartitionKey, String> owners =
         owners(assignor.assign(new Assignor.Input(members, topics, Map.of())));
     int wanted = 0;
     for (ClusterTopics.Topic topic : topics.all()) {
@@ -108,18 +107,18 @@ class AssignorProperties {
     for (int i = 0; i < before; i++) {
       old.add(member("m" + i, List.of("t0")));
     }
-    Map<GroupPartition, String> current =
+    Map<PartitionKey, String> current =
         owners(Assignor.STICKY.assign(new Assignor.Input(old, topics, Map.of())));
     List<MemberEntry> now = new ArrayList<>();
     for (int i = 0; i < after; i++) {
       now.add(member("m" + i, List.of("t0")));
     }
-    Map<String, NavigableSet<GroupPartition>> given =
+    Map<String, NavigableSet<PartitionKey>> given =
         Assignor.STICKY.assign(new Assignor.Input(now, topics, current));
     int minimum = given.values().stream().mapToInt(NavigableSet::size).min().orElseThrow();
     int maximum = given.values().stream().mapToInt(NavigableSet::size).max().orElseThrow();
     assertThat(maximum - minimum).isLessThanOrEqualTo(1);
-    Map<GroupPartition, String> owners = owners(given);
+    Map<PartitionKey, String> owners = owners(given);
     long moved =
         owners.entrySet().stream()
             .filter(e -> !e.getValue().equals(current.get(e.getKey())))
@@ -143,14 +142,14 @@ class AssignorProperties {
       @ForAll List<@IntRange(min = 0, max = 9) Integer> owned) {
     ClusterTopics topics = topics(List.of(5, 3, 7));
     List<MemberEntry> members = members(wishes);
-    Map<GroupPartition, String> current = new HashMap<>();
+    Map<PartitionKey, String> current = new HashMap<>();
     int n = 0;
     for (ClusterTopics.Topic topic : topics.all()) {
       for (int p = 0; p < topic.partitions() && n < owned.size(); p++) {
-        current.put(new GroupPartition(topic.id(), p), "m" + owned.get(n++));
+        current.put(new PartitionKey(topic.id(), p), "m" + owned.get(n++));
       }
     }
-    Map<String, NavigableSet<GroupPartition>> given =
+    Map<String, NavigableSet<PartitionKey>> given =
         Assignor.STICKY.assign(new Assignor.Input(members, topics, current));
     for (MemberEntry one : members) {
       for (MemberEntry other : members) {
@@ -159,27 +158,26 @@ class AssignorProperties {
         }
       }
     }
-    Map<String, NavigableSet<GroupPartition>> again =
+    Map<String, NavigableSet<PartitionKey>> again =
         Assignor.STICKY.assign(new Assignor.Input(members, topics, owners(given)));
     assertThat(again).isEqualTo(given);
   }
 
   @Example
   void rangeColocatesEqualPartitionNumbers() {
-    Map<String, NavigableSet<GroupPartition>> given =
+    Map<String, NavigableSet<PartitionKey>> given =
         Assignor.RANGE.assign(
             new Assignor.Input(members(List.of(3, 3, 3)), topics(List.of(4, 4)), Map.of()));
     assertThat(given.get("m0"))
         .isEqualTo(
             new TreeSet<>(
                 List.of(
-                    new GroupPartition(new UUID(0, 1), 0),
-                    new GroupPartition(new UUID(0, 1), 1),
-                    new GroupPartition(new UUID(0, 2), 0),
-                    new GroupPartition(new UUID(0, 2), 1))));
+                    new PartitionKey(new UUID(0, 1), 0),
+                    new PartitionKey(new UUID(0, 1), 1),
+                    new PartitionKey(new UUID(0, 2), 0),
+                    new PartitionKey(new UUID(0, 2), 1))));
     assertThat(given.get("m2"))
-        .containsExactly(
-            new GroupPartition(new UUID(0, 1), 3), new GroupPartition(new UUID(0, 2), 3));
+        .containsExactly(new PartitionKey(new UUID(0, 1), 3), new PartitionKey(new UUID(0, 2), 3));
   }
 
   @Example

@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.message.RemoveGroup;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.broker.limit.Limit;
@@ -502,8 +502,8 @@ class GroupCoordinatorTest {
                     .setFenceEpoch(5000)));
     commit();
     MemberEntry member = entries.get(GROUP).members().get("a");
-    assertThat(member.target().get(new GroupPartition(ORDERS, 0))).isGreaterThan(5000);
-    assertThat(member.target().get(new GroupPartition(ORDERS, 1))).isEqualTo(101);
+    assertThat(member.target().get(new PartitionKey(ORDERS, 0))).isGreaterThan(5000);
+    assertThat(member.target().get(new PartitionKey(ORDERS, 1))).isEqualTo(101);
     // The epoch never decreases, even though the log index is lower.
     joined("b");
     assertThat(entries.get(GROUP).epoch()).isGreaterThan(5001);

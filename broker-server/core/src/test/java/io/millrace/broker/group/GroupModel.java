@@ -2,7 +2,7 @@ package io.millrace.broker.group;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
@@ -51,7 +51,7 @@ final class GroupModel {
   private record Pending(String group, UpdateGroup update) {}
 
   final Random random;
-  final Map<GroupPartition, Log> partitions = new TreeMap<>();
+  final Map<PartitionKey, Log> partitions = new TreeMap<>();
   final Map<String, ModelMember> members = new TreeMap<>();
   final List<String> problems = new ArrayList<>();
   private final List<ClusterTopics.Topic> topics = new ArrayList<>();
@@ -80,7 +80,7 @@ final class GroupModel {
     UUID id = new UUID(1, topics.size() + 1);
     topics.add(new ClusterTopics.Topic(id, "orders-" + topics.size(), count));
     for (int i = 0; i < count; i++) {
-      partitions.put(new GroupPartition(id, i), new Log());
+      partitions.put(new PartitionKey(id, i), new Log());
     }
     index++;
     changed();
@@ -200,7 +200,7 @@ final class GroupModel {
   }
 
   /** Finds a live, committed member that still processes the partition. */
-  ModelMember worker(GroupPartition partition, ModelMember besides) {
+  ModelMember worker(PartitionKey partition, ModelMember besides) {
     for (ModelMember member : members.values()) {
       boolean in = entry() != null && entry().members().containsKey(member.id);
       if (member != besides && member.alive && in && member.worksOn(partition)) {
@@ -210,7 +210,7 @@ final class GroupModel {
     return null;
   }
 
-  GroupOutcome claim(GroupPartition partition, long epoch, String member) {
+  GroupOutcome claim(PartitionKey partition, long epoch, String member) {
     return partitions
         .get(partition)
         .apply(
@@ -222,7 +222,7 @@ final class GroupModel {
                         .setStart(StartPolicy.START_EARLIEST)));
   }
 
-  GroupOutcome commit(GroupPartition partition, long epoch, long offset, boolean release) {
+  GroupOutcome commit(PartitionKey partition, long epoch, long offset, boolean release) {
     Log log = partitions.get(partition);
     GroupOutcome outcome =
         log.apply(

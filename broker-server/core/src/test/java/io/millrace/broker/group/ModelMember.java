@@ -1,7 +1,7 @@
 package io.millrace.broker.group;
 
 import com.google.protobuf.Message;
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.client.internal.group.RealMembership;
@@ -62,7 +62,7 @@ final class ModelMember {
   boolean alive = true;
   private final GroupModel model;
   private final RealMembership membership = new RealMembership();
-  private final Map<GroupPartition, Held> held = new TreeMap<>();
+  private final Map<PartitionKey, Held> held = new TreeMap<>();
   private final Deque<Call> calls = new ArrayDeque<>();
 
   ModelMember(GroupModel model, String id, String instance) {
@@ -71,12 +71,12 @@ final class ModelMember {
     this.instance = instance;
   }
 
-  boolean worksOn(GroupPartition partition) {
+  boolean worksOn(PartitionKey partition) {
     Held mine = held.get(partition);
     return mine != null && mine.claimed;
   }
 
-  boolean owns(GroupPartition partition) {
+  boolean owns(PartitionKey partition) {
     Held mine = held.get(partition);
     return mine != null && mine.claimed && !mine.releasing;
   }
@@ -172,13 +172,13 @@ final class ModelMember {
     send();
   }
 
-  private static GroupPartition partition(HeldPartition claim) {
-    return new GroupPartition(Uuids.orNull(claim.getTopicId()), claim.getPartition());
+  private static PartitionKey partition(HeldPartition claim) {
+    return new PartitionKey(Uuids.orNull(claim.getTopicId()), claim.getPartition());
   }
 
   /** Performs one step of work, or returns false if there is none. */
   boolean work() {
-    List<GroupPartition> mine = new ArrayList<>(held.keySet());
+    List<PartitionKey> mine = new ArrayList<>(held.keySet());
     int start = mine.isEmpty() ? 0 : model.random.nextInt(mine.size());
     for (int i = 0; i < mine.size(); i++) {
       if (workOn(mine.get((start + i) % mine.size()))) {
@@ -188,7 +188,7 @@ final class ModelMember {
     return false;
   }
 
-  private boolean workOn(GroupPartition partition) {
+  private boolean workOn(PartitionKey partition) {
     Held mine = held.get(partition);
     if (!mine.claimed) {
       claim(partition, mine);
@@ -210,7 +210,7 @@ final class ModelMember {
     return false;
   }
 
-  private void claim(GroupPartition partition, Held mine) {
+  private void claim(PartitionKey partition, Held mine) {
     ModelMember other = model.worker(partition, this);
     GroupOutcome outcome = model.claim(partition, mine.epoch(), id);
     if (!outcome.accepted()) {

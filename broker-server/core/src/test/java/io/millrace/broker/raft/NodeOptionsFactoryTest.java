@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.alipay.sofa.jraft.option.NodeOptions;
 import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.option.RpcOptions;
-import io.millrace.broker.raft.transport.GroupNodeOptions;
+import io.millrace.broker.raft.transport.RaftNodeOptions;
 import java.lang.reflect.Method;
 import java.util.Set;
 import java.util.TreeSet;
@@ -87,7 +87,7 @@ class NodeOptionsFactoryTest {
   @Test
   void derivesTimersFromElectionTimeout() {
     JRaftRuntime.ensureStarted();
-    GroupNodeOptions options = new GroupNodeOptions(null);
+    RaftNodeOptions options = new RaftNodeOptions(null);
     NodeOptionsFactory.apply(options, new RaftSettings(2000, 1, 1, 1, 0, 1));
     assertThat(options.getElectionTimeoutMs()).isEqualTo(2000);
     assertThat(options.getRaftOptions().getElectionHeartbeatFactor()).isEqualTo(4);
@@ -100,7 +100,7 @@ class NodeOptionsFactoryTest {
   @Test
   void retriesALostInstallSnapshotAsSoonAsOtherRequests() {
     JRaftRuntime.ensureStarted();
-    GroupNodeOptions options = new GroupNodeOptions(null);
+    RaftNodeOptions options = new RaftNodeOptions(null);
     NodeOptionsFactory.apply(options, new RaftSettings(2000, 1, 1, 1, 0, 1));
     assertThat(options.getRpcInstallSnapshotTimeout()).isEqualTo(options.getRpcDefaultTimeout());
   }

@@ -6,8 +6,8 @@ import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.GroupApis;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.ProposalOutcome;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Scheduler;
@@ -75,7 +75,7 @@ record ClusterGroupStorage(
    * @param failed creates the result for a request that failed as a whole
    */
   private record Operation<R>(
-      BiFunction<Integer, List<GroupPartition>, CompletableFuture<List<R>>> send,
+      BiFunction<Integer, List<PartitionKey>, CompletableFuture<List<R>>> send,
       Function<R, ErrorCode> code,
       Function<ErrorCode, R> failed) {}
 
@@ -99,8 +99,8 @@ record ClusterGroupStorage(
   }
 
   @Override
-  public Map<GroupPartition, CompletableFuture<WriteResult>> write(
-      Map<GroupPartition, Optional<CommittedOffset>> offsets, long fenceEpoch) {
+  public Map<PartitionKey, CompletableFuture<WriteResult>> write(
+      Map<PartitionKey, Optional<CommittedOffset>> offsets, long fenceEpoch) {
     Function<ErrorCode, WriteResult> failed = code -> new WriteResult(code, 0);
     var commit =
         new Operation<>(
@@ -120,12 +120,12 @@ record ClusterGroupStorage(
 
   private CompletableFuture<List<WriteResult>> commit(
       int broker,
-      List<GroupPartition> batch,
-      Map<GroupPartition, Optional<CommittedOffset>> offsets,
+      List<PartitionKey> batch,
+      Map<PartitionKey, Optional<CommittedOffset>> offsets,
       long fenceEpoch) {
     var request =
         CommitRequest.newBuilder().setContext(CONTEXT).setGroup(group).setUser(owner.get());
-    for (GroupPartition partition : batch) {
+    for (PartitionKey partition : batch) {
       CommittedOffset offset = offsets.get(partition).orElseThrow();
       CommitPartition.Builder commit = request.addPartitionsBuilder();
       if (offset.transaction() != null) {
@@ -151,7 +151,7 @@ record ClusterGroupStorage(
   }
 
   private CompletableFuture<List<WriteResult>> erase(
-      int broker, List<GroupPartition> batch, long fenceEpoch) {
+      int broker, List<PartitionKey> batch, long fenceEpoch) {
     var request = GroupEraseRequest.newBuilder().setContext(CONTEXT).setGroup(group);
     request.setFenceEpoch(fenceEpoch).addAllPartitions(toWire(batch));
     return call(
@@ -167,8 +167,8 @@ record ClusterGroupStorage(
   }
 
   @Override
-  public Map<GroupPartition, CompletableFuture<OffsetFetchResult>> read(
-      Collection<GroupPartition> partitions) {
+  public Map<PartitionKey, CompletableFuture<OffsetFetchResult>> read(
+      Collection<PartitionKey> partitions) {
     // A read has no effect, so every failed request can be retried.
     var notReady =
         OffsetFetchResult.newBuilder().setError(Errors.info(ErrorCode.NOT_READY, "")).build();
@@ -177,7 +177,7 @@ record ClusterGroupStorage(
         partitions);
   }
 
-  private CompletableFuture<List<OffsetFetchResult>> fetch(int broker, List<GroupPartition> batch) {
+  private CompletableFuture<List<OffsetFetchResult>> fetch(int broker, List<PartitionKey> batch) {
     var request =
         OffsetFetchRequest.newBuilder().setGroup(group).addAllPartitions(toWire(batch)).build();
     return call(
@@ -190,7 +190,7 @@ record ClusterGroupStorage(
   }
 
   @Override
-  public boolean isAvailable(GroupPartition partition) {
+  public boolean isAvailable(PartitionKey partition) {
     int leader = services.leaders().leader(partition.topicId(), partition.partition()).broker();
     return leader != 0
         && services.liveness().isReachable(leader)
@@ -210,9 +210,9 @@ record ClusterGroupStorage(
             this::execute);
   }
 
-  private <R> Map<GroupPartition, CompletableFuture<R>> start(
-      Operation<R> operation, Collection<GroupPartition> partitions) {
-    Map<GroupPartition, CompletableFuture<R>> results = new HashMap<>();
+  private <R> Map<PartitionKey, CompletableFuture<R>> start(
+      Operation<R> operation, Collection<PartitionKey> partitions) {
+    Map<PartitionKey, CompletableFuture<R>> results = new HashMap<>();
     partitions.forEach(partition -> results.put(partition, new CompletableFuture<>()));
     new Attempts<>(this, operation, results, thread.nowMillis() + TIMEOUT_MILLIS)
         .send(results.keySet());
@@ -223,14 +223,14 @@ record ClusterGroupStorage(
   private record Attempts<R>(
       ClusterGroupStorage storage,
       Operation<R> operation,
-      Map<GroupPartition, CompletableFuture<R>> results,
+      Map<PartitionKey, CompletableFuture<R>> results,
       long deadlineMillis) {
 
-    void send(Collection<GroupPartition> partitions) {
+    void send(Collection<PartitionKey> partitions) {
       partitions.stream().collect(Collectors.groupingBy(storage::leader)).forEach(this::sendTo);
     }
 
-    private void sendTo(int leader, List<GroupPartition> partitions) {
+    private void sendTo(int leader, List<PartitionKey> partitions) {
       for (int from = 0; from < partitions.size(); from += PARTITIONS_PER_REQUEST) {
         var batch =
             partitions.subList(from, Math.min(from + PARTITIONS_PER_REQUEST, partitions.size()));
@@ -242,8 +242,8 @@ record ClusterGroupStorage(
       }
     }
 
-    private void receive(List<GroupPartition> batch, List<R> received) {
-      List<GroupPartition> retries = new ArrayList<>();
+    private void receive(List<PartitionKey> batch, List<R> received) {
+      List<PartitionKey> retries = new ArrayList<>();
       for (int i = 0; i < batch.size(); i++) {
         ErrorCode code = operation.code.apply(received.get(i));
         if (code.retriable()
@@ -261,7 +261,7 @@ record ClusterGroupStorage(
   }
 
   /** Without a known leader, the request goes to this broker, which explains what is wrong. */
-  private int leader(GroupPartition partition) {
+  private int leader(PartitionKey partition) {
     int leader = services.leaders().leader(partition.topicId(), partition.partition()).broker();
     return leader == 0 ? services.identity().id() : leader;
   }
@@ -308,7 +308,7 @@ record ClusterGroupStorage(
     return ErrorCode.SERVER_ERROR;
   }
 
-  private static List<OffsetFetchPartition> toWire(List<GroupPartition> partitions) {
+  private static List<OffsetFetchPartition> toWire(List<PartitionKey> partitions) {
     return partitions.stream()
         .map(
             each ->

@@ -6,8 +6,8 @@ import static org.apache.kafka.common.requests.ConsumerGroupHeartbeatRequest.JOI
 import static org.apache.kafka.common.requests.ConsumerGroupHeartbeatRequest.LEAVE_GROUP_STATIC_MEMBER_EPOCH;
 
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.group.Heartbeat;
 import io.millrace.broker.limit.Quota;
@@ -74,7 +74,7 @@ final class ConsumerMembers {
     ConsumerGroupEntry entry();
 
     /** Returns the partitions that a member may own, and the epoch at which it got each. */
-    Map<GroupPartition, Long> mayHold(String member);
+    Map<PartitionKey, Long> mayHold(String member);
 
     /** Sends a heartbeat. The future completes on this thread, or fails with Kafka's error. */
     CompletableFuture<GroupHeartbeatResponse> send(Heartbeat heartbeat);
@@ -201,17 +201,17 @@ final class ConsumerMembers {
   /** Without a list, the member may own whatever it has been offered. */
   private List<HeldPartition> held(
       String id, List<ConsumerGroupHeartbeatRequestData.TopicPartitions> reported) {
-    Map<GroupPartition, Long> held = new HashMap<>(environment.mayHold(id));
+    Map<PartitionKey, Long> held = new HashMap<>(environment.mayHold(id));
     if (reported != null) {
       // Just after a failover, the native coordinator may not have restored its sessions yet.
       if (committed(id) != null) {
         committed(id).target().forEach(held::putIfAbsent);
         committed(id).releasing().forEach(held::putIfAbsent);
       }
-      Set<GroupPartition> owned = new HashSet<>();
+      Set<PartitionKey> owned = new HashSet<>();
       for (var topic : reported) {
         UUID topicId = Ids.fromKafka(topic.topicId());
-        topic.partitions().forEach(index -> owned.add(new GroupPartition(topicId, index)));
+        topic.partitions().forEach(index -> owned.add(new PartitionKey(topicId, index)));
       }
       held.keySet().retainAll(owned);
     }
@@ -244,7 +244,7 @@ final class ConsumerMembers {
       boolean subscriptionIsStored,
       GroupSettings.Timeouts timeouts) {
     String id = request.memberId();
-    Set<GroupPartition> revoked = new HashSet<>(environment.mayHold(id).keySet());
+    Set<PartitionKey> revoked = new HashSet<>(environment.mayHold(id).keySet());
     assignment.getAssignedList().forEach(each -> revoked.remove(partitionOf(each)));
     assignment.getPendingList().forEach(each -> revoked.remove(partitionOf(each)));
     long now = environment.nowMillis();
@@ -304,8 +304,8 @@ final class ConsumerMembers {
     return assignment;
   }
 
-  private static GroupPartition partitionOf(AssignedPartition assigned) {
-    return new GroupPartition(Uuids.of(assigned.getTopicId()), assigned.getPartition());
+  private static PartitionKey partitionOf(AssignedPartition assigned) {
+    return new PartitionKey(Uuids.of(assigned.getTopicId()), assigned.getPartition());
   }
 
   /** Removes a member. The future completes once that is stored. */
@@ -351,7 +351,7 @@ final class ConsumerMembers {
    * Throws unless a member may commit these partitions. As in Kafka, one that is up to date may
    * commit any.
    */
-  void checkCommit(String id, int wireEpoch, Collection<GroupPartition> partitions) {
+  void checkCommit(String id, int wireEpoch, Collection<PartitionKey> partitions) {
     checkOwnership(
         id,
         wireEpoch,
@@ -372,8 +372,8 @@ final class ConsumerMembers {
    * anna, epoch 11   commits the same output; she does not own p: rejected
    * </pre>
    */
-  void checkTransactionalCommit(String id, int wireEpoch, Collection<GroupPartition> partitions) {
-    Collection<GroupPartition> mustOwn =
+  void checkTransactionalCommit(String id, int wireEpoch, Collection<PartitionKey> partitions) {
+    Collection<PartitionKey> mustOwn =
         isUpToDate(id, wireEpoch)
             ? partitions.stream().filter(this::hasOwner).toList()
             : partitions;
@@ -384,12 +384,12 @@ final class ConsumerMembers {
     }
   }
 
-  private boolean hasOwner(GroupPartition partition) {
+  private boolean hasOwner(PartitionKey partition) {
     return isBeingReleased(partition)
         || committedMembers().anyMatch(member -> member.target().containsKey(partition));
   }
 
-  private boolean isBeingReleased(GroupPartition partition) {
+  private boolean isBeingReleased(PartitionKey partition) {
     return committedMembers().anyMatch(member -> member.releasing().containsKey(partition));
   }
 
@@ -412,7 +412,7 @@ final class ConsumerMembers {
    * @param stale the error if it has not
    */
   private void checkOwnership(
-      String id, int wireEpoch, Collection<GroupPartition> partitions, Errors stale) {
+      String id, int wireEpoch, Collection<PartitionKey> partitions, Errors stale) {
     MemberEntry stored = require(id, null);
     long epoch = MemberEpochs.fromWire(wireEpoch, environment.entry().epoch());
     Member known = get(id);
@@ -423,8 +423,7 @@ final class ConsumerMembers {
     if (known == null && partitions.stream().anyMatch(stored.releasing()::containsKey)) {
       throw Errors.COORDINATOR_LOAD_IN_PROGRESS.exception();
     }
-    Map<GroupPartition, Long> ownedSince =
-        known == null ? stored.target() : environment.mayHold(id);
+    Map<PartitionKey, Long> ownedSince = known == null ? stored.target() : environment.mayHold(id);
     if (partitions.stream().anyMatch(each -> ownedSince.getOrDefault(each, NEVER) > epoch)) {
       throw stale.exception();
     }

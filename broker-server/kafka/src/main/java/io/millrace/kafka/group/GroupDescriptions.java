@@ -2,9 +2,9 @@ package io.millrace.kafka.group;
 
 import io.millrace.auth.Permission;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.Uuids;
 import io.millrace.kafka.protocol.Caller;
@@ -61,7 +61,7 @@ final class GroupDescriptions {
     result.setProtocolType(ConsumerProtocol.PROTOCOL_TYPE).setProtocolData(group.assignor());
     for (MemberEntry member : group.members().values()) {
       List<TopicPartition> assignment = new ArrayList<>();
-      for (GroupPartition partition : member.target().keySet()) {
+      for (PartitionKey partition : member.target().keySet()) {
         TopicEntry topic = metadata.topic(partition.topicId());
         if (topic != null) {
           assignment.add(new TopicPartition(topic.name(), partition.partition()));
@@ -100,7 +100,7 @@ final class GroupDescriptions {
     for (MemberEntry member : entry.members().values()) {
       ConsumerMembers.Member known = group.consumers.get(member.id());
       MemberFields fields = known == null ? MemberFields.of(member) : known.fields;
-      Set<GroupPartition> assigned = new HashSet<>(group.mayHold(member.id()).keySet());
+      Set<PartitionKey> assigned = new HashSet<>(group.mayHold(member.id()).keySet());
       assigned.retainAll(member.target().keySet());
       var described =
           new ConsumerGroupDescribeResponseData.Member()
@@ -121,7 +121,7 @@ final class GroupDescriptions {
   }
 
   private static ConsumerGroupDescribeResponseData.Assignment assignment(
-      Set<GroupPartition> partitions, MetadataState metadata, Caller caller) {
+      Set<PartitionKey> partitions, MetadataState metadata, Caller caller) {
     var assignment = new ConsumerGroupDescribeResponseData.Assignment();
     byTopic(partitions)
         .forEach(
@@ -140,14 +140,14 @@ final class GroupDescriptions {
   }
 
   /** Returns the sorted partition numbers of each topic. */
-  static Map<UUID, List<Integer>> byTopic(Collection<GroupPartition> partitions) {
+  static Map<UUID, List<Integer>> byTopic(Collection<PartitionKey> partitions) {
     return partitions.stream()
         .sorted()
         .collect(
             Collectors.groupingBy(
-                GroupPartition::topicId,
+                PartitionKey::topicId,
                 TreeMap::new,
-                Collectors.mapping(GroupPartition::partition, Collectors.toList())));
+                Collectors.mapping(PartitionKey::partition, Collectors.toList())));
   }
 
   static GroupDescribeResponse toNative(

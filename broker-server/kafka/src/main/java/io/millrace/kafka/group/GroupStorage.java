@@ -1,7 +1,7 @@
 package io.millrace.kafka.group;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.OffsetFetchResult;
 import java.util.Collection;
@@ -28,15 +28,14 @@ interface GroupStorage {
   CompletableFuture<Long> append(MetadataCommand command);
 
   /** Overwrites committed offsets. An empty value erases the partition's offset. */
-  Map<GroupPartition, CompletableFuture<WriteResult>> write(
-      Map<GroupPartition, Optional<CommittedOffset>> offsets, long fenceEpoch);
+  Map<PartitionKey, CompletableFuture<WriteResult>> write(
+      Map<PartitionKey, Optional<CommittedOffset>> offsets, long fenceEpoch);
 
   /** Reads committed offsets from the partition leaders. */
-  Map<GroupPartition, CompletableFuture<OffsetFetchResult>> read(
-      Collection<GroupPartition> partitions);
+  Map<PartitionKey, CompletableFuture<OffsetFetchResult>> read(Collection<PartitionKey> partitions);
 
   /** Returns whether a partition seems to have a leader that this broker can reach. */
-  boolean isAvailable(GroupPartition partition);
+  boolean isAvailable(PartitionKey partition);
 
   /** Completes with true if a majority confirms that the group's entry still has this epoch. */
   CompletableFuture<Boolean> confirm(long epoch);

@@ -4,10 +4,10 @@ import com.google.protobuf.Message;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
 import io.millrace.broker.cluster.metadata.MetadataPart;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.common.Account;
@@ -51,7 +51,7 @@ import org.slf4j.LoggerFactory;
  *
  * <p>All state is confined to the native coordinator's thread, which {@link #submit} enters.
  */
-final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
+final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseable {
 
   private static final Logger LOG = LoggerFactory.getLogger(KafkaCoordinator.class);
 
@@ -111,7 +111,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     }
 
     @Override
-    public Map<GroupPartition, Long> mayHold(String member) {
+    public Map<PartitionKey, Long> mayHold(String member) {
       return nativeGroups.mayHold(name, member);
     }
 
@@ -151,7 +151,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
     }
 
     /** Charges the partitions that a commit is about to use, or throws if they do not fit. */
-    void reserveOffsets(Collection<GroupPartition> partitions) {
+    void reserveOffsets(Collection<PartitionKey> partitions) {
       if (partitions.stream().anyMatch(replicated.known::isUnused)) {
         replicated.known.retainTopics(id -> state().topic(id) != null);
         try {
@@ -162,7 +162,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
       }
     }
 
-    private long bytesWithoutMembers(Collection<GroupPartition> added) {
+    private long bytesWithoutMembers(Collection<PartitionKey> added) {
       return GROUP_BYTES + 2L * name.length() + replicated.known.bytesWith(added);
     }
 
@@ -201,7 +201,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
      * @param epoch the generation or the member epoch, or -1 if the sender is not a member
      */
     void checkCommit(
-        String id, String instance, int epoch, long connectionId, Set<GroupPartition> partitions) {
+        String id, String instance, int epoch, long connectionId, Set<PartitionKey> partitions) {
       if (usesConsumerProtocol() && (epoch >= 0 || !entry().members().isEmpty())) {
         consumers.checkCommit(id, epoch, partitions);
         consumers.checkCommitOrder(id, connectionId);
@@ -212,7 +212,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
 
     /** The same for a TxnOffsetCommit. Producers from before KIP-447 name no member. */
     void checkTransactionalCommit(
-        String id, String instance, int epoch, Set<GroupPartition> partitions) {
+        String id, String instance, int epoch, Set<PartitionKey> partitions) {
       if (!usesConsumerProtocol()) {
         membership.checkTransactionalCommit(id, instance, epoch);
       } else if (epoch >= 0 || (!consumers.isEmpty() && (!id.isEmpty() || instance != null))) {
@@ -228,7 +228,7 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   private final BrokerServices services;
   private final int initialDelayMillis;
   private final ByteBudget knownOffsetMemory = new ByteBudget(KNOWN_OFFSET_BYTES);
-  private final MetadataGroup metadata;
+  private final MetadataRaftGroup metadata;
   private final GroupRuntime nativeGroups;
   private final Scheduler thread;
   private final Map<String, Group> groups = new HashMap<>();
@@ -292,11 +292,11 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
   }
 
   /** Returns the partition, or null if it does not exist. Thread-safe. */
-  GroupPartition resolve(String name, int index) {
+  PartitionKey resolve(String name, int index) {
     TopicEntry topic = state().topic(name);
     return topic == null || topic.partition(index) == null
         ? null
-        : new GroupPartition(topic.id(), index);
+        : new PartitionKey(topic.id(), index);
   }
 
   MetadataState state() {
@@ -452,14 +452,14 @@ final class KafkaCoordinator implements MetadataGroup.Listener, AutoCloseable {
 
   /** Reads committed offsets, within the reader's share of the {@link OffsetReadBudget}. */
   CompletableFuture<ReplicatedGroup.Offsets> read(
-      Group group, Collection<GroupPartition> partitions, Account reader) {
+      Group group, Collection<PartitionKey> partitions, Account reader) {
     return reads.run(reader, partitions.size(), () -> group.replicated.read(partitions));
   }
 
-  private List<GroupPartition> allPartitions() {
+  private List<PartitionKey> allPartitions() {
     return state().groupKeys().stream()
         .filter(key -> !key.isMetadata())
-        .map(key -> new GroupPartition(key.topicId(), key.partition()))
+        .map(key -> new PartitionKey(key.topicId(), key.partition()))
         .toList();
   }
 

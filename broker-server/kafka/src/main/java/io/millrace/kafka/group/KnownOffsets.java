@@ -2,7 +2,7 @@ package io.millrace.kafka.group;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.cluster.metadata.message.UsedPartitionsImage;
 import io.millrace.broker.common.ByteBudget;
@@ -44,7 +44,7 @@ final class KnownOffsets {
   /** False for a group that was used before this list was kept, or by native clients. */
   private final boolean complete;
 
-  private final Map<GroupPartition, Optional<CommittedOffset>> committed = new HashMap<>();
+  private final Map<PartitionKey, Optional<CommittedOffset>> committed = new HashMap<>();
   private final ByteBudget memory;
 
   /**
@@ -63,23 +63,23 @@ final class KnownOffsets {
   }
 
   /** Returns whether the partition certainly has no offset of this group. */
-  boolean isUnused(GroupPartition partition) {
+  boolean isUnused(PartitionKey partition) {
     BitSet partitions = used.get(partition.topicId());
     return complete && (partitions == null || !partitions.get(partition.partition()));
   }
 
   /** Returns whether {@link #get} can answer for the partition. */
-  boolean knows(GroupPartition partition) {
+  boolean knows(PartitionKey partition) {
     return isUnused(partition) || committed.containsKey(partition);
   }
 
   /** Empty means "no offset" only if this list {@link #knows} the partition. */
-  Optional<CommittedOffset> get(GroupPartition partition) {
+  Optional<CommittedOffset> get(PartitionKey partition) {
     return committed.getOrDefault(partition, Optional.empty());
   }
 
   /** Adds a partition that is about to get an offset. Returns true if that must be stored first. */
-  boolean use(GroupPartition partition) {
+  boolean use(PartitionKey partition) {
     boolean isNew = isUnused(partition);
     if (isNew) {
       used.computeIfAbsent(partition.topicId(), id -> new BitSet()).set(partition.partition());
@@ -109,24 +109,24 @@ final class KnownOffsets {
   /**
    * Returns the heap usage of the list, in here and in the metadata, after adding these partitions.
    */
-  long bytesWith(Collection<GroupPartition> added) {
+  long bytesWith(Collection<PartitionKey> added) {
     long newTopics =
         added.stream()
-            .map(GroupPartition::topicId)
+            .map(PartitionKey::topicId)
             .distinct()
             .filter(id -> !used.containsKey(id))
             .count();
     return complete ? TOPIC_BYTES * (used.size() + newTopics) : 0;
   }
 
-  void remember(GroupPartition partition, Optional<CommittedOffset> offset) {
+  void remember(PartitionKey partition, Optional<CommittedOffset> offset) {
     forget(partition);
     if (memory.tryAcquire(bytes(offset))) {
       committed.put(partition, offset);
     }
   }
 
-  void forget(GroupPartition partition) {
+  void forget(PartitionKey partition) {
     if (committed.containsKey(partition)) {
       memory.release(bytes(committed.remove(partition)));
     }

@@ -2,7 +2,7 @@ package io.millrace.kafka.group;
 
 import io.millrace.auth.Permission;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.limit.Limit;
@@ -64,10 +64,10 @@ record OffsetApis(KafkaCoordinator coordinator) {
 
   /** The valid entries of a request, and the setters for their error codes in the response. */
   private static final class Writes {
-    private final Map<GroupPartition, Optional<CommittedOffset>> offsets = new HashMap<>();
-    private final List<Map.Entry<GroupPartition, Consumer<Short>>> setters = new ArrayList<>();
+    private final Map<PartitionKey, Optional<CommittedOffset>> offsets = new HashMap<>();
+    private final List<Map.Entry<PartitionKey, Consumer<Short>>> setters = new ArrayList<>();
 
-    void add(GroupPartition partition, Optional<CommittedOffset> offset, Consumer<Short> setter) {
+    void add(PartitionKey partition, Optional<CommittedOffset> offset, Consumer<Short> setter) {
       offsets.put(partition, offset);
       setters.add(Map.entry(partition, setter));
     }
@@ -132,7 +132,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
   private OffsetCommitResponsePartition commit(
       Caller caller, String topic, OffsetCommitRequestPartition item, Writes writes) {
     var result = new OffsetCommitResponsePartition().setPartitionIndex(item.partitionIndex());
-    GroupPartition partition = coordinator.resolve(topic, item.partitionIndex());
+    PartitionKey partition = coordinator.resolve(topic, item.partitionIndex());
     String metadata = Objects.requireNonNullElse(item.committedMetadata(), "");
     long offset = item.committedOffset();
     Errors problem = checkCommit(caller, topic, partition, metadata);
@@ -155,8 +155,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
   }
 
   /** Checks one entry of a commit. The partition is null if it does not exist. */
-  static Errors checkCommit(
-      Caller caller, String topic, GroupPartition partition, String metadata) {
+  static Errors checkCommit(Caller caller, String topic, PartitionKey partition, String metadata) {
     if (!caller.authorize(Permission.TOPIC_READ, topic)) {
       return Errors.TOPIC_AUTHORIZATION_FAILED;
     }
@@ -227,7 +226,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
                       read));
     }
     Map<String, Set<Integer>> requested = new LinkedHashMap<>();
-    Set<GroupPartition> partitions = new HashSet<>();
+    Set<PartitionKey> partitions = new HashSet<>();
     for (var topic : topics) {
       requested
           .computeIfAbsent(topic.name(), absent -> new LinkedHashSet<>())
@@ -252,9 +251,9 @@ record OffsetApis(KafkaCoordinator coordinator) {
    * Returns the partitions to report in a listing of all offsets. Without a list of the used
    * partitions, an unavailable one is reported only if the group is seen to use its topic.
    */
-  private Set<GroupPartition> listed(String name, ReplicatedGroup.Offsets read, short version) {
-    Set<GroupPartition> listed = new HashSet<>(read.offsets().keySet());
-    Set<UUID> topics = listed.stream().map(GroupPartition::topicId).collect(Collectors.toSet());
+  private Set<PartitionKey> listed(String name, ReplicatedGroup.Offsets read, short version) {
+    Set<PartitionKey> listed = new HashSet<>(read.offsets().keySet());
+    Set<UUID> topics = listed.stream().map(PartitionKey::topicId).collect(Collectors.toSet());
     ConsumerGroupEntry entry = coordinator.entry(name);
     if (entry != null && version >= FIRST_VERSION_WITH_UNSTABLE) {
       boolean hasList = entry.classic() != null && entry.classic().hasUsed();
@@ -265,9 +264,9 @@ record OffsetApis(KafkaCoordinator coordinator) {
     return listed;
   }
 
-  private Map<String, Set<Integer>> visibleByTopic(Caller caller, Set<GroupPartition> partitions) {
+  private Map<String, Set<Integer>> visibleByTopic(Caller caller, Set<PartitionKey> partitions) {
     Map<String, Set<Integer>> byTopic = new TreeMap<>();
-    for (GroupPartition partition : partitions) {
+    for (PartitionKey partition : partitions) {
       TopicEntry topic = coordinator.state().topic(partition.topicId());
       if (topic != null && caller.allows(Permission.TOPIC_DESCRIBE, topic.name())) {
         byTopic.computeIfAbsent(topic.name(), name -> new TreeSet<>()).add(partition.partition());
@@ -292,7 +291,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
                 .setPartitionIndex(index)
                 .setCommittedOffset(NO_OFFSET);
         results.partitions().add(result);
-        GroupPartition partition = coordinator.resolve(topic.getKey(), index);
+        PartitionKey partition = coordinator.resolve(topic.getKey(), index);
         CommittedOffset offset = read.offsets().get(partition);
         if (!allowed) {
           result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code());
@@ -343,7 +342,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
       for (var item : topic.partitions()) {
         var result = new OffsetDeleteResponsePartition().setPartitionIndex(item.partitionIndex());
         results.partitions().add(result);
-        GroupPartition partition = coordinator.resolve(topic.name(), item.partitionIndex());
+        PartitionKey partition = coordinator.resolve(topic.name(), item.partitionIndex());
         if (!request.caller().authorize(Permission.TOPIC_READ, topic.name())) {
           result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code());
         } else if (partition == null) {

@@ -2,7 +2,7 @@ package io.millrace.kafka.group;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.cluster.metadata.message.RemoveGroup;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
@@ -64,12 +64,12 @@ final class ReplicatedGroup {
    * @param staged the partitions whose offset an open transaction may still change
    */
   record Offsets(
-      Map<GroupPartition, CommittedOffset> offsets,
-      Set<GroupPartition> unknown,
-      Set<GroupPartition> staged) {
+      Map<PartitionKey, CommittedOffset> offsets,
+      Set<PartitionKey> unknown,
+      Set<PartitionKey> staged) {
 
     /** Returns the offsets, or throws a retriable error if some are unknown. */
-    Map<GroupPartition, CommittedOffset> all() {
+    Map<PartitionKey, CommittedOffset> all() {
       if (!unknown.isEmpty()) {
         throw Errors.COORDINATOR_LOAD_IN_PROGRESS.exception();
       }
@@ -86,14 +86,14 @@ final class ReplicatedGroup {
 
   private final Supplier<ConsumerGroupEntry> sharedEntry;
 
-  private final Map<GroupPartition, Deque<Write>> waiting = new HashMap<>();
-  private final Map<GroupPartition, Write> inFlight = new HashMap<>();
+  private final Map<PartitionKey, Deque<Write>> waiting = new HashMap<>();
+  private final Map<PartitionKey, Write> inFlight = new HashMap<>();
 
   /** Completes when the next entry is applied. Null if the membership has not changed. */
   private CompletableFuture<Void> nextStore;
 
   /** The partitions whose first write waits until the entry lists them as used. */
-  private final Set<GroupPartition> unlisted = new HashSet<>();
+  private final Set<PartitionKey> unlisted = new HashSet<>();
 
   private boolean appending;
   private boolean needsNewEpoch = true;
@@ -161,12 +161,12 @@ final class ReplicatedGroup {
   }
 
   /** Overwrites committed offsets, or erases those with an empty value. */
-  CompletableFuture<Map<GroupPartition, Errors>> write(
-      Map<GroupPartition, Optional<CommittedOffset>> offsets) {
-    Map<GroupPartition, CompletableFuture<Errors>> results = new HashMap<>();
+  CompletableFuture<Map<PartitionKey, Errors>> write(
+      Map<PartitionKey, Optional<CommittedOffset>> offsets) {
+    Map<PartitionKey, CompletableFuture<Errors>> results = new HashMap<>();
     // Consumers commit all their partitions, including one that has made no progress since it
     // failed.
-    Set<GroupPartition> unchanged = answerable(offsets.keySet());
+    Set<PartitionKey> unchanged = answerable(offsets.keySet());
     unchanged.removeIf(partition -> !known.get(partition).equals(offsets.get(partition)));
     CompletableFuture<Errors> confirmed = confirm(unchanged);
     for (var entry : offsets.entrySet()) {
@@ -193,7 +193,7 @@ final class ReplicatedGroup {
    * Reads offsets once the earlier writes have ended, so that a partition's new owner sees the last
    * commit of the previous one.
    */
-  CompletableFuture<Offsets> read(Collection<GroupPartition> partitions) {
+  CompletableFuture<Offsets> read(Collection<PartitionKey> partitions) {
     var earlier =
         partitions.stream()
             .map(
@@ -207,9 +207,9 @@ final class ReplicatedGroup {
     return Futures.all(earlier).thenCompose(ended -> readNow(partitions));
   }
 
-  private CompletableFuture<Offsets> readNow(Collection<GroupPartition> partitions) {
+  private CompletableFuture<Offsets> readNow(Collection<PartitionKey> partitions) {
     var result = new Offsets(new HashMap<>(), new HashSet<>(), new HashSet<>());
-    Set<GroupPartition> answered = answerable(partitions);
+    Set<PartitionKey> answered = answerable(partitions);
     answered.forEach(
         partition ->
             known.get(partition).ifPresent(offset -> result.offsets().put(partition, offset)));
@@ -225,7 +225,7 @@ final class ReplicatedGroup {
   }
 
   /** Returns the unavailable partitions whose offsets are known, and are not about to change. */
-  private Set<GroupPartition> answerable(Collection<GroupPartition> partitions) {
+  private Set<PartitionKey> answerable(Collection<PartitionKey> partitions) {
     return partitions.stream()
         .filter(
             each -> known.knows(each) && !waiting.containsKey(each) && !inFlight.containsKey(each))
@@ -238,7 +238,7 @@ final class ReplicatedGroup {
    * unavailable while its successor commits to them. A new coordinator, a native member and a reset
    * all change the entry first.
    */
-  private CompletableFuture<Errors> confirm(Set<GroupPartition> answered) {
+  private CompletableFuture<Errors> confirm(Set<PartitionKey> answered) {
     return answered.isEmpty()
         ? CompletableFuture.completedFuture(Errors.NONE)
         : storage
@@ -246,7 +246,7 @@ final class ReplicatedGroup {
             .thenApply(current -> current ? Errors.NONE : Errors.COORDINATOR_LOAD_IN_PROGRESS);
   }
 
-  private static void add(Offsets result, GroupPartition partition, OffsetFetchResult response) {
+  private static void add(Offsets result, PartitionKey partition, OffsetFetchResult response) {
     if (response.getStaged()) {
       result.staged().add(partition);
     }
@@ -261,8 +261,8 @@ final class ReplicatedGroup {
   }
 
   /** Erases the offsets, and then the metadata entry, so that a failed deletion can be repeated. */
-  CompletableFuture<Void> delete(Set<GroupPartition> withOffsets) {
-    Map<GroupPartition, Optional<CommittedOffset>> erasures = new HashMap<>();
+  CompletableFuture<Void> delete(Set<PartitionKey> withOffsets) {
+    Map<PartitionKey, Optional<CommittedOffset>> erasures = new HashMap<>();
     withOffsets.forEach(partition -> erasures.put(partition, Optional.empty()));
     var removal = RemoveGroup.newBuilder().setGroup(update.getGroup());
     // An entry in flight, such as that for a session that has just expired, changes the epoch.
@@ -305,7 +305,7 @@ final class ReplicatedGroup {
         Objects.requireNonNullElseGet(nextStore, CompletableFuture::new);
     nextStore = null;
     appending = true;
-    Set<GroupPartition> listed = Set.copyOf(unlisted);
+    Set<PartitionKey> listed = Set.copyOf(unlisted);
     update.setClassic(known.addTo(update.getClassic()));
     long minEpoch = Math.max(update.getMinEpoch(), epoch() + 1);
     var command = MetadataCommand.newBuilder().setUpdateGroup(update.setMinEpoch(minEpoch)).build();
@@ -317,7 +317,7 @@ final class ReplicatedGroup {
    * Continues after a metadata entry. An index of 0 means that it failed or its outcome is unknown.
    */
   private void appended(
-      long index, long minEpoch, Set<GroupPartition> listed, CompletableFuture<Void> stored) {
+      long index, long minEpoch, Set<PartitionKey> listed, CompletableFuture<Void> stored) {
     appending = false;
     if (index == 0 && followNativeCoordinator()) {
       Futures.forward(store(image()), stored);
@@ -334,7 +334,7 @@ final class ReplicatedGroup {
   }
 
   private void sendWrites() {
-    Map<GroupPartition, Optional<CommittedOffset>> batch = new HashMap<>();
+    Map<PartitionKey, Optional<CommittedOffset>> batch = new HashMap<>();
     waiting.forEach(
         (partition, queue) -> {
           if (!unlisted.contains(partition)
@@ -351,7 +351,7 @@ final class ReplicatedGroup {
     }
   }
 
-  private void written(GroupPartition partition, GroupStorage.WriteResult result) {
+  private void written(PartitionKey partition, GroupStorage.WriteResult result) {
     if (result.code() == ErrorCode.CLAIM_FENCED || result.code().outcome() == Outcome.UNKNOWN) {
       update.setMinEpoch(Math.max(update.getMinEpoch(), result.fenceEpoch() + 1));
       needsNewEpoch = true;

@@ -1,7 +1,7 @@
 package io.millrace.kafka.group;
 
 import io.millrace.auth.Permission;
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.kafka.protocol.Futures;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.kafka.protocol.TransactionCalls;
@@ -44,7 +44,7 @@ record TxnOffsetCommitApi(KafkaCoordinator groups, TransactionCalls transactions
 
   /** A valid entry of the request, and its place in the response. */
   private record Item(
-      GroupPartition partition,
+      PartitionKey partition,
       TxnOffsetCommitRequestPartition request,
       TxnOffsetCommitResponsePartition result) {
 
@@ -98,7 +98,7 @@ record TxnOffsetCommitApi(KafkaCoordinator groups, TransactionCalls transactions
       var results = new TxnOffsetCommitResponseTopic().setName(topic.name());
       response.topics().add(results);
       for (var entry : topic.partitions()) {
-        GroupPartition partition = groups.resolve(topic.name(), entry.partitionIndex());
+        PartitionKey partition = groups.resolve(topic.name(), entry.partitionIndex());
         Errors problem =
             OffsetApis.checkCommit(request.caller(), topic.name(), partition, metadataOf(entry));
         var result =
@@ -120,7 +120,7 @@ record TxnOffsetCommitApi(KafkaCoordinator groups, TransactionCalls transactions
   private CompletableFuture<TransactionRef> addPartitions(
       KafkaRequest<?> request, TransactionRef sender, List<Item> items) {
     boolean opens = request.version() >= FIRST_VERSION_THAT_OPENS;
-    List<GroupPartition> partitions = items.stream().map(Item::partition).toList();
+    List<PartitionKey> partitions = items.stream().map(Item::partition).toList();
     return transactions
         .submit(
             false,
@@ -135,11 +135,11 @@ record TxnOffsetCommitApi(KafkaCoordinator groups, TransactionCalls transactions
             state -> sender.toBuilder().setNumber(state.getNumber()).setVerifyOnly(true).build());
   }
 
-  private CompletableFuture<Map<GroupPartition, Errors>> stage(
+  private CompletableFuture<Map<PartitionKey, Errors>> stage(
       KafkaRequest<TxnOffsetCommitRequestData> request,
       TransactionRef transaction,
       List<Item> items) {
-    Map<GroupPartition, Optional<CommittedOffset>> offsets = new HashMap<>();
+    Map<PartitionKey, Optional<CommittedOffset>> offsets = new HashMap<>();
     items.forEach(item -> offsets.put(item.partition, Optional.of(item.offsetIn(transaction))));
     KafkaCoordinator.Group group = admit(request, items);
     group.reserveOffsets(offsets.keySet());

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.broker.group.ClusterTopics;
@@ -121,7 +121,7 @@ class ConsumerMembersProperties {
     }
 
     @Override
-    public Map<GroupPartition, Long> mayHold(String member) {
+    public Map<PartitionKey, Long> mayHold(String member) {
       return coordinator.mayHold("g", member);
     }
 
@@ -281,7 +281,7 @@ class ConsumerMembersProperties {
     var stored = cluster.entry().members().get(client.id);
     long epoch = MemberEpochs.fromWire(client.epoch, cluster.entry().epoch());
     for (int index : client.owned) {
-      var partition = new GroupPartition(TOPIC, index);
+      var partition = new PartitionKey(TOPIC, index);
       boolean ownedEverSince = stored.target().getOrDefault(partition, Long.MAX_VALUE) <= epoch;
       if (ownedEverSince && !stored.releasing().containsKey(partition)) {
         assertThat(accepts(cluster, client.id, client.epoch, index)).isTrue();
@@ -300,7 +300,7 @@ class ConsumerMembersProperties {
   private static boolean acceptsInTransaction(Cluster cluster, Client sender, int partition) {
     try {
       cluster.members.checkTransactionalCommit(
-          sender.id, sender.epoch, List.of(new GroupPartition(TOPIC, partition)));
+          sender.id, sender.epoch, List.of(new PartitionKey(TOPIC, partition)));
       return true;
     } catch (IllegalGenerationException
         | CoordinatorLoadInProgressException
@@ -311,7 +311,7 @@ class ConsumerMembersProperties {
 
   private static boolean accepts(Cluster cluster, String member, int epoch, int partition) {
     try {
-      cluster.members.checkCommit(member, epoch, List.of(new GroupPartition(TOPIC, partition)));
+      cluster.members.checkCommit(member, epoch, List.of(new PartitionKey(TOPIC, partition)));
       return true;
     } catch (StaleMemberEpochException
         | CoordinatorLoadInProgressException

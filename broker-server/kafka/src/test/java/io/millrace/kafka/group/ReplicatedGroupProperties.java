@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
-import io.millrace.broker.cluster.metadata.GroupPartition;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.broker.common.ByteBudget;
@@ -37,7 +37,7 @@ import org.apache.kafka.common.protocol.Errors;
  */
 class ReplicatedGroupProperties {
 
-  private static final GroupPartition PARTITION = new GroupPartition(new UUID(1, 1), 0);
+  private static final PartitionKey PARTITION = new PartitionKey(new UUID(1, 1), 0);
 
   private static final class Cluster implements GroupStorage {
     final List<Runnable> messages = new ArrayList<>();
@@ -97,8 +97,8 @@ class ReplicatedGroupProperties {
     }
 
     @Override
-    public Map<GroupPartition, CompletableFuture<WriteResult>> write(
-        Map<GroupPartition, Optional<CommittedOffset>> offsets, long fenceEpoch) {
+    public Map<PartitionKey, CompletableFuture<WriteResult>> write(
+        Map<PartitionKey, Optional<CommittedOffset>> offsets, long fenceEpoch) {
       long offset = offsets.get(PARTITION).orElseThrow().offset();
       return Map.of(
           PARTITION,
@@ -118,8 +118,8 @@ class ReplicatedGroupProperties {
     }
 
     @Override
-    public Map<GroupPartition, CompletableFuture<OffsetFetchResult>> read(
-        Collection<GroupPartition> partitions) {
+    public Map<PartitionKey, CompletableFuture<OffsetFetchResult>> read(
+        Collection<PartitionKey> partitions) {
       var timeout =
           OffsetFetchResult.newBuilder()
               .setError(ErrorInfo.newBuilder().setCode(ErrorCode.NOT_READY.number()));
@@ -131,7 +131,7 @@ class ReplicatedGroupProperties {
     }
 
     @Override
-    public boolean isAvailable(GroupPartition partition) {
+    public boolean isAvailable(PartitionKey partition) {
       return !unreachable && random.nextBoolean();
     }
 

@@ -4,7 +4,7 @@ import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.ControlLoop;
@@ -24,7 +24,7 @@ public final class ClusterController implements AutoCloseable {
   private static final long UPGRADE_RETRY_MILLIS = 250;
   private static final long COMMAND_MILLIS = 5000;
 
-  private final MetadataGroup group;
+  private final MetadataRaftGroup group;
   private final MetadataService metadata;
   private final ControlLoop membershipLoop;
   private final ControlLoop leaderLoop;
@@ -36,7 +36,7 @@ public final class ClusterController implements AutoCloseable {
    */
   public ClusterController(
       BrokerExecutors executors,
-      MetadataGroup group,
+      MetadataRaftGroup group,
       LeaderDirectory leaders,
       MetadataService metadata,
       MembershipDriver membership,

@@ -4,7 +4,7 @@ import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
@@ -36,13 +36,13 @@ public final class DecommissionDriver {
 
   private static final Logger LOG = LoggerFactory.getLogger(DecommissionDriver.class);
 
-  private final MetadataGroup group;
+  private final MetadataRaftGroup group;
   private final MetadataService metadata;
   private final LeaderDirectory leaders;
   private final IntPredicate up;
 
   public DecommissionDriver(
-      MetadataGroup group, MetadataService metadata, LeaderDirectory leaders, IntPredicate up) {
+      MetadataRaftGroup group, MetadataService metadata, LeaderDirectory leaders, IntPredicate up) {
     this.group = group;
     this.metadata = metadata;
     this.leaders = leaders;

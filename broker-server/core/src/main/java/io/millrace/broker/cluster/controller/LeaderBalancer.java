@@ -1,7 +1,7 @@
 package io.millrace.broker.cluster.controller;
 
 import io.millrace.broker.cluster.LeaderDirectory;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
@@ -39,7 +39,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
 
   private static final Logger LOG = LoggerFactory.getLogger(LeaderBalancer.class);
 
-  private final MetadataGroup group;
+  private final MetadataRaftGroup group;
   private final LeaderDirectory leaders;
   private final IntPredicate reachable;
   private final BooleanSupplier active;
@@ -61,7 +61,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
    * @param active whether this broker is the current metadata leader
    */
   public LeaderBalancer(
-      MetadataGroup group,
+      MetadataRaftGroup group,
       LeaderDirectory leaders,
       IntPredicate reachable,
       BooleanSupplier active,

@@ -81,7 +81,7 @@ public record ConsumerGroupEntry(
   }
 
   /** Returns whether the partition was created after the group subscribed to its topic. */
-  public boolean startsAtBeginning(GroupPartition partition) {
+  public boolean startsAtBeginning(PartitionKey partition) {
     return partition.partition() >= topics.getOrDefault(partition.topicId(), Integer.MAX_VALUE);
   }
 
@@ -110,7 +110,7 @@ public record ConsumerGroupEntry(
     NavigableMap<String, MemberEntry> members = new TreeMap<>();
     entry.members.forEach(
         (id, member) -> {
-          NavigableMap<GroupPartition, Long> target = new TreeMap<>(member.target());
+          NavigableMap<PartitionKey, Long> target = new TreeMap<>(member.target());
           target.replaceAll((partition, given) -> given == 0 ? epoch : given);
           members.put(id, member.with(target, member.releasing()));
         });

@@ -30,8 +30,8 @@ public record MemberEntry(
     int releaseMillis,
     String assignor,
     Subscription subscription,
-    NavigableMap<GroupPartition, Long> target,
-    NavigableMap<GroupPartition, Long> releasing) {
+    NavigableMap<PartitionKey, Long> target,
+    NavigableMap<PartitionKey, Long> releasing) {
 
   public MemberEntry {
     target = Collections.unmodifiableNavigableMap(target);
@@ -39,8 +39,7 @@ public record MemberEntry(
   }
 
   public MemberEntry with(
-      NavigableMap<GroupPartition, Long> newTarget,
-      NavigableMap<GroupPartition, Long> newReleasing) {
+      NavigableMap<PartitionKey, Long> newTarget, NavigableMap<PartitionKey, Long> newReleasing) {
     return new MemberEntry(
         id,
         instance,
@@ -85,9 +84,9 @@ public record MemberEntry(
         of(image.getReleasingList()));
   }
 
-  private static List<OwnedTopicImage> toImages(SortedMap<GroupPartition, Long> partitions) {
+  private static List<OwnedTopicImage> toImages(SortedMap<PartitionKey, Long> partitions) {
     Map<UUID, OwnedTopicImage.Builder> topics = new LinkedHashMap<>();
-    for (Map.Entry<GroupPartition, Long> each : partitions.entrySet()) {
+    for (Map.Entry<PartitionKey, Long> each : partitions.entrySet()) {
       OwnedTopicImage.Builder topic =
           topics.computeIfAbsent(
               each.getKey().topicId(),
@@ -97,15 +96,15 @@ public record MemberEntry(
     return topics.values().stream().map(OwnedTopicImage.Builder::build).toList();
   }
 
-  private static NavigableMap<GroupPartition, Long> of(List<OwnedTopicImage> images) {
-    NavigableMap<GroupPartition, Long> partitions = new TreeMap<>();
+  private static NavigableMap<PartitionKey, Long> of(List<OwnedTopicImage> images) {
+    NavigableMap<PartitionKey, Long> partitions = new TreeMap<>();
     for (OwnedTopicImage topic : images) {
       UUID topicId = Uuids.orNull(topic.getTopicId());
       if (topicId == null || topic.getPartitionsCount() != topic.getEpochsCount()) {
         throw new IllegalArgumentException("Invalid stored group assignment: " + topic);
       }
       for (int i = 0; i < topic.getPartitionsCount(); i++) {
-        partitions.put(new GroupPartition(topicId, topic.getPartitions(i)), topic.getEpochs(i));
+        partitions.put(new PartitionKey(topicId, topic.getPartitions(i)), topic.getEpochs(i));
       }
     }
     return partitions;

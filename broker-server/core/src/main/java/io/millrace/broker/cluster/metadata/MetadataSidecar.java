@@ -13,7 +13,7 @@ import com.google.protobuf.ByteString;
 public interface MetadataSidecar {
 
   /**
-   * Applies an entry from {@link MetadataGroup#proposeToSidecar}. It must be deterministic.
+   * Applies an entry from {@link MetadataRaftGroup#proposeToSidecar}. It must be deterministic.
    *
    * @return false if the entry was rejected and has changed nothing
    */

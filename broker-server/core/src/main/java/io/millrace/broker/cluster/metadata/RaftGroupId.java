@@ -26,7 +26,7 @@ public record RaftGroupId(UUID topicId, int partition) implements Comparable<Raf
 
   /** Returns the name used in Raft messages and on disk. */
   public String groupName() {
-    return isMetadata() ? MetadataGroup.NAME : ReplicaId.groupName(topicId, partition);
+    return isMetadata() ? MetadataRaftGroup.NAME : ReplicaId.groupName(topicId, partition);
   }
 
   ByteString topicBytes() {

@@ -2,8 +2,8 @@
  * The replicated cluster metadata: brokers, topics, replica assignments and consumer groups.
  *
  * <p>Start with {@link io.millrace.broker.cluster.metadata.MetadataState}, an immutable snapshot.
- * {@link io.millrace.broker.cluster.metadata.MetadataGroup} is the Raft state machine that applies
- * commands to it, through {@code MetadataTransitions}. A first reader can skip {@code
+ * {@link io.millrace.broker.cluster.metadata.MetadataRaftGroup} is the Raft state machine that
+ * applies commands to it, through {@code MetadataTransitions}. A first reader can skip {@code
  * ReassignmentTransitions}.
  */
 package io.millrace.broker.cluster.metadata;

@@ -38,13 +38,13 @@ final class HeartbeatReceiver {
   /** Groups per pool task. This bounds how many groups one busy node can delay. */
   static final int GROUPS_PER_RUN = 8;
 
-  private final Function<String, @Nullable GroupInbox> inboxes;
+  private final Function<String, @Nullable RaftGroupInbox> inboxes;
   private final Executor pool;
   private final Timer timer;
   private final IntFunction<HeartbeatSender> senders;
 
   HeartbeatReceiver(
-      Function<String, @Nullable GroupInbox> inboxes,
+      Function<String, @Nullable RaftGroupInbox> inboxes,
       Executor pool,
       Timer timer,
       IntFunction<HeartbeatSender> senders) {
@@ -93,7 +93,7 @@ final class HeartbeatReceiver {
       return;
     }
     AppendEntriesRequest request = (AppendEntriesRequest) item.message();
-    GroupInbox inbox = inboxes.apply(request.getGroupId());
+    RaftGroupInbox inbox = inboxes.apply(request.getGroupId());
     if (inbox == null) {
       responder.accept(RaftMessages.unknownGroup(request.getGroupId()));
     } else if (inbox.add(() -> inbox.dispatch(sender, request, responder))) {

@@ -49,7 +49,7 @@ final class PeerRpcClient implements RpcClient {
   private static final long MIN_HEARTBEAT_TIMEOUT_MILLIS = 1000;
 
   @SuppressWarnings("NullAway.Init") // Set by init.
-  GroupNodeOptions.Group group;
+  RaftNodeOptions.Group group;
 
   @SuppressWarnings("NullAway.Init") // Set by registerConnectEventListener.
   private ReplicatorGroup replicators;
@@ -58,7 +58,7 @@ final class PeerRpcClient implements RpcClient {
 
   @Override
   public boolean init(RpcOptions options) {
-    group = ((GroupNodeOptions) options).group;
+    group = ((RaftNodeOptions) options).group;
     group.replicators().accept(replicators);
     // The work takes the node lock, so it must not run on the event loop.
     reconnector = brokerId -> RpcUtils.runInThread(() -> restartReplicators(brokerId));

@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The part of the Raft transport that all groups of a broker share. It routes inbound messages to
- * each group's {@link GroupInbox} and keeps one {@link HeartbeatSender} per peer.
+ * each group's {@link RaftGroupInbox} and keeps one {@link HeartbeatSender} per peer.
  *
  * <p>Thread-safe. {@link #handle} runs on event loops and never blocks.
  */
@@ -47,7 +47,7 @@ public final class RaftTransport implements AutoCloseable {
   private final Executor controlPool;
 
   private final HeartbeatReceiver heartbeats;
-  private final Map<String, GroupInbox> inboxes = new ConcurrentHashMap<>();
+  private final Map<String, RaftGroupInbox> inboxes = new ConcurrentHashMap<>();
   private final Map<Integer, HeartbeatSender> senders = new ConcurrentHashMap<>();
   private final LongAdder parsed = new LongAdder();
 
@@ -84,7 +84,7 @@ public final class RaftTransport implements AutoCloseable {
 
   /** Starts delivering messages to a Raft group. */
   public void add(String groupId, RaftMessageHandler handler) {
-    if (inboxes.putIfAbsent(groupId, new GroupInbox(handler, controlPool)) != null) {
+    if (inboxes.putIfAbsent(groupId, new RaftGroupInbox(handler, controlPool)) != null) {
       throw new IllegalStateException("Raft group " + groupId + " is already registered");
     }
   }
@@ -121,7 +121,7 @@ public final class RaftTransport implements AutoCloseable {
 
   private void enqueue(int sender, RaftHeader header, ByteBuf payload, Responder responder) {
     RaftMessageType type = RaftMessageType.of(header.getType());
-    GroupInbox inbox = inboxes.get(header.getGroup());
+    RaftGroupInbox inbox = inboxes.get(header.getGroup());
     if (type == null || type.code() >= RaftMessageType.REQUEST_VOTE_RESPONSE.code()) {
       reject(responder, "Raft message of unknown type " + header.getType());
     } else if (inbox == null) {
@@ -138,7 +138,7 @@ public final class RaftTransport implements AutoCloseable {
   }
 
   private void dispatch(
-      GroupInbox inbox,
+      RaftGroupInbox inbox,
       int sender,
       RaftMessageType type,
       RaftHeader header,

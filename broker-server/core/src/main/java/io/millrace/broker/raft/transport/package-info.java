@@ -3,7 +3,7 @@
  *
  * <p>Start with {@link io.millrace.broker.raft.transport.RaftTransport}. A request leaves through
  * {@code PeerRpcClient}. On the receiving broker it passes through {@code RaftTransport}, the
- * group's {@code GroupInbox} and the checks in {@link
+ * group's {@code RaftGroupInbox} and the checks in {@link
  * io.millrace.broker.raft.transport.NodeMessages}. {@link
  * io.millrace.broker.raft.transport.HeartbeatSender} batches the heartbeats of all Raft groups,
  * which keeps idle partitions cheap.

@@ -9,7 +9,7 @@ import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
-import io.millrace.broker.cluster.metadata.MetadataGroup;
+import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
@@ -33,7 +33,7 @@ class DecommissionDriverTest {
   private final LeaderDirectory leaders = new LeaderDirectory(1);
   private final Set<Integer> away = new HashSet<>(Set.of(0));
   private final DecommissionDriver keeper =
-      new DecommissionDriver(new MetadataGroup(), metadata, leaders, id -> !away.contains(id));
+      new DecommissionDriver(new MetadataRaftGroup(), metadata, leaders, id -> !away.contains(id));
 
   private void commit(io.millrace.broker.cluster.message.MetadataCommand command) {
     MetadataResult result = metadata.commit(command);

@@ -59,7 +59,7 @@ class PeerRpcClientTest {
   @Test
   void slowCallbackDoesNotDelayOtherBrokers() {
     client.group =
-        new GroupNodeOptions.Group(
+        new RaftNodeOptions.Group(
             "g", null, null, null, null, (id, request) -> Runnable::run, null, null, null);
     CompletableFuture<Void> read = new CompletableFuture<>();
     List<Integer> order = new CopyOnWriteArrayList<>();

@@ -11,12 +11,12 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
-class GroupInboxTest {
+class RaftGroupInboxTest {
   private final Queue<Runnable> submitted = new ArrayDeque<>();
   private final List<Integer> ran = new ArrayList<>();
   private boolean rejecting;
-  private final GroupInbox inbox =
-      new GroupInbox(
+  private final RaftGroupInbox inbox =
+      new RaftGroupInbox(
           null,
           task -> {
             if (rejecting) {

@@ -12,9 +12,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Runs the requests of one Raft group in arrival order on a shared pool. Thread-safe. */
-final class GroupInbox {
+final class RaftGroupInbox {
 
-  private static final Logger LOG = LoggerFactory.getLogger(GroupInbox.class);
+  private static final Logger LOG = LoggerFactory.getLogger(RaftGroupInbox.class);
 
   /** Number of tasks after which the thread is yielded to other groups. */
   private static final int RUN_LENGTH = 16;
@@ -24,7 +24,7 @@ final class GroupInbox {
   private final Queue<Runnable> queue = new ArrayDeque<>();
   private boolean running;
 
-  GroupInbox(RaftMessageHandler handler, Executor pool) {
+  RaftGroupInbox(RaftMessageHandler handler, Executor pool) {
     this.handler = handler;
     this.pool = pool;
   }

@@ -14,9 +14,9 @@ import java.util.UUID;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
-class MetadataGroupTest {
+class MetadataRaftGroupTest {
 
-  private final MetadataGroup group = new MetadataGroup();
+  private final MetadataRaftGroup group = new MetadataRaftGroup();
 
   private void apply(long index, MetadataCommand command) {
     group.apply(index, 1, MetadataCommands.toBatch(command), null);
@@ -50,7 +50,7 @@ class MetadataGroupTest {
     apply(3, Commands.register(1));
     apply(4, Commands.create("a", new UUID(7, 1), List.of(1)));
     ByteString image = group.checkpoint();
-    MetadataGroup restored = new MetadataGroup();
+    MetadataRaftGroup restored = new MetadataRaftGroup();
     restored.restore(image, 9, 2);
     assertThat(restored.state()).isEqualTo(group.state());
     // Clients compare this index across brokers, so it must not depend on checkpoint timing.
@@ -62,7 +62,7 @@ class MetadataGroupTest {
   void aCheckpointThatIsNewerThanItsIndexStopsTheReplica() {
     apply(8, Commands.register(1));
     ByteString image = group.checkpoint();
-    assertThatThrownBy(() -> new MetadataGroup().restore(image, 7, 1))
+    assertThatThrownBy(() -> new MetadataRaftGroup().restore(image, 7, 1))
         .isInstanceOf(IllegalStateException.class)
         .hasMessageContaining("8")
         .hasMessageContaining("7");

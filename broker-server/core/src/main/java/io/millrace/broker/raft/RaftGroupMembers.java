@@ -12,7 +12,7 @@ import java.util.List;
  * @param settled whether the configuration is committed and not joint. Only then may another change
  *     begin, or an absent replica be treated as removed.
  */
-public record GroupMembers(
+public record RaftGroupMembers(
     long term,
     long index,
     long entryTerm,
@@ -20,7 +20,7 @@ public record GroupMembers(
     List<PeerId> voters,
     List<PeerId> learners) {
 
-  public GroupMembers {
+  public RaftGroupMembers {
     voters = List.copyOf(voters);
     learners = List.copyOf(learners);
   }

@@ -18,7 +18,7 @@ import java.util.function.Supplier;
  *
  * <p>It also lets the broker extend JRaft's timeouts, which JRaft reads again for every check.
  */
-public final class GroupNodeOptions extends NodeOptions {
+public final class RaftNodeOptions extends NodeOptions {
 
   /** Decides where and when the response to an AppendEntries request is handled. */
   public interface AppendResponses {
@@ -53,7 +53,7 @@ public final class GroupNodeOptions extends NodeOptions {
   private IntSupplier patienceMillis = () -> 0;
   private int minLeaseMillis;
 
-  public GroupNodeOptions(Group group) {
+  public RaftNodeOptions(Group group) {
     this.group = group;
   }
 

@@ -36,7 +36,7 @@ import org.slf4j.LoggerFactory;
  * <p>{@link ReplicaStateMachine} methods run on the apply thread. All other methods are thread-safe
  * and non-blocking. Listeners and proposal callbacks run on the apply thread and must not block.
  */
-public final class MetadataGroup implements ReplicaStateMachine {
+public final class MetadataRaftGroup implements ReplicaStateMachine {
 
   /** Name of the Raft group. */
   public static final String NAME = "meta";
@@ -44,7 +44,7 @@ public final class MetadataGroup implements ReplicaStateMachine {
   /** Stands for the sidecar's state where a module is identified by its field numbers. */
   public static final int SIDECAR_FIELD = 60;
 
-  private static final Logger LOG = LoggerFactory.getLogger(MetadataGroup.class);
+  private static final Logger LOG = LoggerFactory.getLogger(MetadataRaftGroup.class);
 
   /** Receives changes. Must not block or throw. */
   public interface Listener {
