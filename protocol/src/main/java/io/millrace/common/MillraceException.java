@@ -12,18 +12,25 @@ public class MillraceException extends RuntimeException {
   private static final long serialVersionUID = 1L;
 
   private final ErrorCode code;
+  private final String text;
 
   public MillraceException(ErrorCode code, @Nullable String text) {
     this(code, text, null);
   }
 
   public MillraceException(ErrorCode code, @Nullable String text, @Nullable Throwable cause) {
-    super(message(code, text), cause);
+    super(code + ": " + textOrAdvice(code, text), cause);
     this.code = code;
+    this.text = textOrAdvice(code, text);
   }
 
   public ErrorCode code() {
     return code;
+  }
+
+  /** Returns the message without the name of the error code. */
+  public String text() {
+    return text;
   }
 
   /** Returns whether the failed request may have taken effect. */
@@ -36,8 +43,8 @@ public class MillraceException extends RuntimeException {
     return code.retriable();
   }
 
-  private static String message(ErrorCode code, @Nullable String text) {
+  private static String textOrAdvice(ErrorCode code, @Nullable String text) {
     Objects.requireNonNull(code, "code");
-    return code + ": " + (text == null || text.isBlank() ? code.advice() : text);
+    return text == null || text.isBlank() ? code.advice() : text;
   }
 }

@@ -4,7 +4,6 @@ import io.millrace.auth.message.AlterUser;
 import io.millrace.auth.message.UserImage;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.RequestContext;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.ClusterMetadata;
@@ -12,6 +11,7 @@ import io.millrace.broker.cluster.Deadlines;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.MetadataResults;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
@@ -53,7 +53,7 @@ public record AuthApis(
   private void authenticate(RequestContext request, Responder responder) {
     var header = request.header(AuthenticateRequest.parser());
     if (!authorizer.enabled()) {
-      throw new RequestRejectedException(ErrorCode.REJECTED, "The broker has auth.enabled=false");
+      throw new RejectedException(ErrorCode.REJECTED, "The broker has auth.enabled=false");
     }
     try {
       String data =
@@ -61,8 +61,8 @@ public record AuthApis(
               .session(request.connection())
               .authenticate(header.getMechanism(), header.getData());
       responder.respond(AuthenticateResponse.newBuilder().setData(data).build());
-    } catch (RequestRejectedException e) {
-      responder.failAndClose(e.code(), e.getMessage());
+    } catch (RejectedException e) {
+      responder.failAndClose(e.code(), e.text());
     }
   }
 
@@ -77,7 +77,7 @@ public record AuthApis(
    * Commits a change for a caller that is already authorized. The future completes when all
    * reachable brokers enforce the change, or with its error.
    *
-   * @throws RequestRejectedException if the change is invalid
+   * @throws RejectedException if the change is invalid
    */
   public CompletableFuture<ResponseContext> alter(
       Connection connection, UserChange change, long timeoutMillis) {
@@ -105,7 +105,7 @@ public record AuthApis(
     try {
       return Users.toCommand(UserChanges.toCommand(change, AlterUser.Origin.CLIENT));
     } catch (IllegalArgumentException e) {
-      throw new RequestRejectedException(ErrorCode.INVALID_SETTING, e.getMessage());
+      throw new RejectedException(ErrorCode.INVALID_SETTING, e.getMessage());
     }
   }
 
@@ -144,7 +144,7 @@ public record AuthApis(
             .thenApply(
                 reached -> {
                   if (!reached || !directory.isLoaded()) {
-                    throw new RequestRejectedException(
+                    throw new RejectedException(
                         ErrorCode.NOT_READY, "The broker is loading metadata");
                   }
                   return visibleUsers(caller);

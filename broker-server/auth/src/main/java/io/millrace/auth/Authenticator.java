@@ -5,7 +5,7 @@ import com.ongres.scram.common.ScramFunctions;
 import com.ongres.scram.common.ScramMechanism;
 import io.millrace.auth.message.UserImage;
 import io.millrace.broker.api.Connection;
-import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.auth.Scram;
@@ -22,8 +22,8 @@ import java.util.function.Predicate;
 /**
  * Verifies the logins of all listeners, and tracks the sessions of open connections. Thread-safe.
  *
- * <p>A failed login throws {@link RequestRejectedException}. Its code is UNAUTHENTICATED, or the
- * retriable NOT_READY if this broker does not know the users yet.
+ * <p>A failed login throws {@link RejectedException}. Its code is UNAUTHENTICATED, or the retriable
+ * NOT_READY if this broker does not know the users yet.
  */
 public final class Authenticator {
 
@@ -82,7 +82,7 @@ public final class Authenticator {
   /** Accepts the common name of a verified certificate (null without one) if it is a user. */
   public Principal loginWithCertificate(String name, InetAddress address) {
     if (name == null) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.UNAUTHENTICATED, "A password or a trusted client certificate is required");
     }
     UserImage user = usersFor(name).byName().get(name);
@@ -99,7 +99,7 @@ public final class Authenticator {
   Principal loginWithProof(
       String name, InetAddress address, String mechanism, Predicate<ScramCredential> proof) {
     if (name.length() > UserChanges.MAX_NAME_CHARS) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.UNAUTHENTICATED,
           "A user name has at most %d characters",
           UserChanges.MAX_NAME_CHARS);
@@ -121,14 +121,14 @@ public final class Authenticator {
     boolean loaded = directory.isLoaded();
     Users users = directory.current();
     if (!loaded && !users.byName().containsKey(name)) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.NOT_READY,
           "The broker cannot check logins until it has reached the metadata leader. If a majority of"
               + " the brokers is lost for good, run `broker reset-admin USER --config FILE` on this"
               + " broker's machine, and log in as that user");
     }
     if (users.byName().isEmpty()) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.NOT_READY,
           "The cluster has no users yet. Create one with `broker reset-admin`");
     }
@@ -158,10 +158,10 @@ public final class Authenticator {
         .orElse(decoy);
   }
 
-  private RequestRejectedException deny(String name, InetAddress address, String reason) {
+  private RejectedException deny(String name, InetAddress address, String reason) {
     String text =
         "Login as %s from %s failed: %s".formatted(name, address.getHostAddress(), reason);
     authorizer.logDenial(null, text);
-    return new RequestRejectedException(ErrorCode.UNAUTHENTICATED, text);
+    return new RejectedException(ErrorCode.UNAUTHENTICATED, text);
   }
 }

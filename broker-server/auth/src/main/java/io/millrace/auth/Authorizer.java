@@ -1,9 +1,9 @@
 package io.millrace.auth;
 
 import io.millrace.auth.message.UserImage;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.EventLog;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.AclEntry;
 import java.util.function.LongSupplier;
@@ -90,11 +90,10 @@ public final class Authorizer {
     return allowed;
   }
 
-  /** Like {@link #authorize}, but a denial throws {@link RequestRejectedException}. */
+  /** Like {@link #authorize}, but a denial throws {@link RejectedException}. */
   public void require(Principal principal, Permission permission, String name, String action) {
     if (!authorize(principal, permission, name, action)) {
-      throw new RequestRejectedException(
-          ErrorCode.NOT_AUTHORIZED, explain(principal, permission, name));
+      throw new RejectedException(ErrorCode.NOT_AUTHORIZED, explain(principal, permission, name));
     }
   }
 

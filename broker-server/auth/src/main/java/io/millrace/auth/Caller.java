@@ -4,9 +4,9 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import com.google.protobuf.TextFormat;
 import io.millrace.broker.api.RequestContext;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Scope;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
@@ -22,7 +22,7 @@ import java.util.UUID;
 
 /**
  * The sender of one native request. It resolves the ids in the request to names for the {@link
- * Authorizer}. The {@code require} methods throw {@link RequestRejectedException}.
+ * Authorizer}. The {@code require} methods throw {@link RejectedException}.
  */
 final class Caller implements Scope {
 
@@ -100,7 +100,7 @@ final class Caller implements Scope {
   void requireWritableTopic() {
     if (!authorizer.canWriteAnyTopic(principal)) {
       authorizer.logDenial(principal, kind + " needs write access to a topic");
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.NOT_AUTHORIZED,
           "User %s has no write access to any topic. See `acl grant`",
           principal.name());
@@ -115,7 +115,7 @@ final class Caller implements Scope {
   @Override
   public void requireProducerId(long producerId) {
     if (!authorizer.authorizeProducerId(principal, producerId)) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.NOT_AUTHORIZED, Authorizer.explainProducerId(producerId));
     }
   }
@@ -131,7 +131,7 @@ final class Caller implements Scope {
       long id) {
     require(permission, name);
     if (state.index() < Math.max(context.getMetadataIndex(), id)) {
-      throw new RequestRejectedException(ErrorCode.NOT_READY, "The broker is loading metadata");
+      throw new RejectedException(ErrorCode.NOT_READY, "The broker is loading metadata");
     }
     String topic = state.parts().group(name).orElseThrow(() -> noQueue(name)).topic();
     queue = QueueInfo.newBuilder().setName(name).setTopic(topic).build();
@@ -139,13 +139,13 @@ final class Caller implements Scope {
   }
 
   /** The handler cannot report this, because the queue might exist by then and go unchecked. */
-  private RequestRejectedException noQueue(String name) {
+  private RejectedException noQueue(String name) {
     return state.groups().containsKey(name)
-        ? new RequestRejectedException(
+        ? new RejectedException(
             ErrorCode.WRONG_GROUP_TYPE,
             "%s is a consumer group, not a queue; use another name",
             name)
-        : new RequestRejectedException(
+        : new RejectedException(
             ErrorCode.UNKNOWN_QUEUE, "there is no queue %s; see `queue list`", name);
   }
 

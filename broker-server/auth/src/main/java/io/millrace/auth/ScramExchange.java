@@ -4,7 +4,7 @@ import com.ongres.scram.common.ScramFunctions;
 import com.ongres.scram.common.ScramMechanism;
 import com.ongres.scram.common.ServerFinalMessage;
 import com.ongres.scram.common.ServerFirstMessage;
-import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ScramCredential;
 import java.nio.charset.StandardCharsets;
@@ -31,12 +31,12 @@ final class ScramExchange {
   private String serverFirst;
   private String serverFinal;
 
-  /** Parses the client-first message, or throws {@link RequestRejectedException}. */
+  /** Parses the client-first message, or throws {@link RejectedException}. */
   ScramExchange(String clientFirst, String serverNonce) {
     this.serverNonce = serverNonce;
     first = CLIENT_FIRST.matcher(clientFirst);
     if (!first.matches() || (first.group("as") != null && !first.group("as").equals(user()))) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.UNAUTHENTICATED,
           "Invalid SCRAM message. Channel binding and acting as another user are not supported");
     }

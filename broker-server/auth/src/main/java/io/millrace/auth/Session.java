@@ -2,7 +2,7 @@ package io.millrace.auth;
 
 import io.millrace.auth.message.UserImage;
 import io.millrace.broker.api.Connection;
-import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.auth.Scram;
@@ -42,12 +42,12 @@ public final class Session {
    * Runs one SASL step on the connection's event loop, and returns the data for the client. The
    * login is complete once there is a {@link #principal}.
    *
-   * @throws RequestRejectedException if the login fails, or the user has too many connections. The
-   *     caller must close the connection.
+   * @throws RejectedException if the login fails, or the user has too many connections. The caller
+   *     must close the connection.
    */
   public String authenticate(String mechanism, String data) {
     if (principal != null) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.UNAUTHENTICATED, "The connection has already logged in");
     }
     if (mechanism.equals(EXTERNAL)) {
@@ -57,7 +57,7 @@ public final class Session {
       return "";
     }
     if (!Scram.MECHANISMS.contains(mechanism)) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.UNAUTHENTICATED, "Unsupported mechanism. Use one of %s", Scram.MECHANISMS);
     }
     if (exchange == null) {
@@ -84,7 +84,7 @@ public final class Session {
         || fields.length != 3
         || !(fields[0].isEmpty() || fields[0].equals(fields[1]))) {
       return CompletableFuture.failedFuture(
-          new RequestRejectedException(
+          new RejectedException(
               ErrorCode.UNAUTHENTICATED,
               "Invalid PLAIN message. Acting as another user is not supported"));
     }

@@ -9,10 +9,10 @@ import io.millrace.auth.message.UserImage;
 import io.millrace.auth.message.UsersImage;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataPart;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.limit.Limit;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.AclEntry;
@@ -91,7 +91,7 @@ public record Users(SortedMap<String, UserImage> byName, List<ByteString> nonces
     };
   }
 
-  /** Returns the users after a command, or throws {@link CommandRejectedException}. */
+  /** Returns the users after a command, or throws {@link RejectedException}. */
   public Users apply(AlterUser command) {
     if (isObsolete(command)) {
       return this;
@@ -99,7 +99,7 @@ public record Users(SortedMap<String, UserImage> byName, List<ByteString> nonces
     SortedMap<String, UserImage> users = new TreeMap<>(byName);
     users.compute(command.getChange().getUser(), (name, user) -> change(user, command));
     if (hasAdmin(byName) && !hasAdmin(users)) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           "%s is the last cluster administrator; add another one first",
           command.getChange().getUser());
     }
@@ -134,10 +134,10 @@ public record Users(SortedMap<String, UserImage> byName, List<ByteString> nonces
     if (command.getOrigin() != AlterUser.Origin.CLIENT) {
       acls.add(CLUSTER_ADMIN);
     } else if (user == null && !change.hasCreate()) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.UNKNOWN_USER, "there is no user %s; see `user list`", change.getUser());
     } else if (user != null && change.hasCreate()) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.USER_EXISTS, "user %s already exists", change.getUser());
     }
     switch (change.getChangeCase()) {
@@ -146,8 +146,7 @@ public record Users(SortedMap<String, UserImage> byName, List<ByteString> nonces
       case GRANT -> acls.addAll(change.getGrant().getEntriesList());
       case REVOKE -> {
         if (!acls.containsAll(change.getRevoke().getEntriesList())) {
-          throw new CommandRejectedException(
-              "user %s has no such ACL; see `acl list`", change.getUser());
+          throw new RejectedException("user %s has no such ACL; see `acl list`", change.getUser());
         }
         change.getRevoke().getEntriesList().forEach(acls::remove);
         next.setRevocations(next.getRevocations() + 1);
@@ -155,7 +154,7 @@ public record Users(SortedMap<String, UserImage> byName, List<ByteString> nonces
       case DELETE -> {
         return null;
       }
-      case CHANGE_NOT_SET -> throw new CommandRejectedException("the change is empty");
+      case CHANGE_NOT_SET -> throw new RejectedException("the change is empty");
     }
     return next.clearAcls().addAllAcls(acls).build();
   }

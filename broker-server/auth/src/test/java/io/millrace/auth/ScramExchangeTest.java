@@ -3,7 +3,7 @@ package io.millrace.auth;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.protocol.auth.Scram;
 import io.millrace.protocol.message.ScramCredential;
 import java.util.Base64;
@@ -55,7 +55,7 @@ class ScramExchangeTest {
       })
   void unsupportedFirstMessageIsRejected(String first) {
     assertThatThrownBy(() -> new ScramExchange(first, SERVER_NONCE))
-        .isInstanceOf(RequestRejectedException.class);
+        .isInstanceOf(RejectedException.class);
   }
 
   @ParameterizedTest

@@ -2,10 +2,10 @@ package io.millrace.broker;
 
 import static java.util.Objects.requireNonNull;
 
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.ClusterPeers;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.common.EventLog;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.LocalBroker;
@@ -177,7 +177,7 @@ final class RaftLayer {
     if (error == null) {
       peers.updateAddress(hello.getBrokerId(), hello.getHost(), hello.getPort());
     } else if (!hello.getJoins()) {
-      throw new RequestRejectedException(ErrorCode.INCARNATION_MISMATCH, error);
+      throw new RejectedException(ErrorCode.INCARNATION_MISMATCH, error);
     }
   }
 }

@@ -3,12 +3,11 @@ package io.millrace.kafka;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.Deadlines;
 import io.millrace.broker.cluster.message.MetadataCommand;
-import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.ResponseContext;
@@ -75,10 +74,8 @@ final class Changes {
   }
 
   private static ApiError toError(Throwable failure, Errors invalid) {
-    if (failure instanceof CommandRejectedException e) {
-      return toError(e.code(), e.getMessage(), invalid);
-    } else if (failure instanceof RequestRejectedException e) {
-      return toError(e.code(), e.getMessage(), invalid);
+    if (failure instanceof MillraceException e) {
+      return toError(e.code(), e.text(), invalid);
     } else if (failure instanceof ApiException) {
       return ApiErrors.of(failure);
     }

@@ -3,10 +3,10 @@ package io.millrace.kafka;
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.message.PartitionAssignment;
-import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
@@ -106,7 +106,7 @@ record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
     MetadataState state = broker.metadata().state();
     TopicEntry existing = state.topic(topic.name());
     if (validateOnly && existing != null) {
-      throw CommandRejectedException.topicExists(existing);
+      throw existing.alreadyExists();
     }
     TopicSettings settings;
     List<PartitionAssignment> assignments;
@@ -114,9 +114,9 @@ record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
       settings = settingsOf(topic);
       TopicSettingsRules.checkSettings(settings);
       assignments = ReplicaAssignments.resolve(state, brokersOf(topic), settings.getReplicas());
-    } catch (ApiException | CommandRejectedException invalid) {
+    } catch (ApiException | RejectedException invalid) {
       // Applications ignore "already exists" when they start, so as in Kafka that error wins.
-      throw existing == null ? invalid : CommandRejectedException.topicExists(existing);
+      throw existing == null ? invalid : existing.alreadyExists();
     }
     if (validateOnly) {
       int brokers = state.brokers().size();

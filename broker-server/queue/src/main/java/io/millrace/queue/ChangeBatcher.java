@@ -1,6 +1,6 @@
 package io.millrace.queue;
 
-import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.Status;
 import io.millrace.common.ErrorCode;
@@ -161,7 +161,7 @@ final class ChangeBatcher {
       waiters
           .remove()
           .committed()
-          .completeExceptionally(new RequestRejectedException(ErrorCode.OUTCOME_UNKNOWN, reason));
+          .completeExceptionally(new RejectedException(ErrorCode.OUTCOME_UNKNOWN, reason));
     }
   }
 }

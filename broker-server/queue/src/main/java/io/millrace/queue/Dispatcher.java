@@ -1,9 +1,9 @@
 package io.millrace.queue;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.growth.BarrierHold;
@@ -468,15 +468,15 @@ final class Dispatcher implements PartitionChooser.Candidate {
 
   // Requests
 
-  /** Throws {@link RequestRejectedException} unless requests can be served. */
+  /** Throws {@link RejectedException} unless requests can be served. */
   void checkOpen() {
     if (closeReason != null || engine == null) {
       String reason =
           closeReason == null ? "starting" : "restarting after: " + closeReason.message();
-      throw new RequestRejectedException(ErrorCode.NOT_READY, "%s is %s", this, reason);
+      throw new RejectedException(ErrorCode.NOT_READY, "%s is %s", this, reason);
     }
     if (batcher.isCongested()) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.THROTTLED, "%s is waiting for replication; retry later", this);
     }
   }
@@ -488,12 +488,12 @@ final class Dispatcher implements PartitionChooser.Candidate {
       advance();
       T result = operation.apply(this);
       return batcher.whenCommitted().thenApply(done -> result);
-    } catch (RequestRejectedException e) {
+    } catch (RejectedException e) {
       return CompletableFuture.failedFuture(e);
     } catch (RuntimeException e) {
       failed(e);
       return CompletableFuture.failedFuture(
-          new RequestRejectedException(ErrorCode.NOT_READY, closeReason.message()));
+          new RejectedException(ErrorCode.NOT_READY, closeReason.message()));
     }
   }
 
@@ -513,8 +513,8 @@ final class Dispatcher implements PartitionChooser.Candidate {
     try {
       engine.settle(settlement);
       return ErrorInfo.getDefaultInstance();
-    } catch (RequestRejectedException e) {
-      return Errors.info(e.code(), e.getMessage());
+    } catch (RejectedException e) {
+      return Errors.info(e);
     }
   }
 

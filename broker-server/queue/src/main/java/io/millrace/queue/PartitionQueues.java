@@ -3,9 +3,9 @@ package io.millrace.queue;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Parser;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionExtension;
@@ -230,15 +230,15 @@ final class PartitionQueues implements PartitionExtension {
     }
   }
 
-  /** Returns a dispatcher that can serve requests, or throws {@link RequestRejectedException}. */
+  /** Returns a dispatcher that can serve requests, or throws {@link RejectedException}. */
   Dispatcher dispatcher(QueueInfo queue) {
     if (partition.checkQuorumContact() instanceof PartitionError error) {
-      throw new RequestRejectedException(error.code(), error.message());
+      throw new RejectedException(error.code(), error.message());
     }
     Dispatcher dispatcher = dispatchers.get(queue.getId());
     if (dispatcher == null || dispatcher.term != partition.leaderTerm()) {
       reconcile.run();
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.NOT_READY, "queue %s on %s is starting", queue.getName(), partition.id());
     }
     dispatcher.checkOpen();

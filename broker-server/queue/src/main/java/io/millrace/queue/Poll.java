@@ -1,8 +1,8 @@
 package io.millrace.queue;
 
 import io.millrace.broker.api.Connection;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.MetadataService;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.QueuePriority;
 import io.millrace.protocol.message.QueueReceiveRequest;
@@ -26,7 +26,7 @@ final class Poll {
   /** Whether the leased records must be in offset order, instead of the order of their turns. */
   final boolean ascending;
 
-  /** Fails with a {@link RequestRejectedException}. */
+  /** Fails with a {@link RejectedException}. */
   final CompletableFuture<Received> response = new CompletableFuture<>();
 
   private final MetadataService metadata;
@@ -98,7 +98,7 @@ final class Poll {
   void fail(ErrorCode code, String message) {
     if (!taken) {
       take();
-      response.completeExceptionally(new RequestRejectedException(code, message));
+      response.completeExceptionally(new RejectedException(code, message));
     }
   }
 

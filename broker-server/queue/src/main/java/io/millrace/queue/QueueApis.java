@@ -3,7 +3,6 @@ package io.millrace.queue;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.MetadataApis;
 import io.millrace.broker.api.RequestContext;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.Deadlines;
@@ -13,6 +12,7 @@ import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.EventLog;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueHeaders;
@@ -55,7 +55,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 
@@ -140,7 +139,7 @@ public record QueueApis(
             result -> {
               ErrorCode code = MetadataResults.code(result);
               if (code != ErrorCode.NONE && code != ErrorCode.TOPIC_EXISTS) {
-                throw new RequestRejectedException(
+                throw new RejectedException(
                     code,
                     "cannot create the dead-letter topic %s: %s",
                     name,
@@ -195,7 +194,7 @@ public record QueueApis(
     checkRange("max_bytes", header.getMaxBytes(), 0, Integer.MAX_VALUE);
     checkRange("min_priority", header.getMinPriorityValue(), 0, QueuePriority.PRIORITY_HIGH_VALUE);
     if (header.getLease() == 0 && header.getMaxRecords() > 0) {
-      throw new RequestRejectedException(ErrorCode.MALFORMED_REQUEST, "the lease id must not be 0");
+      throw new RejectedException(ErrorCode.MALFORMED_REQUEST, "the lease id must not be 0");
     }
     if (header.getLeaseMillis() != 0) {
       checkLease(header.getLeaseMillis());
@@ -236,7 +235,7 @@ public record QueueApis(
    * again.
    *
    * @param connection ends the wait when it closes
-   * @return a future that fails with a {@link RequestRejectedException} if leadership ends
+   * @return a future that fails with a {@link RejectedException} if leadership ends
    */
   public CompletableFuture<Received> receiveAscending(
       QueueInfo queue, QueueReceiveRequest request, Connection connection) {
@@ -249,7 +248,7 @@ public record QueueApis(
               for (int partition : partitions) {
                 try {
                   open.add(service.dispatcher(queue, partition));
-                } catch (RequestRejectedException notOpen) {
+                } catch (RejectedException notOpen) {
                   waitMillis = Math.min(waitMillis, RETRY_MILLIS);
                 }
               }
@@ -323,10 +322,7 @@ public record QueueApis(
 
   /** Returns the error of a rejected operation. Any other failure is a bug and is rethrown. */
   private static ErrorInfo rejectionOf(Throwable failure) {
-    if (failure.getCause() instanceof RequestRejectedException e) {
-      return Errors.info(e.code(), e.getMessage());
-    }
-    throw new CompletionException(failure.getCause());
+    return Errors.info(failure);
   }
 
   /** Checks that a settlement is well-formed, and returns the number of records that it lists. */
@@ -466,7 +462,7 @@ public record QueueApis(
   private QueueInfo queue(long metadataIndex, String name, long id) {
     QueueInfo queue = Queues.require(metadata(Math.max(metadataIndex, id)), name);
     if (id != 0 && id != queue.getId()) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.UNKNOWN_QUEUE, "queue %s was deleted and created again", name);
     }
     return queue;
@@ -475,7 +471,7 @@ public record QueueApis(
   /** Stale metadata would report a new queue as unknown, so it causes a retriable error. */
   private MetadataState metadata(long minIndex) {
     if (!caughtUp.getAsBoolean() || service.metadata.state().index() < minIndex) {
-      throw new RequestRejectedException(ErrorCode.NOT_READY, "The broker is loading metadata");
+      throw new RejectedException(ErrorCode.NOT_READY, "The broker is loading metadata");
     }
     return service.metadata.state();
   }
@@ -486,8 +482,7 @@ public record QueueApis(
 
   private static void checkRange(ErrorCode code, String name, long value, long min, long max) {
     if (value < min || value > max) {
-      throw new RequestRejectedException(
-          code, "%s is %d; it must be %d to %d", name, value, min, max);
+      throw new RejectedException(code, "%s is %d; it must be %d to %d", name, value, min, max);
     }
   }
 }

@@ -1,7 +1,7 @@
 package io.millrace.queue;
 
-import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueHeaders;
@@ -15,7 +15,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
-/** Validation and defaults for new queues. The checks throw {@link CommandRejectedException}. */
+/** Validation and defaults for new queues. The checks throw {@link RejectedException}. */
 final class QueueDefinitions {
 
   static final long MIN_LEASE_MILLIS = 100;
@@ -43,7 +43,7 @@ final class QueueDefinitions {
     String topic = request.getTopic();
     String invalidName = GroupNames.validate(name);
     if (invalidName != null) {
-      throw new CommandRejectedException(ErrorCode.INVALID_GROUP_NAME, "%s", invalidName);
+      throw new RejectedException(ErrorCode.INVALID_GROUP_NAME, "%s", invalidName);
     }
     Queues.checkConflicts(state, name, topic);
 
@@ -140,11 +140,11 @@ final class QueueDefinitions {
     }
   }
 
-  private static CommandRejectedException invalid(String format, Object... args) {
-    return new CommandRejectedException(ErrorCode.INVALID_SETTING, format, args);
+  private static RejectedException invalid(String format, Object... args) {
+    return new RejectedException(ErrorCode.INVALID_SETTING, format, args);
   }
 
-  private static CommandRejectedException invalidFilter(String format, Object... args) {
-    return new CommandRejectedException(ErrorCode.INVALID_FILTER, format, args);
+  private static RejectedException invalidFilter(String format, Object... args) {
+    return new RejectedException(ErrorCode.INVALID_FILTER, format, args);
   }
 }

@@ -1,6 +1,6 @@
 package io.millrace.queue;
 
-import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.time.Moment;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.AcquiredRange;
@@ -386,7 +386,7 @@ final class QueueEngine implements AutoCloseable {
   /**
    * Applies a well-formed settlement.
    *
-   * @throws RequestRejectedException with {@code LEASE_LOST}; nothing has changed
+   * @throws RejectedException with {@code LEASE_LOST}; nothing has changed
    */
   void settle(Settlement settlement) {
     List<Long> offsets = leasedOffsets(settlement);
@@ -426,7 +426,7 @@ final class QueueEngine implements AutoCloseable {
     OffsetSet held = leases.getOrDefault(settlement.getLease(), new OffsetSet());
     if (settlement.getOffsetsCount() == 0) {
       if (held.isEmpty() && settlement.getAction() != SettleAction.SETTLE_RELEASE) {
-        throw new RequestRejectedException(ErrorCode.LEASE_LOST, "the lease has ended");
+        throw new RejectedException(ErrorCode.LEASE_LOST, "the lease has ended");
       }
       return held.first(held.size());
     }
@@ -439,7 +439,7 @@ final class QueueEngine implements AutoCloseable {
         if (held.contains(offset)) {
           offsets.add(offset);
         } else if (!mayRepeat || !state.isFinished(offset)) {
-          throw new RequestRejectedException(
+          throw new RejectedException(
               ErrorCode.LEASE_LOST,
               "the lease on offset %d of queue %s has ended; settle or extend it sooner",
               offset,
@@ -557,14 +557,14 @@ final class QueueEngine implements AutoCloseable {
   void resolve(long offset, boolean skip) {
     Delivery delivery = state.delivery(offset);
     if (dead.contains(offset)) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.REJECTED,
           "offset %d is waiting for the dead-letter topic; see `queue describe %s`",
           offset,
           queue.getName());
     }
     if (delivery == null || delivery.getPhase() == Phase.LEASED) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.REJECTED,
           "offset %d neither blocks its key nor waits for a retry; see `queue describe %s`",
           offset,

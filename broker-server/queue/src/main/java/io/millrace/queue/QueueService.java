@@ -1,10 +1,10 @@
 package io.millrace.queue;
 
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.limit.Limit;
@@ -127,7 +127,7 @@ public final class QueueService implements AutoCloseable {
     Partition partition = partitions.find(topicId, number);
     if (partition == null) {
       ErrorInfo error = partitions.explainMissing(topicId, number);
-      throw new RequestRejectedException(ErrorCode.of(error.getCode()), error.getText());
+      throw new RejectedException(ErrorCode.of(error.getCode()), error.getText());
     }
     return ((PartitionQueues) partition.extension()).dispatcher(queue);
   }

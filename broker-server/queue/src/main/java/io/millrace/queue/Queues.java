@@ -5,11 +5,11 @@ import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataPart;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.limit.Limit;
@@ -29,7 +29,7 @@ import java.util.function.Predicate;
 
 /**
  * The definitions of all queues, which are this module's part of the cluster metadata. The state of
- * a queue is stored in its partitions. The checks throw {@link CommandRejectedException}.
+ * a queue is stored in its partitions. The checks throw {@link RejectedException}.
  */
 record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPart {
 
@@ -62,7 +62,7 @@ record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPart {
     QueueInfo queue = of(state).byName.get(name);
     if (queue == null) {
       checkNotConsumerGroup(state, name);
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.UNKNOWN_QUEUE, "there is no queue %s; see `queue list`", name);
     }
     return queue;
@@ -139,19 +139,19 @@ record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPart {
   static void checkConflicts(MetadataState state, String name, String topic) {
     QueueInfo existing = of(state).byName.get(name);
     if (existing != null) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.QUEUE_EXISTS, "queue %s already exists on topic %s", name, existing.getTopic());
     }
     checkNotConsumerGroup(state, name);
     if (state.topic(topic) == null) {
-      throw CommandRejectedException.unknownTopic(topic);
+      throw RejectedException.unknownTopic(topic);
     }
     checkNotCompacted(state.topic(topic), name);
   }
 
   private static void checkNotCompacted(TopicEntry topic, String queue) {
     if (topic.settings().getEverCompacted()) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.INVALID_SETTING,
           "compaction of topic %s would remove records that queue %s needs; use separate topics",
           topic.name(),
@@ -161,7 +161,7 @@ record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPart {
 
   private static void checkNotConsumerGroup(MetadataState state, String name) {
     if (state.groups().containsKey(name)) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.WRONG_GROUP_TYPE,
           "%s is a consumer group, not a queue; use another name",
           name);

@@ -5,6 +5,7 @@ import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.ResponseContext;
+import java.util.concurrent.CompletionException;
 import org.jspecify.annotations.Nullable;
 
 /** Converts between the public error types and their wire form. */
@@ -23,6 +24,19 @@ public final class Errors {
       shown = shown.substring(0, half) + " ... " + shown.substring(shown.length() - half);
     }
     return ErrorInfo.newBuilder().setCode(code.number()).setText(shown).build();
+  }
+
+  /**
+   * Returns the wire form of a failure, which a future may have wrapped.
+   *
+   * @throws CompletionException if the failure is a bug, that is, not a {@link MillraceException}
+   */
+  public static ErrorInfo info(Throwable failure) {
+    Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
+    if (cause instanceof MillraceException error) {
+      return info(error.code(), error.text());
+    }
+    throw new CompletionException(cause);
   }
 
   /** Returns the exception for a received error. */

@@ -3,8 +3,8 @@ package io.millrace.broker.admin;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
 import io.millrace.broker.api.RequestLimits;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.broker.peer.NetworkFaults.Link;
@@ -40,7 +40,7 @@ public record NetworkFaultsHandler(
   public void handle(RequestContext request, Responder responder) {
     NetworkFaultsRequest header = request.header(NetworkFaultsRequest.parser());
     if (!allowed) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.REJECTED,
           "Broker "
               + brokerId
@@ -65,7 +65,7 @@ public record NetworkFaultsHandler(
     for (PeerFaults peer : header.getFaultsList()) {
       int id = peer.getBrokerId();
       if (!isPeer.test(id)) {
-        throw new RequestRejectedException(
+        throw new RejectedException(
             ErrorCode.REJECTED, "Broker %d is not a peer of broker %d", id, brokerId);
       }
       try {

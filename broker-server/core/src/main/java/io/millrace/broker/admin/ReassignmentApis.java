@@ -2,7 +2,6 @@ package io.millrace.broker.admin;
 
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestLimits;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.Deadlines;
@@ -15,6 +14,7 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.DecommissionRequest;
@@ -59,7 +59,7 @@ public record ReassignmentApis(MetadataService metadata) {
     MetadataState state = metadata.state();
     long required = header.getContext().getMetadataIndex();
     if (state.index() < required) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.NOT_READY, "Metadata is at index %d, required %d", state.index(), required);
     }
     if (header.getAction() == ReassignAction.REASSIGN_PLAN) {
@@ -94,19 +94,19 @@ public record ReassignmentApis(MetadataService metadata) {
   private static MetadataCommand setTargets(
       MetadataState state, Map<RaftGroupId, List<Integer>> moves) {
     if (moves.isEmpty()) {
-      throw new RequestRejectedException(ErrorCode.REJECTED, "The plan contains no partitions");
+      throw new RejectedException(ErrorCode.REJECTED, "The plan contains no partitions");
     }
     try {
       return MetadataCommands.setTargets(state, moves);
     } catch (IllegalArgumentException e) {
-      throw new RequestRejectedException(ErrorCode.REJECTED, String.valueOf(e.getMessage()));
+      throw new RejectedException(ErrorCode.REJECTED, String.valueOf(e.getMessage()));
     }
   }
 
   private static TopicEntry requireTopic(MetadataState state, String name) {
     TopicEntry topic = state.topic(name);
     if (topic == null) {
-      throw new RequestRejectedException(ErrorCode.UNKNOWN_TOPIC, "Topic %s does not exist", name);
+      throw new RejectedException(ErrorCode.UNKNOWN_TOPIC, "Topic %s does not exist", name);
     }
     return topic;
   }
@@ -114,7 +114,7 @@ public record ReassignmentApis(MetadataService metadata) {
   private static RaftGroupId requirePartition(MetadataState state, PartitionMove move) {
     TopicEntry topic = requireTopic(state, move.getTopic());
     if (topic.partition(move.getPartition()) == null) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.UNKNOWN_PARTITION,
           "Topic %s has partitions 0 to %d, not %d",
           topic.name(),

@@ -1,9 +1,9 @@
 package io.millrace.broker.admin;
 
 import io.millrace.broker.api.RequestContext;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.api.Routes;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.common.ErrorCode;
@@ -107,14 +107,14 @@ public record ReplicaApis(
           try {
             task.run();
           } catch (IOException | CorruptLogException e) {
-            throw new RequestRejectedException(ErrorCode.STORAGE_ERROR, "%s", e);
+            throw new RejectedException(ErrorCode.STORAGE_ERROR, "%s", e);
           }
         });
   }
 
   private static <T> T requireOpen(@Nullable T result) {
     if (result == null) {
-      throw new RequestRejectedException(ErrorCode.NOT_READY, "The replica's log is not open");
+      throw new RejectedException(ErrorCode.NOT_READY, "The replica's log is not open");
     }
     return result;
   }

@@ -1,6 +1,7 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.common.Account;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.credentials.PeerTranscript;
 import java.net.InetAddress;
 import java.util.Set;
@@ -42,8 +43,8 @@ public interface Connection {
   /**
    * Completes a client's handshake, and charges the connection and its requests to an account.
    *
-   * @throws RequestRejectedException if the account has too many connections. The caller must
-   *     report that and close the connection.
+   * @throws RejectedException if the account has too many connections. The caller must report that
+   *     and close the connection.
    */
   void acceptUser(Account account);
 

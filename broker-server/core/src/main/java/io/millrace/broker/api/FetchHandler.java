@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.FetchParams;
 import io.millrace.broker.partition.FetchedData;
@@ -60,7 +61,7 @@ public record FetchHandler(FetchCoordinator fetches, PartitionLookup partitions)
   /**
    * Starts a fetch as {@link FetchCoordinator#fetch} does, and returns the action that cancels it.
    *
-   * @throws RequestRejectedException if the request is malformed
+   * @throws RejectedException if the request is malformed
    */
   public Runnable fetch(FetchRequest request, BiConsumer<FetchResponse, FetchedData> done) {
     FetchParams params = toParams(request);

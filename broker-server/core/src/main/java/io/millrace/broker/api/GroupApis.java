@@ -10,6 +10,7 @@ import io.millrace.broker.cluster.metadata.MetadataPart;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.Futures;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.group.AdminRequest;
 import io.millrace.broker.group.GroupRuntime;
@@ -398,7 +399,7 @@ public record GroupApis(
       return requested;
     }
     if (!caughtUp.getAsBoolean()) {
-      throw new RequestRejectedException(ErrorCode.NOT_READY, "The broker is loading metadata");
+      throw new RejectedException(ErrorCode.NOT_READY, "The broker is loading metadata");
     }
     List<OffsetFetchPartition> selected = new ArrayList<>();
     for (var key : leaders.withoutLeader(metadata.state())) {
@@ -431,7 +432,7 @@ public record GroupApis(
   private void checkName(String group) {
     Optional<MetadataPart.Group> other = metadata.state().parts().group(group);
     if (other.isPresent()) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.WRONG_GROUP_TYPE,
           "%s is a %s, not a consumer group; use another name",
           group,
@@ -442,7 +443,7 @@ public record GroupApis(
 
   private static void rejectName(@Nullable String error) {
     if (error != null) {
-      throw new RequestRejectedException(ErrorCode.INVALID_GROUP_NAME, error);
+      throw new RejectedException(ErrorCode.INVALID_GROUP_NAME, error);
     }
   }
 }

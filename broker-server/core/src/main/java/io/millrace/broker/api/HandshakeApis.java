@@ -3,6 +3,7 @@ package io.millrace.broker.api;
 import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.PeerCredentials;
 import io.millrace.broker.credentials.PeerTls;
@@ -40,7 +41,7 @@ public record HandshakeApis(
   /** Decides whether a broker that knows the secret may connect. Must not block. */
   @FunctionalInterface
   public interface PeerAuthorizer {
-    /** Throws {@link RequestRejectedException} to deny the connection. */
+    /** Throws {@link RejectedException} to deny the connection. */
     void authorize(PeerHelloRequest hello);
   }
 
@@ -66,8 +67,8 @@ public record HandshakeApis(
     if (!loginRequired) {
       try {
         request.connection().acceptClient();
-      } catch (RequestRejectedException e) {
-        responder.failAndClose(e.code(), e.getMessage());
+      } catch (RejectedException e) {
+        responder.failAndClose(e.code(), e.text());
         return;
       }
     }
@@ -101,8 +102,8 @@ public record HandshakeApis(
       checkVersion(hello.getMinVersion(), hello.getMaxVersion());
       checkIdentity(hello);
       checkCredentials(hello.getBrokerId(), request.connection().certificateNames());
-    } catch (RequestRejectedException e) {
-      responder.failAndClose(e.code(), e.getMessage());
+    } catch (RejectedException e) {
+      responder.failAndClose(e.code(), e.text());
       return;
     }
     PeerHelloResponse response =
@@ -125,17 +126,17 @@ public record HandshakeApis(
     byte[] proof = request.header(PeerProofRequest.parser()).getProof().toByteArray();
     try {
       if (!challenge.isInitiatorProof(proof, secret)) {
-        throw new RequestRejectedException(
+        throw new RejectedException(
             ErrorCode.UNAUTHENTICATED,
             "Broker %d has the wrong cluster secret. Use the same cluster.secret.file everywhere",
             peer);
       }
       authorizer.authorize(challenge.hello());
-    } catch (RequestRejectedException e) {
+    } catch (RejectedException e) {
       // An unauthenticated id must not be part of the key, or an attacker could use up all keys.
       String key = e.code() == ErrorCode.UNAUTHENTICATED ? "PEER_PROOF" : e.code() + " " + peer;
-      errors.recordEvent(key, "Rejected " + connection.remote() + ": " + e.getMessage());
-      responder.failAndClose(e.code(), e.getMessage());
+      errors.recordEvent(key, "Rejected " + connection.remote() + ": " + e.text());
+      responder.failAndClose(e.code(), e.text());
       return;
     }
     connection.acceptPeer(peer);
@@ -145,7 +146,7 @@ public record HandshakeApis(
 
   private static void checkVersion(int min, int max) {
     if (min > FrameFormat.VERSION || max < FrameFormat.VERSION) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.UNSUPPORTED_VERSION,
           "Protocol versions %d..%d are not supported. Use version %d",
           min,
@@ -156,7 +157,7 @@ public record HandshakeApis(
 
   private void checkIdentity(PeerHelloRequest hello) {
     if (!hello.getClusterId().equals(self.clusterId())) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.CLUSTER_MISMATCH,
           "Broker %d of cluster %s connected to broker %d of cluster %s. Check cluster.brokers",
           hello.getBrokerId(),
@@ -165,7 +166,7 @@ public record HandshakeApis(
           self.clusterId());
     }
     if (hello.getBrokerId() == self.id()) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.REJECTED,
           "Two brokers have id %d (incarnations %s and %s). Change one broker.id",
           self.id(),
@@ -183,7 +184,7 @@ public record HandshakeApis(
 
   private void checkCredentials(int peer, @Nullable Set<String> certificateNames) {
     if (credentials.secret() == null) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.UNAUTHENTICATED,
           "Broker %d has no cluster secret and accepts no peers. Set cluster.secret.file",
           self.id());
@@ -194,7 +195,7 @@ public record HandshakeApis(
               ? "TLS is required between brokers. Set peer.tls.* on every broker"
               : PeerTls.checkName(certificateNames, peer);
       if (error != null) {
-        throw new RequestRejectedException(ErrorCode.UNAUTHENTICATED, "Broker %d: %s", peer, error);
+        throw new RejectedException(ErrorCode.UNAUTHENTICATED, "Broker %d: %s", peer, error);
       }
     }
   }

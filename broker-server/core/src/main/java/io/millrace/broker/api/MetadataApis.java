@@ -2,6 +2,7 @@ package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.ProducerIds;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
@@ -57,7 +58,7 @@ public record MetadataApis(
   private void initProducerId(RequestContext request, Responder responder) {
     long requested = request.header(InitProducerIdRequest.parser()).getProducerId();
     if (requested != NEW_PRODUCER_ID) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.REJECTED, "Cannot renew producer id %d. Send -1 for a new id", requested);
     }
     responder.respondWhenDone(
@@ -71,7 +72,7 @@ public record MetadataApis(
     responder.respondWhenDone(createTopic(request.header(CreateTopicRequest.parser())));
   }
 
-  /** Creates a topic, or throws {@link RequestRejectedException} if disk space is low. */
+  /** Creates a topic, or throws {@link RejectedException} if disk space is low. */
   public CompletableFuture<CreateTopicResponse> createTopic(CreateTopicRequest header) {
     // A consumer group creates its dead-letter topic on first use, and is stuck until it has one.
     if (!DeadLetterNames.isDeadLetterTopic(header.getName()) || !diskSpace.admitsDeadLetters(0)) {
@@ -80,10 +81,10 @@ public record MetadataApis(
     return metadata.createTopic(header);
   }
 
-  /** Throws {@link RequestRejectedException} if disk space is too low for a new topic. */
+  /** Throws {@link RejectedException} if disk space is too low for a new topic. */
   public void checkDiskSpace(String topic) {
     if (diskSpace.level() != DiskSpace.Level.NORMAL) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.DISK_FULL,
           "Cannot create topic %s: %d bytes are free and disk.low.bytes is %d. Free up disk space",
           topic,

@@ -9,6 +9,7 @@ import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.common.ErrorCode;
@@ -114,7 +115,7 @@ public record PeerApis(
   private static void checkSender(RequestContext request, int author) {
     int sender = request.connection().peerBrokerId();
     if (author != sender) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.REJECTED, "Broker %d cannot act on behalf of broker %d", sender, author);
     }
   }

@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import io.millrace.broker.common.RejectedException;
 import io.millrace.common.ErrorCode;
 import java.util.List;
 import java.util.function.Function;
@@ -42,11 +43,11 @@ public record RequestLimits(int maxPartitions, int maxTopics) {
     }
   }
 
-  public static RequestRejectedException unknownAction(int action) {
+  public static RejectedException unknownAction(int action) {
     return malformed("Action %d is not supported. Upgrade the broker", action);
   }
 
-  public static RequestRejectedException malformed(String text, @Nullable Object... args) {
-    return new RequestRejectedException(ErrorCode.MALFORMED_REQUEST, text, args);
+  public static RejectedException malformed(String text, @Nullable Object... args) {
+    return new RejectedException(ErrorCode.MALFORMED_REQUEST, text, args);
   }
 }

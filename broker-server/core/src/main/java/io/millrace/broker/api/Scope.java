@@ -1,5 +1,6 @@
 package io.millrace.broker.api;
 
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.PartitionLookup;
 
@@ -29,7 +30,7 @@ public interface Scope {
     return allocated;
   }
 
-  /** Throws {@link RequestRejectedException} if a producer id belongs to another user. */
+  /** Throws {@link RejectedException} if a producer id belongs to another user. */
   default void requireProducerId(long producerId) {}
 
   default boolean canSeeGroup(String group) {

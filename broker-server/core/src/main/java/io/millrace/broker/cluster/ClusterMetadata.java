@@ -3,13 +3,13 @@ package io.millrace.broker.cluster;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.message.PartitionAssignment;
-import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.common.ErrorCode;
@@ -125,9 +125,9 @@ public final class ClusterMetadata implements MetadataService {
     try {
       TopicSettingsRules.checkName(name);
       TopicSettingsRules.checkSettings(request.getSettings());
-    } catch (CommandRejectedException e) {
+    } catch (RejectedException e) {
       return CompletableFuture.completedFuture(
-          CreateTopicResponse.newBuilder().setContext(context(e.code(), e.getMessage())).build());
+          CreateTopicResponse.newBuilder().setContext(context(e.code(), e.text())).build());
     }
     long deadline = deadline(request.getContext());
     long electionEnd = Math.min(deadline, scheduler.nowMillis() + electionMillis);
@@ -245,9 +245,9 @@ public final class ClusterMetadata implements MetadataService {
   public CompletableFuture<DeleteTopicResponse> deleteTopic(DeleteTopicRequest request) {
     try {
       TopicSettingsRules.checkName(request.getName());
-    } catch (CommandRejectedException e) {
+    } catch (RejectedException e) {
       return CompletableFuture.completedFuture(
-          DeleteTopicResponse.newBuilder().setContext(context(e.code(), e.getMessage())).build());
+          DeleteTopicResponse.newBuilder().setContext(context(e.code(), e.text())).build());
     }
     var command = MetadataCommands.deleteTopic(request.getName(), request.getTopicId());
     return submitAndApply(command, deadline(request.getContext()))

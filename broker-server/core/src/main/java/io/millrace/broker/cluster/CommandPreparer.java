@@ -8,7 +8,6 @@ import io.millrace.broker.cluster.message.PartitionAssignment;
 import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.message.SetTargets;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
-import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataLimits;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
@@ -16,6 +15,7 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.common.ErrorCode;
@@ -52,7 +52,7 @@ final class CommandPreparer {
   /**
    * Returns the command to propose. The caller must pass it to {@link #release} afterwards.
    *
-   * @throws CommandRejectedException if the command cannot succeed
+   * @throws RejectedException if the command cannot succeed
    */
   MetadataCommand prepare(MetadataCommand command) {
     MetadataCommand.Builder prepared = command.toBuilder();
@@ -63,7 +63,7 @@ final class CommandPreparer {
       case REGISTER_BROKER -> checkRegister(command.getRegisterBroker());
       case FORGET_BROKER -> checkForget(command.getForgetBroker().getBroker());
       case UPDATE_GROUP, REMOVE_GROUP ->
-          throw new CommandRejectedException("only the coordinator may change consumer groups");
+          throw new RejectedException("only the coordinator may change consumer groups");
       case COMMAND_NOT_SET -> checkKnown(command);
       default -> {}
     }
@@ -72,7 +72,7 @@ final class CommandPreparer {
       limits.reserve(complete);
     } catch (LimitExceededException e) {
       release(complete);
-      throw new CommandRejectedException(e.code(), "%s", e.text());
+      throw e;
     }
     return complete;
   }
@@ -92,7 +92,7 @@ final class CommandPreparer {
    */
   private void checkKnown(MetadataCommand command) {
     if (!group.state().parts().knows(command)) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.UNSUPPORTED_VERSION,
           "unknown metadata command; upgrade all brokers and give them the same modules");
     }
@@ -105,7 +105,7 @@ final class CommandPreparer {
     boolean replaces =
         state.broker(id) != null && !state.isRegistered(id, register.getIncarnation());
     if (replaces && register.getJoins() && liveness.isReachable(id)) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.NOT_READY,
           "broker %d is up with data directory %s; stop it or use another broker id",
           id,
@@ -116,14 +116,14 @@ final class CommandPreparer {
   /** Checks the Raft configuration, which lags behind the target in the metadata. */
   private void checkForget(int broker) {
     if (group.memberBrokers().contains(broker)) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           "broker %d still votes in the metadata group; see `broker decommission`", broker);
     }
   }
 
   private void prepareCreate(CreateTopic.Builder create) {
     if (!Uuids.isUuid(create.getId())) {
-      throw new CommandRejectedException("a new topic needs an id of 16 bytes");
+      throw new RejectedException("a new topic needs an id of 16 bytes");
     }
     TopicSettingsRules.checkName(create.getName());
     TopicSettingsRules.checkSettings(create.getSettings());
@@ -131,7 +131,7 @@ final class CommandPreparer {
     MetadataState state = group.state();
     TopicEntry existing = state.topic(create.getName());
     if (existing != null && !existing.id().equals(id)) {
-      throw CommandRejectedException.topicExists(existing);
+      throw existing.alreadyExists();
     }
     List<Integer> brokers = eligibleBrokers(state);
     List<Integer> up = brokers.stream().filter(liveness::isReachable).toList();
@@ -170,7 +170,7 @@ final class CommandPreparer {
         group.memberBrokers().stream().filter(id -> state.broker(id) == null).toList();
     boolean needed = replicas == 0 || replicas > registered || up <= replicas / 2;
     if (needed && !missing.isEmpty() && replicas <= registered + missing.size()) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.NOT_READY,
           "broker %s has not registered yet; start it and check its log, or request fewer replicas",
           missing);
@@ -195,10 +195,10 @@ final class CommandPreparer {
     String name = alter.getName();
     TopicEntry topic = group.state().topic(name);
     if (topic == null) {
-      throw CommandRejectedException.unknownTopic(name);
+      throw RejectedException.unknownTopic(name);
     }
     if (!alter.getId().isEmpty() && !alter.getId().equals(Uuids.toBytes(topic.id()))) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.UNKNOWN_TOPIC, "topic %s was deleted and recreated with another id", name);
     }
     TopicChanges changes = alter.getChanges();
@@ -219,7 +219,7 @@ final class CommandPreparer {
     List<Integer> brokers = eligibleBrokers(state);
     List<Integer> up = brokers.stream().filter(liveness::isReachable).toList();
     if (up.size() < replicas) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.NOT_ENOUGH_BROKERS,
           "replicas %d need as many running brokers, but the cluster has %d in service and %d"
               + " running; add or start brokers first",
@@ -233,7 +233,7 @@ final class CommandPreparer {
       List<Integer> current = topic.existingPartition(p).voterBrokers();
       int leader = leaders.leader(topic.id(), p).broker();
       if (current.size() > replicas && (leader == 0 || !liveness.isReachable(leader))) {
-        throw new CommandRejectedException(
+        throw new RejectedException(
             ErrorCode.NOT_READY,
             "partition %d of %s has no leader, so it is unknown which replica has all"
                 + " records; see `cluster status`",
@@ -260,7 +260,7 @@ final class CommandPreparer {
   private void prepareDelete(DeleteTopic.Builder delete) {
     TopicEntry topic = group.state().topic(delete.getName());
     if (topic == null) {
-      throw CommandRejectedException.unknownTopic(delete.getName());
+      throw RejectedException.unknownTopic(delete.getName());
     }
     if (delete.getId().isEmpty()) {
       delete.setId(Uuids.toBytes(topic.id()));

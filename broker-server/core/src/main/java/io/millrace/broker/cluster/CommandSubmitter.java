@@ -5,7 +5,6 @@ import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
-import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.ProposalOutcome;
@@ -82,11 +81,11 @@ final class CommandSubmitter {
     MetadataCommand prepared;
     try {
       prepared = preparer.prepare(command);
-    } catch (CommandRejectedException e) {
+    } catch (MillraceException e) {
       // A rejection bypasses the log, so a deposed leader could base it on stale state.
       return group
           .confirmLeader(term)
-          .thenApply(confirmed -> confirmed ? error(e.code(), e.getMessage()) : notLeader());
+          .thenApply(confirmed -> confirmed ? error(e.code(), e.text()) : notLeader());
     }
     CompletableFuture<MetadataResult> result =
         group
@@ -116,7 +115,11 @@ final class CommandSubmitter {
     FatalErrorHandler.reportIfError(failure);
     Throwable cause =
         failure instanceof CompletionException ? requireNonNull(failure.getCause()) : failure;
-    String reason = "broker " + leader + ": " + cause.getMessage();
+    String reason =
+        "broker "
+            + leader
+            + ": "
+            + (cause instanceof MillraceException known ? known.text() : cause.getMessage());
     return cause instanceof MillraceException e && e.outcome() == Outcome.NOT_DONE
         ? error(ErrorCode.NO_METADATA_LEADER, reason)
         : unknown(reason);

@@ -2,12 +2,12 @@ package io.millrace.broker.cluster;
 
 import io.millrace.broker.cluster.metadata.AcceptedLoss;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
-import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.common.ErrorCode;
@@ -119,9 +119,7 @@ record MetadataDescriber(
         .setName(name)
         .setError(
             hasLeaderContact()
-                ? Errors.info(
-                    ErrorCode.UNKNOWN_TOPIC,
-                    CommandRejectedException.unknownTopic(name).getMessage())
+                ? Errors.info(ErrorCode.UNKNOWN_TOPIC, RejectedException.unknownTopic(name).text())
                 : Errors.info(
                     ErrorCode.NOT_READY,
                     "broker %s cannot look up topic '%s' without a metadata leader; retry"

@@ -7,15 +7,7 @@ import io.millrace.common.MillraceException;
 public final class LimitExceededException extends MillraceException {
   private static final long serialVersionUID = 1L;
 
-  private final String text;
-
   LimitExceededException(String text) {
     super(ErrorCode.LIMIT_EXCEEDED, text);
-    this.text = text;
-  }
-
-  /** Returns the value, the limit and the remedy, without the name of the error code. */
-  public String text() {
-    return text;
   }
 }

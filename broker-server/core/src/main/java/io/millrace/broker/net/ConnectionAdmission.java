@@ -1,8 +1,8 @@
 package io.millrace.broker.net;
 
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.ConnectionEviction;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
@@ -56,7 +56,7 @@ final class ConnectionAdmission {
   /**
    * Counts a client's connection until it is closed and holds no request.
    *
-   * @throws RequestRejectedException if the account may not have another connection
+   * @throws RejectedException if the account may not have another connection
    */
   void admit(NettyConnection connection, Account account) {
     if (!clients.tryAcquire(account, 1)) {
@@ -64,7 +64,7 @@ final class ConnectionAdmission {
           "Too many connections: %s. Close some, or raise max.connections"
               .formatted(clients.describeUse(account));
       metrics.errors.recordEvent("max.connections", text);
-      throw new RequestRejectedException(ErrorCode.REJECTED, "%s", text);
+      throw new RejectedException(ErrorCode.REJECTED, "%s", text);
     }
     connection.onFinished(() -> clients.release(account, 1));
   }

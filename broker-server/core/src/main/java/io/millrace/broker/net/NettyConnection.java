@@ -3,9 +3,9 @@ package io.millrace.broker.net;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.api.Connection;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.credentials.PeerTls;
 import io.millrace.broker.credentials.PeerTranscript;
 import io.millrace.broker.credentials.ServerTls;
@@ -158,7 +158,7 @@ final class NettyConnection implements Connection {
     }
     try {
       shared.admission.admit(this, user);
-    } catch (RequestRejectedException e) {
+    } catch (RejectedException e) {
       overLimit = true;
       throw e;
     }

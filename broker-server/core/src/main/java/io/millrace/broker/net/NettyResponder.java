@@ -1,11 +1,7 @@
 package io.millrace.broker.net;
 
-import static java.util.Objects.requireNonNull;
-
 import com.google.protobuf.Message;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
-import io.millrace.broker.cluster.metadata.CommandRejectedException;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.common.ErrorCode;
@@ -81,13 +77,8 @@ final class NettyResponder implements Responder {
     FatalErrorHandler.reportIfError(failure);
     if (responded.get()) {
       connection.metrics().errors.record(kind + " request", failure);
-    } else if (failure instanceof RequestRejectedException e) {
-      reject(e.code(), e.getMessage());
-    } else if (failure instanceof CommandRejectedException e) {
-      reject(e.code(), e.getMessage());
     } else if (failure instanceof MillraceException e) {
-      // The client prefixes the code again.
-      reject(e.code(), requireNonNull(e.getMessage()).replaceFirst("^" + e.code() + ": ", ""));
+      reject(e.code(), e.text());
     } else if (failure instanceof MalformedFrameException e) {
       if (connection.role().isAdmitted()) {
         reject(e.code(), e.getMessage());

@@ -2,10 +2,10 @@ package io.millrace.broker.net;
 
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.api.Connection;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.Meters;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.credentials.PeerTls;
 import io.millrace.broker.credentials.ServerTls;
@@ -294,7 +294,7 @@ public final class NettyServer implements AutoCloseable {
     if (!connection.requiresLogin()) {
       try {
         connection.acceptClient(); // There is no other handshake.
-      } catch (RequestRejectedException tooMany) {
+      } catch (RejectedException tooMany) {
         connection.close(CloseReason.TOO_MANY_CONNECTIONS);
         return;
       }

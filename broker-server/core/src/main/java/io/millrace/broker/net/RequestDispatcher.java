@@ -3,11 +3,11 @@ package io.millrace.broker.net;
 import io.millrace.broker.api.Connection.Role;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.api.Scope;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
@@ -153,14 +153,14 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     Account account = connection.account();
     long bytes = Math.max(REQUEST_OVERHEAD_BYTES + frame.headerHeapBytes(), scanBytes(kind));
     if (bytes > requestBudget.maxShare()) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.MALFORMED_REQUEST,
           "The request needs %d bytes of heap, and half of network.request.bytes is %d. Split it",
           bytes,
           requestBudget.maxShare());
     }
     if (!requestBudget.tryAcquire(account, bytes)) {
-      throw new RequestRejectedException(
+      throw new RejectedException(
           ErrorCode.THROTTLED,
           "The request needs %d bytes of heap: %s. Retry later, or raise network.request.bytes",
           bytes,

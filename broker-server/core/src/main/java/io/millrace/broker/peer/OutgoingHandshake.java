@@ -139,7 +139,7 @@ final class OutgoingHandshake {
 
       @Override
       public void onFailure(PeerRequestException failure) {
-        onComplete.accept(failure.getMessage());
+        onComplete.accept(failure.text());
       }
     };
   }

@@ -1,16 +1,20 @@
 package io.millrace.broker.peer;
 
-/** A request to another broker received no response. */
-public final class PeerRequestException extends Exception {
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+
+/**
+ * A request to another broker received no response. Its outcome is unknown unless it was certainly
+ * not sent.
+ */
+public final class PeerRequestException extends MillraceException {
 
   private static final long serialVersionUID = 1L;
 
-  private final boolean certainlyNotSent;
   private final boolean timeout;
 
   private PeerRequestException(String message, boolean certainlyNotSent, boolean timeout) {
-    super(message, null, false, false);
-    this.certainlyNotSent = certainlyNotSent;
+    super(certainlyNotSent ? ErrorCode.NOT_READY : ErrorCode.OUTCOME_UNKNOWN, message);
     this.timeout = timeout;
   }
 
@@ -28,10 +32,16 @@ public final class PeerRequestException extends Exception {
 
   /** Returns false if the peer may have executed the request. */
   public boolean certainlyNotSent() {
-    return certainlyNotSent;
+    return code() == ErrorCode.NOT_READY;
   }
 
   public boolean isTimeout() {
     return timeout;
+  }
+
+  /** Records no stack trace, because every heartbeat to a dead broker fails. */
+  @Override
+  public Throwable fillInStackTrace() {
+    return this;
   }
 }

@@ -6,8 +6,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import io.millrace.broker.api.FakeConnection;
 import io.millrace.broker.api.RecordingResponder;
 import io.millrace.broker.api.RequestContext;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Scope;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.broker.peer.NetworkFaults.Link;
@@ -153,7 +153,7 @@ class NetworkFaultsHandlerTest {
       boolean allowed, NetworkFaultsRequest request, ErrorCode code, String text) {
     assertThatThrownBy(() -> handle(allowed, request))
         .isInstanceOfSatisfying(
-            RequestRejectedException.class, rejected -> assertThat(rejected.code()).isEqualTo(code))
+            RejectedException.class, rejected -> assertThat(rejected.code()).isEqualTo(code))
         .hasMessageContaining(text);
   }
 }

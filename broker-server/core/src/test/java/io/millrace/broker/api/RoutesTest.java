@@ -17,6 +17,7 @@ import io.millrace.broker.cluster.message.ProducerIdBlock;
 import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.message.ReplicaReport;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.SimulatedDisk;
@@ -114,7 +115,7 @@ class RoutesTest {
         MetadataRequest.newBuilder().addAllTopics(Collections.nCopies(3, "t")).build();
     assertThatThrownBy(() -> handle(kind, request))
         .isInstanceOfSatisfying(
-            RequestRejectedException.class,
+            RejectedException.class,
             rejected -> assertThat(rejected.code()).isEqualTo(ErrorCode.MALFORMED_REQUEST))
         .hasMessage("Request has 3 topics, the limit is 2. Split the request");
   }
@@ -194,7 +195,7 @@ class RoutesTest {
       assertThatThrownBy(
               () -> handle(kind, MetadataCommandHeader.getDefaultInstance(), command.toByteArray()))
           .isInstanceOfSatisfying(
-              RequestRejectedException.class,
+              RejectedException.class,
               rejected -> assertThat(rejected.code()).isEqualTo(ErrorCode.REJECTED))
           .hasMessage("Broker 2 cannot act on behalf of broker 3");
     }
@@ -217,7 +218,7 @@ class RoutesTest {
                     MetadataCommandHeader.getDefaultInstance(),
                     (byte) -1,
                     (byte) -1))
-        .isInstanceOf(RequestRejectedException.class)
+        .isInstanceOf(RejectedException.class)
         .hasMessageStartingWith("Invalid metadata command: ");
     assertThat(metadata.submitted).isNull();
   }

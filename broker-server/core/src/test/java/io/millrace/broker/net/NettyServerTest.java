@@ -8,13 +8,13 @@ import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.api.TestRoutes;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.PeerCredentials;
@@ -145,7 +145,7 @@ class NettyServerTest {
             credentials,
             hello -> {
               if (hello.getBrokerId() == 9) {
-                throw new RequestRejectedException(
+                throw new RejectedException(
                     ErrorCode.INCARNATION_MISMATCH, "broker 9 has another incarnation");
               }
             });

@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.partition.FetchFixture.Fetch;
 import io.millrace.broker.state.message.LogStartEntry;
 import io.millrace.common.ErrorCode;
@@ -282,7 +282,7 @@ class FetchTest {
 
   private void assertMalformed(FetchRequest.Builder request, String message) {
     assertThatThrownBy(() -> fixture.fetch(request))
-        .isInstanceOf(RequestRejectedException.class)
+        .isInstanceOf(RejectedException.class)
         .hasMessageContaining(message);
   }
 

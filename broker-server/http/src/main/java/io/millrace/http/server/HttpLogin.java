@@ -4,7 +4,7 @@ import io.millrace.auth.Authenticator;
 import io.millrace.auth.Authorizer;
 import io.millrace.auth.Permission;
 import io.millrace.auth.Principal;
-import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.common.ErrorCode;
 
 /**
@@ -33,8 +33,8 @@ public record HttpLogin(Authorizer authorizer, Authenticator authenticator) {
               : authenticator.login(given.user(), given.password().toCharArray(), given.address());
       request.onLogin().accept(authorizer.accountOf(user));
       return user;
-    } catch (RequestRejectedException e) {
-      throw new HttpException(e.code() == ErrorCode.NOT_READY ? 503 : 401, e.getMessage());
+    } catch (RejectedException e) {
+      throw new HttpException(e.code() == ErrorCode.NOT_READY ? 503 : 401, e.text());
     }
   }
 

@@ -232,7 +232,7 @@ final class ConsumerMembers {
     try {
       Heartbeat.validate(request);
     } catch (MillraceException e) {
-      throw Errors.INVALID_REQUEST.exception(e.getMessage());
+      throw Errors.INVALID_REQUEST.exception(e.text());
     }
     return environment.send(Heartbeat.of(request, host, user, true));
   }

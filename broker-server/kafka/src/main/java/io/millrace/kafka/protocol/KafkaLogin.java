@@ -7,7 +7,7 @@ import io.millrace.auth.Authenticator;
 import io.millrace.auth.Authorizer;
 import io.millrace.auth.Session;
 import io.millrace.broker.api.Connection;
-import io.millrace.broker.api.RequestRejectedException;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.auth.Scram;
 import java.nio.ByteBuffer;
@@ -88,8 +88,8 @@ public final class KafkaLogin {
       }
       try {
         session.authenticate(Session.EXTERNAL, "");
-      } catch (RequestRejectedException e) {
-        throw new CloseConnectionException(e.getMessage());
+      } catch (RejectedException e) {
+        throw new CloseConnectionException(e.text());
       }
     }
     return new Caller(authorizer, session.principal(), api);
@@ -130,13 +130,13 @@ public final class KafkaLogin {
               if (failure == null) {
                 return next.getBytes(UTF_8);
               }
-              if (!(failure.getCause() instanceof RequestRejectedException e)) {
+              if (!(failure.getCause() instanceof RejectedException e)) {
                 throw new CompletionException(failure.getCause());
               }
               // Clients give up after any SASL error, but retry after a disconnect.
               throw e.code() == ErrorCode.UNAUTHENTICATED
-                  ? Errors.SASL_AUTHENTICATION_FAILED.exception(e.getMessage())
-                  : new CloseConnectionException(e.getMessage());
+                  ? Errors.SASL_AUTHENTICATION_FAILED.exception(e.text())
+                  : new CloseConnectionException(e.text());
             });
   }
 

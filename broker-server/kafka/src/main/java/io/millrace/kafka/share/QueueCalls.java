@@ -6,8 +6,7 @@ import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.api.RequestRejectedException;
-import io.millrace.broker.cluster.metadata.CommandRejectedException;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.peer.PeerRequestException;
@@ -223,9 +222,9 @@ record QueueCalls(BrokerServices broker, QueueApis apis) {
   private static ErrorInfo errorOf(Throwable failure) {
     Throwable cause = Errors.maybeUnwrapException(failure);
     ErrorCode code;
-    if (cause instanceof RequestRejectedException e) {
+    if (cause instanceof RejectedException e) {
       code = e.code();
-    } else if (cause instanceof CommandRejectedException e) {
+    } else if (cause instanceof RejectedException e) {
       code = e.code();
     } else if (cause instanceof MillraceException e) {
       code = e.code();

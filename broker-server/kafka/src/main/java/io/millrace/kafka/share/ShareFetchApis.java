@@ -8,8 +8,8 @@ import static org.apache.kafka.common.requests.ShareRequestMetadata.INITIAL_EPOC
 
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.api.RequestRejectedException;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.state.GroupNames;
@@ -273,7 +273,7 @@ final class ShareFetchApis {
             })
         .exceptionallyCompose(
             failure ->
-                failure.getCause() instanceof RequestRejectedException
+                failure.getCause() instanceof RejectedException
                     ? queues.pause(shortWaitMillis).thenApply(done -> NOTHING)
                     : failedFuture(failure));
   }

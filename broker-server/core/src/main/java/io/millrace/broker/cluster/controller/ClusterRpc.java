@@ -10,11 +10,8 @@ import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.peer.PeerNetwork;
-import io.millrace.broker.peer.PeerRequestException;
-import io.millrace.common.ErrorCode;
-import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.ApiKind;
-import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.LeaderAnnouncement;
 import io.millrace.protocol.message.MetadataCommandHeader;
 import io.millrace.protocol.message.MetadataCommandResponse;
@@ -65,20 +62,12 @@ public final class ClusterRpc implements MetadataForwarder, LeaderAnnouncer.Send
             Unpooled.wrappedBuffer(command.toByteArray()),
             MetadataCommandResponse.parser(),
             timeoutMillis)
-        .handle(ClusterRpc::toResult);
+        .thenApply(ClusterRpc::toResult);
   }
 
-  private static MetadataResult toResult(
-      MetadataCommandResponse response, @Nullable Throwable failure) {
-    if (failure != null) {
-      if (failure.getCause() instanceof PeerRequestException e && e.certainlyNotSent()) {
-        throw new MillraceException(ErrorCode.UNREACHABLE, e.getMessage());
-      }
-      throw new CompletionException(failure.getCause());
-    }
+  private static MetadataResult toResult(MetadataCommandResponse response) {
     if (response.getContext().hasError()) {
-      ErrorInfo error = response.getContext().getError();
-      throw new MillraceException(ErrorCode.of(error.getCode()), error.getText());
+      throw Errors.exception(response.getContext().getError());
     }
     try {
       return MetadataResult.parseFrom(response.getResult());

@@ -7,6 +7,7 @@ import io.millrace.broker.cluster.message.RegisterBroker;
 import io.millrace.broker.cluster.message.SetDraining;
 import io.millrace.broker.cluster.metadata.MetadataState.Draft;
 import io.millrace.broker.cluster.metadata.ReplicaEntry.Role;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
@@ -28,7 +29,7 @@ final class BrokerTransitions {
   static int register(MetadataState state, Draft draft, RegisterBroker command) {
     int id = command.getId();
     if (id < 1 || !Uuids.isUuid(command.getIncarnation())) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           "broker id %d must be at least 1, with an incarnation of 16 bytes", id);
     }
     UUID incarnation = Uuids.of(command.getIncarnation());
@@ -36,7 +37,7 @@ final class BrokerTransitions {
     BrokerEntry replaced =
         previous == null || previous.incarnation().equals(incarnation) ? null : previous;
     if (replaced != null && !command.getJoins()) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.INCARNATION_MISMATCH,
           "broker %d is registered with data directory %s, not %s; restore that directory,"
               + " or format an empty one with `broker format --join`",
@@ -46,7 +47,7 @@ final class BrokerTransitions {
     }
     for (BrokerEntry other : state.brokers()) {
       if (other.id() != id && other.incarnation().equals(incarnation)) {
-        throw new CommandRejectedException(
+        throw new RejectedException(
             ErrorCode.INCARNATION_MISMATCH,
             "data directory %s belongs to broker %d; broker %d cannot use a copied directory",
             incarnation,
@@ -85,7 +86,7 @@ final class BrokerTransitions {
 
   static void requireFeatureLevel(BrokerEntry broker, int level, ErrorCode errorCode) {
     if (broker.maxFeatureLevel() < level) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           errorCode,
           "broker %d (version %s) supports feature level %d, but %d is required; upgrade it",
           broker.id(),
@@ -163,7 +164,7 @@ final class BrokerTransitions {
   static void setDraining(MetadataState state, Draft draft, SetDraining command) {
     int id = command.getBroker();
     if (state.broker(id) == null) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           "there is no broker %d in this cluster; see `cluster status`", id);
     }
     if (command.getDraining()) {
@@ -177,7 +178,7 @@ final class BrokerTransitions {
     for (TopicEntry topic : state.topics()) {
       int replicas = topic.replicaCounts().max().orElseThrow();
       if (replicas > remaining) {
-        throw new CommandRejectedException(
+        throw new RejectedException(
             ErrorCode.NOT_ENOUGH_BROKERS,
             "topic %s has %d replicas, but only %d brokers would remain; add a broker first, or"
                 + " lower the topic's replicas",
@@ -187,7 +188,7 @@ final class BrokerTransitions {
       }
     }
     if (remaining == 0) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.NOT_ENOUGH_BROKERS, "broker %d is the last one in this cluster", id);
     }
   }
@@ -199,7 +200,7 @@ final class BrokerTransitions {
       return;
     }
     if (!broker.draining()) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           "broker %d is still in service; run `broker decommission %d` first", id, id);
     }
     for (RaftGroupId groupId : state.groupKeys()) {
@@ -207,8 +208,7 @@ final class BrokerTransitions {
       List<ReplicaEntry> replicas = new ArrayList<>(group.replicas());
       // Only the broker's metadata learner may be left at this point.
       if (replicas.stream().anyMatch(r -> r.broker() == id && r.role() != Role.LEARNER)) {
-        throw new CommandRejectedException(
-            "broker %d still has replicas; see `broker decommission`", id);
+        throw new RejectedException("broker %d still has replicas; see `broker decommission`", id);
       }
       replicas.replaceAll(r -> r.broker() == id ? r.withRole(Role.LEAVING) : r);
       draft.putGroup(groupId, group.withReplicas(replicas).withoutRemoved(r -> r.broker() == id));

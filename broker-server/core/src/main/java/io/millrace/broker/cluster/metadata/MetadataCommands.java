@@ -23,6 +23,7 @@ import io.millrace.broker.cluster.message.ReplicasLeft;
 import io.millrace.broker.cluster.message.SetDraining;
 import io.millrace.broker.cluster.message.SetFeatureLevel;
 import io.millrace.broker.cluster.message.SetTargets;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
@@ -54,13 +55,13 @@ public final class MetadataCommands {
   /**
    * Unwraps a module's command. No field of the result is set if the command is not the module's.
    *
-   * @throws CommandRejectedException if the command is malformed
+   * @throws RejectedException if the command is malformed
    */
   public static <M extends Message> M toPart(MetadataCommand command, Parser<M> parser) {
     try {
       return parser.parseFrom(command.getUnknownFields().toByteString());
     } catch (InvalidProtocolBufferException e) {
-      throw new CommandRejectedException("the command is malformed: %s", e.getMessage());
+      throw new RejectedException("the command is malformed: %s", e.getMessage());
     }
   }
 

@@ -6,6 +6,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.limit.Limit;
 import java.util.List;
 import java.util.Map;
@@ -41,7 +42,7 @@ public interface MetadataPart {
    *
    * @param next the state after the core has applied the command, with the parts from before
    * @param result receives the module's result, if it has one
-   * @throws CommandRejectedException to reject the whole command
+   * @throws RejectedException to reject the whole command
    */
   MetadataPart apply(MetadataCommand command, MetadataState next, MetadataResult.Builder result);
 

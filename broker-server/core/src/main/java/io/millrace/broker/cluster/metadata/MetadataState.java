@@ -7,6 +7,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
@@ -161,8 +162,8 @@ public record MetadataState(
       MetadataResult.Builder result = MetadataTransitions.apply(this, draft, command);
       draft.parts = parts.apply(command, draft.build(), result);
       return new Step(draft.build(), result.setIndex(draft.index).build());
-    } catch (CommandRejectedException e) {
-      return new Step(draft(next).build(), MetadataResults.error(next, e.code(), e.getMessage()));
+    } catch (RejectedException e) {
+      return new Step(draft(next).build(), MetadataResults.error(next, e.code(), e.text()));
     }
   }
 
@@ -297,7 +298,7 @@ public record MetadataState(
   RaftGroupId requireGroup(ByteString topicId, int partition) {
     RaftGroupId id = RaftGroupId.of(topicId, partition);
     if (id == null || group(id) == null) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.UNKNOWN_PARTITION, "partition %d of that topic does not exist", partition);
     }
     return id;

@@ -14,6 +14,7 @@ import io.millrace.broker.cluster.message.PublishPartitions;
 import io.millrace.broker.cluster.metadata.MetadataState.Draft;
 import io.millrace.broker.cluster.metadata.message.RemoveGroup;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.TopicSettings;
@@ -24,7 +25,7 @@ import java.util.UUID;
 
 /**
  * Applies metadata commands. Each transition reads the previous state and changes a draft of the
- * next one, or throws {@link CommandRejectedException}.
+ * next one, or throws {@link RejectedException}.
  *
  * <p>All replicas must decide alike, so limits that may differ between versions are checked before
  * proposing instead. See {@link TopicSettingsRules}.
@@ -70,18 +71,18 @@ final class MetadataTransitions {
   private static ByteString createTopic(MetadataState state, Draft draft, CreateTopic command) {
     String name = command.getName();
     if (name.isEmpty() || !Uuids.isUuid(command.getId())) {
-      throw new CommandRejectedException("a topic needs a name and an id of 16 bytes");
+      throw new RejectedException("a topic needs a name and an id of 16 bytes");
     }
     UUID id = Uuids.of(command.getId());
     TopicEntry existing = state.topic(name);
     if (existing != null) {
       if (!existing.id().equals(id)) {
-        throw CommandRejectedException.topicExists(existing);
+        throw existing.alreadyExists();
       }
       return command.getId(); // A duplicate of an applied command.
     }
     if (state.topic(id) != null || state.deleted(id) != null) {
-      throw new CommandRejectedException("topic id %s was used before; choose a new one", id);
+      throw new RejectedException("topic id %s was used before; choose a new one", id);
     }
     TopicSettings settings =
         command.hasOldSettings()
@@ -92,7 +93,7 @@ final class MetadataTransitions {
             .map(assignment -> newPartition(state, assignment, settings.getReplicas()))
             .toList();
     if (partitions.isEmpty() || partitions.size() != settings.getPartitions()) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           "topic %s has %d partitions but assignments for %d",
           name, settings.getPartitions(), partitions.size());
     }
@@ -105,7 +106,7 @@ final class MetadataTransitions {
       MetadataState state, PartitionAssignment assignment, int replicationFactor) {
     int count = assignment.getReplicasCount();
     if (count == 0 || count != replicationFactor) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.NOT_READY, "placed on %d brokers instead of %d", count, replicationFactor);
     }
     return new PartitionEntry(
@@ -121,11 +122,11 @@ final class MetadataTransitions {
     for (AssignedReplica replica : replicas) {
       int id = replica.getBroker();
       if (!state.isRegistered(id, replica.getIncarnation())) {
-        throw new CommandRejectedException(
+        throw new RejectedException(
             errorCode, "broker %d is not registered with the assigned data directory; retry", id);
       }
       if (brokers.contains(state.existingBroker(id))) {
-        throw new CommandRejectedException(errorCode, "broker %d is named twice", id);
+        throw new RejectedException(errorCode, "broker %d is named twice", id);
       }
       brokers.add(state.existingBroker(id));
     }
@@ -135,7 +136,7 @@ final class MetadataTransitions {
   private static ByteString alterTopic(MetadataState state, Draft draft, AlterTopic command) {
     TopicEntry topic = state.topic(command.getName());
     if (topic == null || !Uuids.toBytes(topic.id()).equals(command.getId())) {
-      throw CommandRejectedException.unknownTopic(command.getName());
+      throw RejectedException.unknownTopic(command.getName());
     }
     if (command.getChanges().hasPartitions()) {
       topic = grow(state, topic, command.getChanges().getPartitions(), command);
@@ -147,7 +148,7 @@ final class MetadataTransitions {
             ? OldTopicSettings.changed(topic, command)
             : TopicSettingsRules.changed(topic.overrides(), command.getChanges());
     if (TopicSetting.isCompacted(settings) && !topic.previousCounts().isEmpty()) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.INVALID_SETTING,
           "topic %s cannot be compacted, because it has grown and moved keys would keep their old"
               + " values; copy the records to a new topic instead",
@@ -167,12 +168,12 @@ final class MetadataTransitions {
       return topic;
     }
     if (topic.pendingPartitions() > 0) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           "topic %s is still growing to %d partitions; retry when it has finished",
           topic.name(), current);
     }
     if (requested != current + command.getAddedCount()) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.NOT_READY, "topic %s has grown since the placement", topic.name());
     }
     int replicas = topic.settings().getReplicas();
@@ -194,7 +195,7 @@ final class MetadataTransitions {
     TopicEntry topic = state.topic(command.getName());
     boolean idGiven = Uuids.isUuid(command.getId());
     if (topic == null && !idGiven) {
-      throw CommandRejectedException.unknownTopic(command.getName());
+      throw RejectedException.unknownTopic(command.getName());
     }
     if (topic == null || (idGiven && !topic.id().equals(Uuids.of(command.getId())))) {
       return command.getId(); // Already deleted. A newer topic with the same name is kept.
@@ -221,7 +222,7 @@ final class MetadataTransitions {
     long first = draft.nextProducerId;
     int count = command.getCount();
     if (count < 1 || first > Long.MAX_VALUE - count) {
-      throw new CommandRejectedException("cannot allocate %d producer ids from %d", count, first);
+      throw new RejectedException("cannot allocate %d producer ids from %d", count, first);
     }
     draft.nextProducerId += count;
     return ProducerIdBlock.newBuilder().setFirst(first).setCount(count).build();
@@ -229,7 +230,7 @@ final class MetadataTransitions {
 
   private static void setFeatureLevel(Draft draft, int level) {
     if (level < draft.featureLevel) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           "cannot lower the feature level from %d to %d", draft.featureLevel, level);
     }
     for (BrokerEntry broker : draft.brokers.values()) {
@@ -253,7 +254,7 @@ final class MetadataTransitions {
     ConsumerGroupEntry group = draft.groups.get(name);
     long epoch = group == null ? 0 : group.epoch();
     if (epoch != expected) {
-      throw new CommandRejectedException("group %s is at epoch %d, not %d", name, epoch, expected);
+      throw new RejectedException("group %s is at epoch %d, not %d", name, epoch, expected);
     }
   }
 }

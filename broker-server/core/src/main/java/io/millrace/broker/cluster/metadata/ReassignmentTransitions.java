@@ -11,6 +11,7 @@ import io.millrace.broker.cluster.message.ReplicasLeft;
 import io.millrace.broker.cluster.message.SetTargets;
 import io.millrace.broker.cluster.metadata.MetadataState.Draft;
 import io.millrace.broker.cluster.metadata.ReplicaEntry.Role;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.List;
@@ -63,14 +64,14 @@ final class ReassignmentTransitions {
         MetadataTransitions.resolve(state, target.getReplicasList(), ErrorCode.REJECTED);
     for (BrokerEntry broker : brokers) {
       if (broker.draining() && !isAssigned(state.existingGroup(id), broker)) {
-        throw new CommandRejectedException(
+        throw new RejectedException(
             "broker %d is being decommissioned and takes no new replicas", broker.id());
       }
     }
     int odd = brokers.size() | 1;
     int required = id.isMetadata() || resize ? odd : state.existingGroup(id).voters().size();
     if (brokers.size() != required) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           "%s: %d brokers are named for %d replicas", state.nameOf(id), brokers.size(), required);
     }
     return brokers;
@@ -134,7 +135,7 @@ final class ReassignmentTransitions {
     RaftGroupId id = state.requireGroup(leader.getTopicId(), leader.getPartition());
     PartitionEntry group = state.existingGroup(id);
     if (leader.getTerm() != group.changeTerm()) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.STALE_TERM,
           "%s: the report is from term %d, but term %d has claimed membership changes",
           state.nameOf(id),
@@ -180,12 +181,12 @@ final class ReassignmentTransitions {
     ReplicaName name = command.getSurvivor();
     ReplicaEntry survivor = group.replica(name.getBroker(), name.getIdx());
     if (survivor == null) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           "%s no longer has that replica on broker %d", state.nameOf(id), name.getBroker());
     }
     // Repeating a recovery would cut off the replicas added since the first one.
     if (!id.isMetadata() && group.lastIdx() != command.getLastIdx()) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           "the replicas of %s have changed; check its status again", state.nameOf(id));
     }
     draft.losses.add(new AcceptedLoss(draft.index, id.groupName(), command.getText()));

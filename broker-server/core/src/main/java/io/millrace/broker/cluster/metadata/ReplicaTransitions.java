@@ -2,6 +2,7 @@ package io.millrace.broker.cluster.metadata;
 
 import io.millrace.broker.cluster.message.ReplicaReport;
 import io.millrace.broker.cluster.metadata.MetadataState.Draft;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
@@ -71,7 +72,7 @@ final class ReplicaTransitions {
 
   private static List<ReplicaId> validate(MetadataState state, ReplicaReport report) {
     if (!state.isRegistered(report.getBroker(), report.getIncarnation())) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.INCARNATION_MISMATCH,
           "broker %d reported replicas of a data directory that is not registered",
           report.getBroker());

@@ -2,6 +2,8 @@ package io.millrace.broker.cluster.metadata;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.RejectedException;
+import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.TopicSetting;
 import java.util.ArrayList;
@@ -85,5 +87,16 @@ public record TopicEntry(
     List<Integer> counts = new ArrayList<>(previousCounts);
     counts.add(partitions.size());
     return new TopicEntry(name, id, overrides, settings, all, createdIndex, counts);
+  }
+
+  /** Returns the error for an attempt to create this topic again. */
+  public RejectedException alreadyExists() {
+    return new RejectedException(
+        ErrorCode.TOPIC_EXISTS,
+        "topic %s already exists: id %s, %d partitions, %d replicas",
+        name,
+        id,
+        partitions.size(),
+        settings.getReplicas());
   }
 }

@@ -1,5 +1,6 @@
 package io.millrace.broker.cluster.metadata;
 
+import io.millrace.broker.common.RejectedException;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
@@ -12,8 +13,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Validates topic names, counts and combinations of settings; {@link TopicSetting} has the range of
- * each setting. The checks throw {@link CommandRejectedException}. They apply only to new
- * proposals, so later versions may change them.
+ * each setting. The checks throw {@link RejectedException}. They apply only to new proposals, so
+ * later versions may change them.
  */
 public final class TopicSettingsRules {
 
@@ -202,7 +203,7 @@ public final class TopicSettingsRules {
   /** Requires a broker for each replica, and a reachable majority so that the topic is usable. */
   public static void checkBrokers(int replicas, int registered, int reachable) {
     if (replicas > registered || reachable <= replicas / 2) {
-      throw new CommandRejectedException(
+      throw new RejectedException(
           ErrorCode.NOT_ENOUGH_BROKERS,
           "replicas %d need as many brokers, with a majority up, but %d are registered and %d of"
               + " them reachable; start more brokers or use fewer replicas",
@@ -212,11 +213,11 @@ public final class TopicSettingsRules {
     }
   }
 
-  private static CommandRejectedException invalid(String format, @Nullable Object... args) {
-    return new CommandRejectedException(ErrorCode.INVALID_SETTING, format, args);
+  private static RejectedException invalid(String format, @Nullable Object... args) {
+    return new RejectedException(ErrorCode.INVALID_SETTING, format, args);
   }
 
-  private static CommandRejectedException invalidName(String format, Object... args) {
-    return new CommandRejectedException(ErrorCode.INVALID_TOPIC_NAME, format, args);
+  private static RejectedException invalidName(String format, Object... args) {
+    return new RejectedException(ErrorCode.INVALID_TOPIC_NAME, format, args);
   }
 }

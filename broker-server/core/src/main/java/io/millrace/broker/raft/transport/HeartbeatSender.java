@@ -277,7 +277,7 @@ public final class HeartbeatSender {
       if (failure.isTimeout()) {
         timeOut();
       } else {
-        fail(heartbeats, new RemotingException(failure.getMessage()));
+        fail(heartbeats, new RemotingException(failure.text()));
       }
     }
   }

@@ -133,7 +133,7 @@ final class PeerRpcClient implements RpcClient {
     InvokeCallback called = new OnSharedPool(callback, poolOf(brokerId, request));
     try {
       send(brokerId, request, called, timeoutMs);
-    } catch (PeerRequestException | RuntimeException e) {
+    } catch (RuntimeException e) {
       // JRaft never resumes replication to a follower if this method throws.
       fail(called, new RemotingException(e.getMessage(), e));
     }
@@ -255,8 +255,8 @@ final class PeerRpcClient implements RpcClient {
       fail(
           callback,
           failure.isTimeout()
-              ? new InvokeTimeoutException(failure.getMessage())
-              : new RemotingException(failure.getMessage()));
+              ? new InvokeTimeoutException(failure.text())
+              : new RemotingException(failure.text()));
     }
   }
 }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.millrace.broker.cluster.Durability;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.FsyncPolicy;
@@ -304,7 +305,7 @@ class TopicSettingsRulesTest {
             "fsync=os", "the only replica", "lost when the broker loses power", "tolerated: 0");
   }
 
-  private static CommandRejectedException rejection(Runnable check) {
-    return assertThrows(CommandRejectedException.class, check::run);
+  private static RejectedException rejection(Runnable check) {
+    return assertThrows(RejectedException.class, check::run);
   }
 }

@@ -334,7 +334,7 @@ public final class RequestDriver {
     if (call.maybeApplied && error.outcome() != Outcome.UNKNOWN) {
       error =
           BrokerErrorException.toPublic(
-              error.code(), detail(error), Outcome.UNKNOWN, error.getCause());
+              error.code(), error.text(), Outcome.UNKNOWN, error.getCause());
     } else if (error instanceof BrokerErrorException e) {
       error = e.toPublic();
     }
@@ -349,11 +349,6 @@ public final class RequestDriver {
     fail(
         call,
         errors.closedError("the client is closed", unknown ? Outcome.UNKNOWN : Outcome.NOT_DONE));
-  }
-
-  /** Returns an error's message without the leading code. */
-  private static String detail(MillraceException error) {
-    return error.getMessage().substring((error.code() + ": ").length());
   }
 
   /** Adds a call to the next request to its partition's leader, or retries if none is known. */
@@ -499,7 +494,7 @@ public final class RequestDriver {
         authenticationError = null;
         retryOrFail(this, error);
       } else {
-        networkErrors.put(address.toString(), detail(error).replace(address + ": ", ""));
+        networkErrors.put(address.toString(), error.text().replace(address + ": ", ""));
         RequestDriver.this.attempt(this);
       }
     }

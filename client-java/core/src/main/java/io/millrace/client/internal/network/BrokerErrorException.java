@@ -26,11 +26,6 @@ public final class BrokerErrorException extends MillraceException {
     this.throttleMillis = throttleMillis;
   }
 
-  /** Returns the message without the leading code. */
-  public String text() {
-    return error.getText();
-  }
-
   public int throttleMillis() {
     return throttleMillis;
   }
