@@ -11,6 +11,7 @@
 
   <properties>
     <nullaway.level>ERROR</nullaway.level>
+    <test.forks>2</test.forks>
   </properties>
 
   <dependencies>

@@ -12,6 +12,7 @@
 
   <properties>
     <nullaway.level>ERROR</nullaway.level>
+    <test.forks>3</test.forks>
   </properties>
 
   <dependencies>

@@ -29,6 +29,10 @@ public final class TimeLimits implements LauncherSessionListener {
   @Override
   public void launcherSessionOpened(LauncherSession session) {
     Awaitility.setDefaultTimeout(Duration.ofMinutes(3));
+    Awaitility.setDefaultPollDelay(Duration.ZERO);
+    // Most conditions hold almost at once. A slow one is not polled more than ten times a second.
+    Awaitility.setDefaultPollInterval(
+        (polls, previous) -> Duration.ofMillis(Math.min(5L * polls, 100)));
     setUnlessGiven("junit.jupiter.execution.timeout.default", "10m");
     setUnlessGiven("junit.jupiter.execution.timeout.threaddump.enabled", "true");
 

@@ -102,7 +102,7 @@ public record RequestRules(
       case HELLO, AUTHENTICATE, PEER_HELLO, PEER_PROOF, PEER_PING, RAFT, METADATA_COMMAND -> null;
       case LEADER_ANNOUNCEMENT, TRANSFER_LEADER, DEAD_LETTER, BARRIER_PROGRESS -> null;
       case REPLICA_STATE, REPLICA_FETCH, REPLICA_CHECKPOINT -> null;
-      case TRANSACTION_ENLIST, TRANSACTION_MARKER -> null;
+      case TRANSACTION_ENLIST, TRANSACTION_MARKER, RELAY, GROUP_REGISTER -> null;
 
       case METADATA, BROKER_STATUS, GROUP_LIST, USER_LIST, TRANSACTION_LIST -> ANY_USER;
       case PRODUCE ->
@@ -124,7 +124,7 @@ public record RequestRules(
       case GROUP_DESCRIBE ->
           needs(GROUP_DESCRIBE, GroupDescribeRequest.parser(), r -> r.getGroup());
       case GROUP_DELETE -> needs(GROUP_ADMIN, GroupDeleteRequest.parser(), r -> r.getGroup());
-      case GROUP_RESET -> needs(GROUP_ADMIN, GroupResetRequest.parser(), r -> r.getGroup());
+      case GROUP_RESET -> rule(GroupResetRequest.parser(), RequestRules::reset);
       case GROUP_ERASE -> needs(GROUP_ADMIN, GroupEraseRequest.parser(), r -> r.getGroup());
 
       case QUEUE_CREATE -> rule(QueueCreateRequest.parser(), RequestRules::createQueue);
@@ -212,6 +212,11 @@ public record RequestRules(
         caller.require(TRANSACTION_WRITE, partition.getTransaction().getId());
       }
     }
+  }
+
+  private static void reset(Caller caller, GroupResetRequest request) {
+    caller.require(GROUP_ADMIN, request.getGroup());
+    request.getOffsetsList().forEach(offset -> caller.require(TOPIC_READ, offset.getTopic()));
   }
 
   private static void fetchOffsets(Caller caller, OffsetFetchRequest request) {

@@ -99,6 +99,8 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
           BARRIER_PROGRESS,
           TRANSACTION_ENLIST,
           TRANSACTION_MARKER,
+          RELAY,
+          GROUP_REGISTER,
           REPLICA_STATE,
           REPLICA_FETCH,
           REPLICA_CHECKPOINT ->

@@ -1,6 +1,7 @@
 package io.millrace.broker;
 
 import io.millrace.broker.admin.AdminApis;
+import io.millrace.broker.admin.GroupAdministration;
 import io.millrace.broker.admin.GroupExpiry;
 import io.millrace.broker.admin.NetworkFaultsHandler;
 import io.millrace.broker.admin.ReassignmentApis;
@@ -36,6 +37,7 @@ import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.replica.repair.ReplicaSource;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BarrierProgressRequest;
+import io.millrace.protocol.message.RelayRequest;
 import io.netty.buffer.ByteBufAllocator;
 import java.net.InetAddress;
 import java.util.Map;
@@ -51,6 +53,7 @@ final class ApiLayer {
   final DecompressionQueue decompression;
   final MetadataApis metadataApis;
   final GroupApis groupApis;
+  final GroupAdministration groupAdministration;
   final ControlLoop groupExpiry;
   final Routes routes = new Routes();
 
@@ -102,17 +105,16 @@ final class ApiLayer {
             cluster.metadata,
             cluster.registrar::isCaughtUp,
             cluster.leaders,
+            cluster.leaderCaller,
             partitions.local,
-            context.events,
             raft.network.clock(),
             context.timer,
             context.readPool,
             LIMITS);
+    groupAdministration = new GroupAdministration(cluster.coordinators, groupApis, context.events);
     var expiry =
         new GroupExpiry(
-            groupApis,
-            new PeerClient(raft.network),
-            () -> status.metadataLeader(context.self.id()),
+            groupAdministration,
             partitions.environment.offsetMemory(),
             context.config.get(BrokerConfig.OFFSET_RETENTION_MILLIS));
     groupExpiry = new ControlLoop(context.executors, "group-expiry", expiry::pass);
@@ -144,6 +146,7 @@ final class ApiLayer {
         .register(routes);
     metadataApis.register(routes);
     groupApis.register(routes);
+    groupAdministration.register(routes);
     routes.add(
         ApiKind.BARRIER_PROGRESS,
         (request, responder) ->
@@ -156,8 +159,15 @@ final class ApiLayer {
             metadata,
             cluster.leaders,
             cluster::onAnnouncedMetadataIdx,
-            partitions.transfers::move)
+            partitions.transfers::move,
+            broker -> raft.network.links().relayTo(broker) != 0)
         .register(routes);
+    var peers = new PeerClient(raft.network);
+    routes.add(
+        ApiKind.RELAY,
+        (request, responder) ->
+            responder.respondWhenDone(
+                peers.relay(request.header(RelayRequest.parser()), request.payload())));
   }
 
   private void addAdminRoutes() {

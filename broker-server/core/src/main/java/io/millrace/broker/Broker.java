@@ -333,7 +333,7 @@ public final class Broker implements AutoCloseable {
     }
     // Redirect clients, but keep the replicas running until all responses are sent.
     partitions.local.all().forEach(Partition::shutDown);
-    cluster.groups.close();
+    cluster.coordinators.close();
     if (!api.server.drain(DRAIN_TIMEOUT_MILLIS)) {
       LOG.warn("Shutting down with {} requests still in flight", api.server.inFlightRequests());
     }
@@ -356,7 +356,7 @@ public final class Broker implements AutoCloseable {
     }
     faults().isolateFromAll();
     beginStop();
-    cluster.groups.close();
+    cluster.coordinators.close();
     stopLayers();
     context.directory.close();
   }

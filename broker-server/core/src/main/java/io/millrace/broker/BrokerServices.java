@@ -1,12 +1,15 @@
 package io.millrace.broker;
 
 import io.micrometer.core.instrument.MeterRegistry;
+import io.millrace.broker.admin.GroupAdministration;
 import io.millrace.broker.api.DecompressionQueue;
 import io.millrace.broker.api.GroupApis;
 import io.millrace.broker.api.MetadataApis;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.cluster.BrokerLiveness;
 import io.millrace.broker.cluster.ClusterMetadata;
+import io.millrace.broker.cluster.CoordinatorRuntime;
+import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
@@ -168,8 +171,17 @@ public final class BrokerServices {
     return broker.api.metadataApis;
   }
 
+  /** Returns the runtime on which a module can run a coordinator of its own. */
+  public CoordinatorRuntime coordinators() {
+    return broker.cluster.coordinators;
+  }
+
   public GroupApis groups() {
     return broker.api.groupApis;
+  }
+
+  public GroupAdministration groupAdministration() {
+    return broker.api.groupAdministration;
   }
 
   public MetadataRaftGroup metadataGroup() {
@@ -198,6 +210,10 @@ public final class BrokerServices {
 
   public LeaderDirectory leaders() {
     return broker.cluster.leaders;
+  }
+
+  public LeaderCaller leaderCaller() {
+    return broker.cluster.leaderCaller;
   }
 
   /** Returns the service that asks any broker to transfer a leadership. */

@@ -3,7 +3,9 @@ package io.millrace.broker;
 import io.millrace.broker.cluster.BrokerRegistrar;
 import io.millrace.broker.cluster.ClusterMetadata;
 import io.millrace.broker.cluster.ClusterPeers;
+import io.millrace.broker.cluster.CoordinatorRuntime;
 import io.millrace.broker.cluster.LeaderAnnouncer;
+import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.controller.ClusterRpc;
 import io.millrace.broker.cluster.controller.LeaderBalancer;
@@ -13,9 +15,10 @@ import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.config.BrokerConfig;
-import io.millrace.broker.group.GroupRuntime;
+import io.millrace.broker.group.GroupService;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
+import io.millrace.broker.peer.PeerClient;
 import java.util.UUID;
 
 /** Wires the services on top of the metadata log: registration, leaders and consumer groups. */
@@ -23,12 +26,14 @@ final class ClusterLayer {
 
   final LeaderDirectory leaders;
 
+  final LeaderCaller leaderCaller;
   final ClusterMetadata metadata;
   final LeaderAnnouncer announcer;
   final BrokerRegistrar registrar;
   final LeaderMover mover;
   final LeaderBalancer balancer;
-  final GroupRuntime groups;
+  final CoordinatorRuntime coordinators;
+  final GroupService groups;
 
   private final RaftLayer raft;
   private final boolean balancing;
@@ -41,6 +46,14 @@ final class ClusterLayer {
     MetadataRaftGroup group = raft.metadataGroup;
     ClusterPeers peers = raft.peers;
     leaders = new LeaderDirectory(id);
+    leaderCaller =
+        new LeaderCaller(
+            id,
+            leaders,
+            () -> group.isReady() ? id : group.leader(),
+            raft.network.links()::hasRouteTo,
+            new PeerClient(raft.network)::callOrRelay,
+            scheduler);
     ClusterRpc rpc = new ClusterRpc(raft.network, localMover::move);
     mover = rpc;
     metadata =
@@ -63,16 +76,12 @@ final class ClusterLayer {
             entry -> MetadataCommands.registerBroker(entry, raft.isJoining(), voters),
             raft.metadataReplica::registered);
     balancer = new LeaderBalancer(group, leaders, peers::isStable, group::isFresh, rpc, scheduler);
-    var thread = new ThreadScheduler(context.executors, "groups");
+    var thread = new ThreadScheduler(context.executors, "coordinator");
+    coordinators =
+        new CoordinatorRuntime(id, group, context.clock::isSynchronized, thread, thread::close);
     var groupMemory = new Quota(Limit.GROUP_MEMORY, context.config);
-    groups =
-        new GroupRuntime(
-            context.executors.brokerId(),
-            group,
-            groupMemory,
-            raft.network.clock(),
-            thread,
-            thread::close);
+    groups = new GroupService(coordinators, group, groupMemory, context.clock);
+    coordinators.add(groups);
   }
 
   void start() {
@@ -80,10 +89,13 @@ final class ClusterLayer {
     if (balancing) {
       balancer.start();
     }
-    groups.start();
   }
 
-  /** A removed metadata replica receives no entries, so it learns of its removal from peers. */
+  /**
+   * Registers this broker again if a peer announces that its metadata replica was replaced. The
+   * replica cannot learn that from its own log, because the leader stops replicating to a removed
+   * member.
+   */
   void onAnnouncedMetadataIdx(int idx) {
     if (raft.metadataReplica.isReplacedBy(idx)) {
       registrar.registerAgain();

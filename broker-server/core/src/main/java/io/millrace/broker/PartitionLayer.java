@@ -103,7 +103,8 @@ final class PartitionLayer {
             FetchCoordinator.DEFAULT_MAX_WAITING,
             environment.metrics());
 
-    transfers = new LeaderTransfers(executors, local, replicas, raft.peers::canLead);
+    transfers =
+        new LeaderTransfers(executors, local, replicas, raft.peers::canLead, raft.network.links());
     raftGroups =
         new LocalRaftGroups(
             self.id(),
@@ -145,7 +146,7 @@ final class PartitionLayer {
         new Reconciler(self, metadata, cluster.registrar::isCaughtUp, local, scheduler::nowMillis);
     reconcilerLoop = new ControlLoop(executors, "reconciler", reconciler::runPass);
     raft.metadataGroup.addListener(reconcilerLoop::wake);
-    barriers = new BarrierProgress(self.id(), local, cluster.leaders, new PeerClient(raft.network));
+    barriers = new BarrierProgress(local, cluster.leaderCaller);
     growthLoop =
         new ControlLoop(executors, "growth", new GrowthDriver(metadata, local, barriers)::pass);
     raft.metadataGroup.addListener(growthLoop::wake);

@@ -9,6 +9,7 @@ import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.kafka.protocol.ApiErrors;
+import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.ResponseContext;
 import java.util.Collection;

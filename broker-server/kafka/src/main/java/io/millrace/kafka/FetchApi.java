@@ -7,6 +7,7 @@ import io.millrace.broker.partition.FetchParams;
 import io.millrace.broker.partition.FetchedData;
 import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.kafka.protocol.ZeroCopyFetchResponse;
 import java.util.ArrayList;

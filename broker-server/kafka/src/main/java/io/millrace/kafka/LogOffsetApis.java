@@ -15,6 +15,7 @@ import io.millrace.broker.partition.PartitionError;
 import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
+import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.kafka.protocol.KafkaRequest;
 import java.io.IOException;
 import java.util.Iterator;

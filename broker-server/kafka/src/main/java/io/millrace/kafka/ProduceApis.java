@@ -15,6 +15,7 @@ import io.millrace.broker.state.BatchId;
 import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.CloseConnectionException;
+import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.message.TransactionRef;

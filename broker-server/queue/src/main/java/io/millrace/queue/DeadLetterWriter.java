@@ -1,7 +1,8 @@
 package io.millrace.queue;
 
-import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.MetadataService;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.Uuids;
@@ -9,7 +10,6 @@ import io.millrace.broker.partition.AppendOptions;
 import io.millrace.broker.partition.AppendResult;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
-import io.millrace.broker.peer.PeerClient;
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.FailureHeaderNames;
@@ -23,14 +23,11 @@ import io.millrace.protocol.batch.BatchWriter;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordCursor;
 import io.millrace.protocol.frame.ApiKind;
-import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.DeadLetterRequest;
 import io.millrace.protocol.message.DeadLetterResponse;
-import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.queue.message.Delivery;
-import io.netty.buffer.Unpooled;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -40,6 +37,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -48,11 +46,7 @@ import java.util.stream.Stream;
  * same headers as those that the Java client writes for consumer groups. Thread-safe.
  */
 record DeadLetterWriter(
-    int brokerId,
-    MetadataService metadata,
-    LeaderDirectory leaders,
-    PartitionLookup partitions,
-    PeerClient peers) {
+    MetadataService metadata, PartitionLookup partitions, LeaderCaller leaders) {
 
   private static final int BATCH_BYTES = 512 << 10;
   private static final long TIMEOUT_MILLIS = 10_000;
@@ -164,40 +158,36 @@ record DeadLetterWriter(
   }
 
   /** Writes a batch. Each source partition has one target partition, which keeps keys in order. */
-  private CompletableFuture<Void> write(
+  private CompletableFuture<?> write(
       TopicEntry topic, int sourcePartition, ByteBuffer batch, ByteBudget budget) {
     int partition = sourcePartition % topic.settings().getPartitions();
-    int leader = leaders.leader(topic.id(), partition).broker();
-    if (leader == 0 || leader == brokerId) {
-      return appendLocally(topic.id(), partition, batch);
-    }
-    var request =
+    var header =
         DeadLetterRequest.newBuilder()
             .setTopicId(Uuids.toBytes(topic.id()))
             .setPartition(partition)
             .build();
-    // The copy stays on this heap until the call ends. A local partition charges it itself.
-    int bytes = batch.remaining();
-    budget.charge(bytes);
-    return peers
-        .call(
-            leader,
-            PeerChannel.PEER_DATA,
+    // The copy stays on this heap until the call ends. A local partition takes over the charge.
+    var charged = new AtomicInteger(batch.remaining());
+    budget.charge(charged.get());
+    Runnable release = () -> budget.release(charged.getAndSet(0));
+    var request =
+        new LeaderCaller.Request<>(
             ApiKind.DEAD_LETTER,
-            request,
-            Unpooled.wrappedBuffer(batch),
-            DeadLetterResponse.parser(),
-            TIMEOUT_MILLIS)
-        .whenComplete((response, failure) -> budget.release(bytes))
-        .thenAccept(
-            response -> {
-              if (response.header().getContext().hasError()) {
-                throw Errors.exception(response.header().getContext().getError());
-              }
+            header,
+            batch,
+            () -> {
+              release.run();
+              return appendLocally(topic.id(), partition, batch);
             });
+    return leaders
+        .call(
+            new PartitionKey(topic.id(), partition),
+            request,
+            LeaderCaller.Policy.noRetry(TIMEOUT_MILLIS))
+        .whenComplete((response, failure) -> release.run());
   }
 
-  CompletableFuture<Void> appendLocally(UUID topicId, int number, ByteBuffer batch) {
+  CompletableFuture<DeadLetterResponse> appendLocally(UUID topicId, int number, ByteBuffer batch) {
     Partition partition = partitions.find(topicId, number);
     if (partition == null) {
       return failed(ErrorCode.NOT_LEADER, "the leader of partition " + number + " is not known");
@@ -207,11 +197,12 @@ record DeadLetterWriter(
     }
     CompletableFuture<AppendResult> appended = new CompletableFuture<>();
     partition.appendTrusted(batch, AppendOptions.NONE, appended::complete);
-    return appended.thenAccept(
+    return appended.thenApply(
         result -> {
           if (result.error() != null) {
             throw new MillraceException(result.error().code(), result.error().message());
           }
+          return DeadLetterResponse.getDefaultInstance();
         });
   }
 

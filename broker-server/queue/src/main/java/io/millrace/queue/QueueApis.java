@@ -20,7 +20,6 @@ import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.DeadLetterRequest;
-import io.millrace.protocol.message.DeadLetterResponse;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.OffsetRange;
 import io.millrace.protocol.message.QueueCreateRequest;
@@ -441,10 +440,8 @@ public record QueueApis(
     var header = request.header(DeadLetterRequest.parser());
     ByteBuffer batch = ByteBuffer.wrap(ByteBufUtil.getBytes(request.payload()));
     responder.respondWhenDone(
-        service
-            .deadLetters
-            .appendLocally(Uuids.of(header.getTopicId()), header.getPartition(), batch)
-            .thenApply(done -> DeadLetterResponse.getDefaultInstance()));
+        service.deadLetters.appendLocally(
+            Uuids.of(header.getTopicId()), header.getPartition(), batch));
   }
 
   private <T> CompletableFuture<T> call(

@@ -51,9 +51,9 @@ public final class QueueExtension implements Extension {
             DataLayout.queueIndex(broker.dataDirectory()),
             broker.config(),
             broker.metadata(),
-            broker.leaders(),
+            broker.leaderCaller(),
             broker.partitions(),
-            broker.network());
+            broker.clock());
     broker.reportLimits(queues::reachedLimits);
     broker.extendPartitions(queues::extend);
     broker.metadataGroup().addListener(queues::metadataChanged);

@@ -1,6 +1,6 @@
 package io.millrace.queue;
 
-import io.millrace.broker.cluster.LeaderDirectory;
+import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.ByteBudget;
@@ -11,8 +11,6 @@ import io.millrace.broker.limit.Limit;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionExtension;
 import io.millrace.broker.partition.PartitionLookup;
-import io.millrace.broker.peer.PeerClient;
-import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchPermit;
@@ -69,18 +67,16 @@ public final class QueueService implements AutoCloseable {
       Path indexDirectory,
       BrokerConfig config,
       MetadataService metadata,
-      LeaderDirectory leaders,
+      LeaderCaller leaders,
       PartitionLookup partitions,
-      PeerNetwork network) {
+      ClusterClock clock) {
     this.metadata = metadata;
     this.partitions = partitions;
-    clock = network.clock();
+    this.clock = clock;
     memory = new ByteBudget(config.get(QueueExtension.MEMORY_BYTES));
     ledDeliveries = new ByteBudget(memory.limit());
     store = new IndexStore(indexDirectory, config.get(QueueExtension.INDEX_MEMORY_BYTES));
-    deadLetters =
-        new DeadLetterWriter(
-            executors.brokerId(), metadata, leaders, partitions, new PeerClient(network));
+    deadLetters = new DeadLetterWriter(metadata, partitions, leaders);
     int count = Math.min(MAX_THREADS, Runtime.getRuntime().availableProcessors());
     threads = Stream.generate(() -> new QueueThread(executors)).limit(count).toList();
   }

@@ -170,7 +170,7 @@ final class Participant implements PartitionTransactions {
    * The coordinator's NOT_LEADER must not reach a client, which would take it for this broker's.
    */
   private Status notEnlisted(Throwable failure) {
-    ErrorInfo cause = TransactionService.toError(failure);
+    ErrorInfo cause = FatalErrorHandler.toError(failure);
     ErrorCode code = ErrorCode.of(cause.getCode());
     boolean isFinal = !code.retriable() && code.outcome() == Outcome.NOT_DONE;
     return error(isFinal ? code : ErrorCode.CONCURRENT_TRANSACTION, cause.getText());

@@ -41,15 +41,8 @@ public final class TransactionExtension implements Extension {
   public void install(BrokerServices broker) {
     service = new TransactionService(broker);
     broker.installTransactions(service.registry, partition -> new Participant(service, partition));
-    broker.metadataGroup().addListener(service::metadataChanged);
+    broker.coordinators().add(service);
     new TransactionApis(service, broker.events()).register(broker.routes());
-  }
-
-  @Override
-  public void stop() {
-    if (service != null) {
-      service.close();
-    }
   }
 
   /** Returns the service for other listeners, once the module is installed. */

@@ -1,10 +1,10 @@
 package io.millrace.transaction;
 
-import com.google.protobuf.Message;
-import com.google.protobuf.Parser;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionMessages;
 import io.millrace.broker.api.PartitionWrites;
+import io.millrace.broker.cluster.CoordinatorRuntime;
+import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.ProposalOutcome;
@@ -21,15 +21,9 @@ import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionId;
 import io.millrace.broker.partition.Status;
-import io.millrace.broker.peer.PeerClient;
-import io.millrace.broker.peer.PeerRequestException;
-import io.millrace.common.ErrorCode;
-import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.ApiKind;
-import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.OffsetFetchPartition;
-import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.TransactionEnlistRequest;
 import io.millrace.protocol.message.TransactionEnlistResponse;
@@ -45,12 +39,9 @@ import java.util.Collection;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
-import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -58,15 +49,19 @@ import org.slf4j.LoggerFactory;
  * The transactions of one broker. It runs a {@link TransactionCoordinator} while the broker is the
  * metadata leader, and carries the messages between the coordinator and the partitions.
  *
- * <p>The coordinator shares the group coordinator's thread. Thread-safe and non-blocking.
+ * <p>Thread-safe and non-blocking, apart from the methods that the {@link CoordinatorRuntime}
+ * calls.
  */
-public final class TransactionService {
+public final class TransactionService implements CoordinatorRuntime.Coordinator {
 
   private static final Logger LOG = LoggerFactory.getLogger(TransactionService.class);
 
   private static final long TICK_MILLIS = 1000;
   private static final int REQUEST_TIMEOUT_MILLIS = 2500;
-  private static final int PARTITIONS_PER_REQUEST = 500;
+
+  /** The coordinator repeats a marker, and the producer repeats the write that enlists. */
+  private static final LeaderCaller.Policy ONE_ATTEMPT =
+      LeaderCaller.Policy.noRetry(REQUEST_TIMEOUT_MILLIS);
 
   final TransactionRegistry registry;
   final Quota partitionMemory;
@@ -78,13 +73,8 @@ public final class TransactionService {
   private final BrokerServices broker;
   private final MetadataRaftGroup metadata;
   private final Quota idMemory;
-  private final Scheduler thread;
+  private final CoordinatorRuntime runtime;
   private final TransactionMetrics metrics;
-  private final AtomicBoolean tickScheduled = new AtomicBoolean();
-  private volatile boolean closed;
-
-  /** The term of the coordinator, or 0 if there is none. Written on the coordinator's thread. */
-  private volatile long term;
 
   private TransactionCoordinator coordinator;
 
@@ -93,7 +83,7 @@ public final class TransactionService {
     metadata = broker.metadataGroup();
     scheduler = broker.scheduler();
     diskSpace = broker.diskSpace();
-    thread = broker.groups().coordinator().thread();
+    runtime = broker.coordinators();
     idMemory = new Quota(TransactionExtension.ID_MEMORY, broker.config());
     partitionMemory = new Quota(TransactionExtension.PARTITION_MEMORY, broker.config());
     offsetMemory = broker.offsetMemory();
@@ -113,21 +103,7 @@ public final class TransactionService {
    */
   public <T> CompletableFuture<T> submit(
       Function<TransactionCoordinator, CompletableFuture<T>> action) {
-    return CompletableFuture.supplyAsync(() -> action.apply(coordinator()), this::execute)
-        .thenCompose(Function.identity());
-  }
-
-  private TransactionCoordinator coordinator() {
-    checkTerm();
-    if (term == 0) {
-      throw new MillraceException(
-          ErrorCode.NOT_LEADER, "this broker is not the transaction coordinator");
-    }
-    if (!metadata.isFresh() || !broker.clock().isSynchronized()) {
-      throw new MillraceException(
-          ErrorCode.NOT_READY, "the transaction coordinator cannot reach a majority");
-    }
-    return coordinator;
+    return runtime.submit(() -> action.apply(coordinator));
   }
 
   /**
@@ -167,55 +143,28 @@ public final class TransactionService {
 
   // The coordinator's term
 
-  void metadataChanged() {
-    if (term != metadata.readyTerm()) {
-      execute(this::checkTerm);
-    }
+  @Override
+  public void start(long term) {
+    long lastConnection = broker.server().lastConnectionId();
+    coordinator = new TransactionCoordinator(registry, idMemory, new Term(term), lastConnection);
+    tick(); // Sends the markers that the previous coordinator may have missed.
   }
 
-  private void checkTerm() {
-    long current = closed ? 0 : metadata.readyTerm();
-    if (current == term) {
-      return;
-    }
-    if (term != 0) {
-      coordinator.close();
-    }
-    term = current;
-    if (term != 0) {
-      long lastConnection = broker.server().lastConnectionId();
-      coordinator = new TransactionCoordinator(registry, idMemory, new Term(term), lastConnection);
-      tick(); // Sends the markers that the previous coordinator may have missed.
-    }
+  @Override
+  public void stop() {
+    coordinator.close();
   }
 
-  private void tick() {
-    if (term != 0 && !registry.isEmpty()) {
-      scheduleTick();
-      if (broker.clock().isSynchronized()) {
-        coordinator.tick();
-      }
+  @Override
+  public long dueMillis(long nowMillis) {
+    return registry.isEmpty() ? CoordinatorRuntime.NEVER : nowMillis + TICK_MILLIS;
+  }
+
+  @Override
+  public void tick() {
+    if (broker.clock().isSynchronized()) {
+      coordinator.tick();
     }
-  }
-
-  private void scheduleTick() {
-    if (tickScheduled.compareAndSet(false, true)) {
-      thread.schedule(
-          TICK_MILLIS,
-          () -> {
-            tickScheduled.set(false);
-            tick();
-          });
-    }
-  }
-
-  void close() {
-    closed = true;
-    execute(this::checkTerm);
-  }
-
-  private void execute(Runnable task) {
-    thread.schedule(0, task);
   }
 
   /** The cluster as the coordinator of one term sees it. */
@@ -234,13 +183,13 @@ public final class TransactionService {
     @Override
     public CompletableFuture<Void> delay(long millis) {
       CompletableFuture<Void> elapsed = new CompletableFuture<>();
-      thread.schedule(millis, () -> elapsed.complete(null));
+      runtime.schedule(millis, () -> elapsed.complete(null));
       return elapsed;
     }
 
     @Override
     public CompletableFuture<Long> append(TransactionState state) {
-      scheduleTick();
+
       return onThread(metadata.proposeToSidecar(state, number))
           .thenApply(
               outcome ->
@@ -264,15 +213,21 @@ public final class TransactionService {
         TransactionMarker marker,
         Collection<PartitionKey> partitions,
         BiConsumer<PartitionKey, Boolean> done) {
-      partitions.stream()
-          .collect(Collectors.groupingBy(TransactionService.this::leaderOf))
-          .forEach(
-              (leader, all) -> {
-                for (int from = 0; from < all.size(); from += PARTITIONS_PER_REQUEST) {
-                  var some = all.subList(from, Math.min(from + PARTITIONS_PER_REQUEST, all.size()));
-                  sendMarkers(leader, marker, some, done);
-                }
-              });
+      var kind =
+          new LeaderCaller.Batched<>(
+              batch -> markerRequest(marker, batch),
+              TransactionMarkerResponse::getResultsList,
+              Function.identity(),
+              Function.identity());
+      for (var sent : broker.leaderCaller().callEach(partitions, kind, ONE_ATTEMPT).entrySet()) {
+        PartitionKey partition = sent.getKey();
+        FatalErrorHandler.watch(
+            onThread(sent.getValue())
+                .thenApply(
+                    error ->
+                        error.getCode() == 0 || metadata.state().topic(partition.topicId()) == null)
+                .thenAccept(ended -> done.accept(partition, ended)));
+      }
     }
 
     @Override
@@ -288,49 +243,16 @@ public final class TransactionService {
   }
 
   private <T> CompletableFuture<T> onThread(CompletableFuture<T> future) {
-    return future.whenCompleteAsync((result, failure) -> {}, this::execute);
+    return future.whenCompleteAsync((result, failure) -> {}, runtime);
   }
 
   // Markers
 
-  /** Without a known leader, the request goes to this broker, where it fails and is retried. */
-  private int leaderOf(PartitionKey partition) {
-    int leader = broker.leaders().leader(partition.topicId(), partition.partition()).broker();
-    return leader == 0 ? broker.identity().id() : leader;
-  }
-
-  private void sendMarkers(
-      int leader,
-      TransactionMarker marker,
-      List<PartitionKey> partitions,
-      BiConsumer<PartitionKey, Boolean> done) {
+  private LeaderCaller.Request<TransactionMarkerResponse> markerRequest(
+      TransactionMarker marker, List<PartitionKey> partitions) {
     var request = TransactionMarkerRequest.newBuilder().setMarker(marker);
-    for (PartitionKey each : partitions) {
-      request
-          .addPartitionsBuilder()
-          .setTopicId(Uuids.toBytes(each.topicId()))
-          .setPartition(each.partition());
-    }
-    var response =
-        leader == broker.identity().id()
-            ? writeMarkers(request.build())
-            : call(
-                leader,
-                ApiKind.TRANSACTION_MARKER,
-                request.build(),
-                TransactionMarkerResponse.parser());
-    FatalErrorHandler.watch(
-        onThread(response.exceptionally(lost -> TransactionMarkerResponse.getDefaultInstance()))
-            .thenAccept(
-                results -> {
-                  for (int i = 0; i < partitions.size(); i++) {
-                    PartitionKey partition = partitions.get(i);
-                    boolean applied =
-                        i < results.getResultsCount() && results.getResults(i).getCode() == 0;
-                    done.accept(
-                        partition, applied || metadata.state().topic(partition.topicId()) == null);
-                  }
-                }));
+    partitions.forEach(partition -> request.addPartitions(partition.toWire()));
+    return LeaderCaller.Request.of(ApiKind.TRANSACTION_MARKER, request.build(), this::writeMarkers);
   }
 
   /** Logs a marker in partitions that this broker leads. */
@@ -370,18 +292,11 @@ public final class TransactionService {
             .setTopicId(Uuids.toBytes(partition.topicId()))
             .setPartition(partition.partition())
             .build();
-    int leader = metadata.leader();
-    var response =
-        leader == 0 || leader == broker.identity().id()
-            ? enlist(request)
-            : call(leader, ApiKind.TRANSACTION_ENLIST, request, TransactionEnlistResponse.parser());
-    return response.thenApply(
-        enlisted -> {
-          if (enlisted.getContext().hasError()) {
-            throw Errors.exception(enlisted.getContext().getError());
-          }
-          return enlisted;
-        });
+    return broker
+        .leaderCaller()
+        .callCoordinator(
+            LeaderCaller.Request.of(ApiKind.TRANSACTION_ENLIST, request, this::enlist),
+            ONE_ATTEMPT);
   }
 
   CompletableFuture<TransactionEnlistResponse> enlist(TransactionEnlistRequest request) {
@@ -395,27 +310,5 @@ public final class TransactionService {
                     .setNumber(state.getNumber())
                     .setOwner(state.getOwner())
                     .build());
-  }
-
-  private <R extends Message> CompletableFuture<R> call(
-      int peer, ApiKind kind, Message request, Parser<R> parser) {
-    return broker
-        .peerClient()
-        .call(peer, PeerChannel.PEER_CONTROL, kind, request, null, parser, REQUEST_TIMEOUT_MILLIS)
-        .thenApply(PeerClient.Response::header);
-  }
-
-  /** Describes the failure of a dependent future. An unexpected exception is logged. */
-  public static ErrorInfo toError(Throwable failure) {
-    Throwable cause = failure instanceof CompletionException ? failure.getCause() : failure;
-    if (cause instanceof MillraceException e) {
-      return Errors.info(e.code(), e.getMessage().substring((e.code() + ": ").length()));
-    }
-    if (cause instanceof PeerRequestException) {
-      return Errors.info(
-          ErrorCode.NOT_READY, "cannot reach the transaction coordinator: " + cause.getMessage());
-    }
-    FatalErrorHandler.watch(CompletableFuture.failedFuture(cause));
-    return Errors.info(ErrorCode.SERVER_ERROR, cause.toString());
   }
 }

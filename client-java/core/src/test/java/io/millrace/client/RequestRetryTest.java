@@ -20,19 +20,13 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
-import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.DeleteRecordsRequest;
-import io.millrace.protocol.message.GroupDeleteRequest;
-import io.millrace.protocol.message.GroupEraseRequest;
-import io.millrace.protocol.message.GroupEraseResponse;
 import io.millrace.protocol.message.MetadataRequest;
-import io.millrace.protocol.message.OffsetFetchResponse;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -176,50 +170,21 @@ class RequestRetryTest {
     assertThat(alter.getContext().getDeadlineMillis()).isGreaterThan(10_000);
   }
 
-  /** While leaders are balanced, every attempt meets some partition without a leader. */
   @Test
-  void groupDeletionEndsOnceEachPartitionWasReachedInSomeAttempt() {
-    int[] leaderless = {0, 0, 0, 1, 2, 3};
-    AtomicInteger attempts = new AtomicInteger();
-    cluster.script(
-        (broker, kind, request) -> {
-          var erase = GroupEraseResponse.newBuilder();
-          if (kind == ApiKind.GROUP_ERASE && broker.id() == 1) {
-            erase
-                .addResultsBuilder()
-                .setPartition(leaderless[attempts.getAndIncrement() % leaderless.length])
-                .setError(Errors.info(ErrorCode.NOT_LEADER, "in transfer"));
-          }
-          return switch (kind) {
-            case GROUP_ERASE -> new Fault.Respond(erase.build());
-            case OFFSET_FETCH -> new Fault.Respond(OffsetFetchResponse.getDefaultInstance());
-            default -> Fault.NONE;
-          };
-        });
+  void unfinishedGroupDeletionIsRepeated() {
+    inject(ApiKind.GROUP_DELETE, Fault.reject(ErrorCode.OUTCOME_UNKNOWN), Fault.NONE);
 
-    get(admin.groups().delete("g", false));
-
-    assertThat(attempts).hasValue(4);
+    assertThat(get(admin.groups().delete("g", false))).isEqualTo(7);
   }
 
   @Test
-  void groupDeletionSharesOneDeadlineAndReleasesHoldAfterFailure() {
-    cluster.script(
-        (broker, kind, request) ->
-            switch (kind) {
-              case GROUP_DELETE -> new Fault.Delay(200, true);
-              case GROUP_ERASE -> Fault.reject(ErrorCode.UNKNOWN_API);
-              default -> Fault.NONE;
-            });
+  void rejectionAfterAnUnfinishedGroupDeletionHasAnUnknownOutcome() {
+    inject(
+        ApiKind.GROUP_DELETE,
+        Fault.reject(ErrorCode.OUTCOME_UNKNOWN),
+        Fault.reject(ErrorCode.GROUP_ACTIVE));
 
-    assertThat(failure(admin.groups().delete("g", false)).code()).isEqualTo(ErrorCode.UNKNOWN_API);
-
-    // The steps share nine tenths of the 30 s timeout, and the first one took 200 ms.
-    var erase = (GroupEraseRequest) cluster.seen(ApiKind.GROUP_ERASE).get(0).request();
-    assertThat(erase.getContext().getDeadlineMillis()).isLessThanOrEqualTo(27_000 - 200);
-    assertThat(cluster.seen(ApiKind.GROUP_DELETE))
-        .map(seen -> ((GroupDeleteRequest) seen.request()).getFinished())
-        .containsExactly(0L, erase.getFenceEpoch());
+    assertThat(failure(admin.groups().delete("g", false)).outcome()).isEqualTo(Outcome.UNKNOWN);
   }
 
   /** The submitter may hold a lock, so running the hooks of other calls could deadlock. */

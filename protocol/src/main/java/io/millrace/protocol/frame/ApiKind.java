@@ -37,8 +37,8 @@ import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.millrace.protocol.message.GroupListRequest;
 import io.millrace.protocol.message.GroupListResponse;
+import io.millrace.protocol.message.GroupRegisterRequest;
 import io.millrace.protocol.message.GroupResetRequest;
-import io.millrace.protocol.message.GroupResetResponse;
 import io.millrace.protocol.message.HelloRequest;
 import io.millrace.protocol.message.HelloResponse;
 import io.millrace.protocol.message.InitProducerIdRequest;
@@ -94,6 +94,7 @@ import io.millrace.protocol.message.RebuildReplicaRequest;
 import io.millrace.protocol.message.RebuildReplicaResponse;
 import io.millrace.protocol.message.RecoverGroupRequest;
 import io.millrace.protocol.message.RecoverGroupResponse;
+import io.millrace.protocol.message.RelayRequest;
 import io.millrace.protocol.message.ReplicaCheckpointRequest;
 import io.millrace.protocol.message.ReplicaCheckpointResponse;
 import io.millrace.protocol.message.ReplicaFetchRequest;
@@ -142,7 +143,7 @@ public enum ApiKind {
   GROUP_LIST(24, GroupListRequest.parser(), GroupListResponse.parser()),
   GROUP_DESCRIBE(25, GroupDescribeRequest.parser(), GroupDescribeResponse.parser()),
   GROUP_DELETE(26, GroupDeleteRequest.parser(), GroupDeleteResponse.parser()),
-  GROUP_RESET(27, GroupResetRequest.parser(), GroupResetResponse.parser()),
+  GROUP_RESET(27, GroupResetRequest.parser(), BareResponse.parser()),
   GROUP_ERASE(28, GroupEraseRequest.parser(), GroupEraseResponse.parser()),
   QUEUE_CREATE(30, QueueCreateRequest.parser(), QueueCreateResponse.parser()),
   QUEUE_DELETE(31, QueueDeleteRequest.parser(), QueueDeleteResponse.parser()),
@@ -181,7 +182,9 @@ public enum ApiKind {
   DEAD_LETTER(111, DeadLetterRequest.parser(), DeadLetterResponse.parser()),
   BARRIER_PROGRESS(115, BarrierProgressRequest.parser(), BarrierProgressResponse.parser()),
   TRANSACTION_ENLIST(116, TransactionEnlistRequest.parser(), TransactionEnlistResponse.parser()),
-  TRANSACTION_MARKER(117, TransactionMarkerRequest.parser(), TransactionMarkerResponse.parser());
+  TRANSACTION_MARKER(117, TransactionMarkerRequest.parser(), TransactionMarkerResponse.parser()),
+  RELAY(118, RelayRequest.parser(), BareResponse.parser()),
+  GROUP_REGISTER(119, GroupRegisterRequest.parser(), BareResponse.parser());
 
   private static final ApiKind[] BY_CODE = new ApiKind[128];
 

@@ -1,5 +1,6 @@
 package io.millrace.protocol.frame;
 
+import com.google.protobuf.Message;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BareResponse;
@@ -42,6 +43,19 @@ public final class Errors {
   /** Returns the exception for a received error. */
   public static MillraceException exception(ErrorInfo error) {
     return new MillraceException(ErrorCode.of(error.getCode()), error.getText());
+  }
+
+  /** Throws the exception for an error, unless its code is 0. */
+  public static void check(ErrorInfo error) {
+    if (error.getCode() != 0) {
+      throw exception(error);
+    }
+  }
+
+  /** Returns the error in a response's context, which is its first field. Its code may be 0. */
+  public static ErrorInfo of(Message response) {
+    var context = response.getDescriptorForType().findFieldByNumber(1);
+    return ((ResponseContext) response.getField(context)).getError();
   }
 
   /** Returns a response that contains only an error. It parses as the response to any request. */

@@ -155,7 +155,9 @@ class FramesTest {
             "111 DEAD_LETTER",
             "115 BARRIER_PROGRESS",
             "116 TRANSACTION_ENLIST",
-            "117 TRANSACTION_MARKER");
+            "117 TRANSACTION_MARKER",
+            "118 RELAY",
+            "119 GROUP_REGISTER");
     for (ApiKind kind : ApiKind.values()) {
       assertThat(ApiKind.of(kind.code())).isSameAs(kind);
     }

@@ -18,6 +18,7 @@ import java.util.function.BooleanSupplier;
 import java.util.function.IntFunction;
 import javax.net.ssl.SSLContext;
 import org.apache.kafka.common.security.scram.ScramLoginModule;
+import org.awaitility.Awaitility;
 
 /**
  * The cluster of every test that runs brokers in its own JVM. It wraps an {@link EmbeddedCluster},
@@ -157,6 +158,15 @@ public final class ClusterFixture implements AutoCloseable {
           }
           return leader == broker;
         });
+  }
+
+  /** Waits for the metadata leader, which is the coordinator of all groups and transactions. */
+  public int coordinator() {
+    return Awaitility.await()
+        .until(
+            () -> ids().stream().filter(id -> isRunning(id) && broker(id).leadsMetadata()).toList(),
+            leaders -> leaders.size() == 1)
+        .get(0);
   }
 
   @Override

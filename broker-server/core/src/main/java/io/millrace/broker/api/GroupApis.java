@@ -2,18 +2,18 @@ package io.millrace.broker.api;
 
 import static java.util.Objects.requireNonNull;
 
-import com.google.protobuf.Message;
+import io.millrace.broker.cluster.Deadlines;
+import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.MetadataPart;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.TopicEntry;
-import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
-import io.millrace.broker.group.AdminRequest;
-import io.millrace.broker.group.GroupRuntime;
+import io.millrace.broker.group.GroupService;
 import io.millrace.broker.group.Heartbeat;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
@@ -21,8 +21,12 @@ import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.partition.Status;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.broker.time.ClusterClock;
+import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
+import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.ClaimPartition;
 import io.millrace.protocol.message.ClaimRequest;
 import io.millrace.protocol.message.ClaimResponse;
@@ -32,7 +36,6 @@ import io.millrace.protocol.message.CommitRequest;
 import io.millrace.protocol.message.CommitResponse;
 import io.millrace.protocol.message.CommitResult;
 import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.protocol.message.GroupDeleteRequest;
 import io.millrace.protocol.message.GroupDescribeRequest;
 import io.millrace.protocol.message.GroupEraseRequest;
 import io.millrace.protocol.message.GroupEraseResponse;
@@ -40,8 +43,7 @@ import io.millrace.protocol.message.GroupEraseResult;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupListResponse;
 import io.millrace.protocol.message.GroupListing;
-import io.millrace.protocol.message.GroupResetRequest;
-import io.millrace.protocol.message.GroupResetResponse;
+import io.millrace.protocol.message.GroupRegisterRequest;
 import io.millrace.protocol.message.OffsetFetchPartition;
 import io.millrace.protocol.message.OffsetFetchRequest;
 import io.millrace.protocol.message.OffsetFetchResponse;
@@ -69,12 +71,12 @@ import org.jspecify.annotations.Nullable;
  */
 public record GroupApis(
     int brokerId,
-    GroupRuntime coordinator,
+    GroupService coordinator,
     MetadataService metadata,
     BooleanSupplier caughtUp,
     LeaderDirectory leaders,
+    LeaderCaller leaderCaller,
     PartitionLookup partitions,
-    EventLog events,
     ClusterClock clock,
     Timer timer,
     Executor readers,
@@ -88,13 +90,20 @@ public record GroupApis(
   public void register(Routes routes) {
     routes.add(ApiKind.GROUP_HEARTBEAT, this::heartbeat);
     routes.add(ApiKind.GROUP_DESCRIBE, this::describe);
-    routes.add(ApiKind.GROUP_RESET, this::reset);
-    routes.add(ApiKind.GROUP_DELETE, this::delete);
+    routes.add(
+        ApiKind.GROUP_REGISTER,
+        (request, responder) ->
+            responder.respondWhenDone(
+                registerOffsets(request.header(GroupRegisterRequest.parser()))));
     routes.add(ApiKind.GROUP_LIST, this::list);
     routes.add(ApiKind.CLAIM, this::claim);
     routes.add(ApiKind.COMMIT, this::commit);
     routes.add(ApiKind.GROUP_ERASE, this::erase);
     routes.add(ApiKind.OFFSET_FETCH, this::fetchOffsets);
+  }
+
+  public OffsetCalls offsetCalls() {
+    return new OffsetCalls(leaderCaller, this);
   }
 
   private void heartbeat(RequestContext request, Responder responder) {
@@ -110,40 +119,6 @@ public record GroupApis(
   private void describe(RequestContext request, Responder responder) {
     String group = request.header(GroupDescribeRequest.parser()).getGroup();
     coordinator.describe(group, responder::respond);
-  }
-
-  private void reset(RequestContext request, Responder responder) {
-    GroupResetRequest header = request.header(GroupResetRequest.parser());
-    checkName(header.getGroup());
-    coordinator.resetOrDelete(
-        AdminRequest.of(header),
-        request.scope().user(),
-        response -> {
-          if (header.getFinished() == 0
-              && response instanceof GroupResetResponse reset
-              && reset.getFenceEpoch() != 0) {
-            events.add(EventLog.Kind.ADMIN, "Resetting the offsets of group %s", header.getGroup());
-          }
-          responder.respond(response);
-        });
-  }
-
-  private void delete(RequestContext request, Responder responder) {
-    GroupDeleteRequest header = request.header(GroupDeleteRequest.parser());
-    if (request.connection().role() != Connection.Role.PEER) {
-      header = header.toBuilder().clearExpiry().build();
-    }
-    responder.respondWhenDone(delete(header, request.scope().user()));
-  }
-
-  /**
-   * Begins or ends a deletion, if this broker is the coordinator. Throws if the name is invalid.
-   */
-  public CompletableFuture<Message> delete(GroupDeleteRequest header, String user) {
-    checkName(header.getGroup());
-    CompletableFuture<Message> response = new CompletableFuture<>();
-    coordinator.resetOrDelete(AdminRequest.of(header), user, response::complete);
-    return response;
   }
 
   private void list(RequestContext request, Responder responder) {
@@ -224,10 +199,64 @@ public record GroupApis(
 
   private void commit(RequestContext request, Responder responder) {
     CommitRequest header = request.header(CommitRequest.parser());
-    if (request.connection().role() != Connection.Role.PEER) {
-      header = header.toBuilder().setUser(request.scope().user()).build();
+    responder.respondWhenDone(
+        request.connection().role() == Connection.Role.PEER
+            ? commit(header)
+            : registerAndCommit(header.toBuilder().setUser(request.scope().user()).build()));
+  }
+
+  /**
+   * Has the coordinator list a tool's partitions as {@linkplain UsedPartitions used} first. Those
+   * of a member were listed with its assignment. The marks of handled dead letters have no
+   * consumers, and must be stored even when there is no memory for another group.
+   */
+  private CompletableFuture<CommitResponse> registerAndCommit(CommitRequest header) {
+    var unclaimed =
+        header.getPartitionsList().stream().filter(item -> item.getClaimEpoch() == 0).toList();
+    if (unclaimed.isEmpty() || header.getGroup().equals(DeadLetterNames.PROGRESS_GROUP)) {
+      return commit(header);
     }
-    responder.respondWhenDone(commit(header));
+    check(header.getGroup(), header.getPartitionsCount());
+    var register =
+        GroupRegisterRequest.newBuilder().setGroup(header.getGroup()).setUser(header.getUser());
+    unclaimed.forEach(
+        item ->
+            register
+                .addPartitionsBuilder()
+                .setTopicId(item.getTopicId())
+                .setPartition(item.getPartition()));
+    var request =
+        LeaderCaller.Request.of(ApiKind.GROUP_REGISTER, register.build(), this::registerOffsets);
+    return leaderCaller
+        .callCoordinator(
+            request, LeaderCaller.Policy.noRetry(Deadlines.millisFor(header.getContext())))
+        .exceptionally(
+            failure -> {
+              // No offset was stored, and the coordinator's NOT_LEADER is not this partition's.
+              MillraceException error = Errors.exception(Errors.info(failure));
+              throw error.retriable()
+                  ? new RejectedException(
+                      ErrorCode.NOT_READY,
+                      "Cannot register the commit with the group coordinator: %s",
+                      error.text())
+                  : error;
+            })
+        .thenCompose(registered -> commit(header));
+  }
+
+  /** Skips partitions that do not exist, for which the commit itself reports an error. */
+  private CompletableFuture<BareResponse> registerOffsets(GroupRegisterRequest request) {
+    List<PartitionKey> existing = new ArrayList<>();
+    for (OffsetFetchPartition item : request.getPartitionsList()) {
+      UUID topicId = Uuids.orNull(item.getTopicId());
+      TopicEntry topic = topicId == null ? null : metadata.state().topic(topicId);
+      if (topic != null && topic.partition(item.getPartition()) != null) {
+        existing.add(new PartitionKey(topic.id(), item.getPartition()));
+      }
+    }
+    return coordinator
+        .register(request.getGroup(), request.getUser(), existing, false)
+        .thenApply(done -> BareResponse.getDefaultInstance());
   }
 
   /**
@@ -263,7 +292,7 @@ public record GroupApis(
   public CompletableFuture<GroupEraseResponse> erase(GroupEraseRequest header) {
     check(header.getGroup(), header.getPartitionsCount());
     var writes = new PartitionWrites<GroupEraseResult>(partitions, timer, header.getContext());
-    for (OffsetFetchPartition item : select(header.getGroup(), header.getPartitionsList())) {
+    for (OffsetFetchPartition item : header.getPartitionsList()) {
       writes.start(
           item.getTopicId(),
           item.getPartition(),
@@ -417,11 +446,8 @@ public record GroupApis(
     return partitions.all().stream().filter(partition -> partition.leaderTerm() != 0).toList();
   }
 
-  public static OffsetFetchPartition toWire(UUID topicId, int partition) {
-    return OffsetFetchPartition.newBuilder()
-        .setTopicId(Uuids.toBytes(topicId))
-        .setPartition(partition)
-        .build();
+  private static OffsetFetchPartition toWire(UUID topicId, int partition) {
+    return new PartitionKey(topicId, partition).toWire();
   }
 
   private void check(String group, int partitionCount) {
@@ -429,7 +455,8 @@ public record GroupApis(
     checkName(group);
   }
 
-  private void checkName(String group) {
+  /** Throws unless a consumer group can have this name. */
+  public void checkName(String group) {
     Optional<MetadataPart.Group> other = metadata.state().parts().group(group);
     if (other.isPresent()) {
       throw new RejectedException(

@@ -27,6 +27,7 @@ import io.netty.buffer.ByteBufUtil;
 import java.util.UUID;
 import java.util.function.BiConsumer;
 import java.util.function.IntConsumer;
+import java.util.function.IntPredicate;
 
 /**
  * Handles Raft traffic and cluster coordination from authenticated brokers. The connection
@@ -35,6 +36,7 @@ import java.util.function.IntConsumer;
  * @param pingListener receives the sender's id and each failure detector ping; must not block
  * @param metadataIdxListener receives the metadata replica idx that a peer expects this broker to
  *     have
+ * @param isRelayed whether a broker can be reached only through another one
  */
 public record PeerApis(
     int brokerId,
@@ -43,7 +45,8 @@ public record PeerApis(
     MetadataService metadata,
     LeaderDirectory leaders,
     IntConsumer metadataIdxListener,
-    LeaderMover mover) {
+    LeaderMover mover,
+    IntPredicate isRelayed) {
 
   public void register(Routes routes) {
     routes.add(ApiKind.RAFT, this::raft);
@@ -98,7 +101,7 @@ public record PeerApis(
       case ALLOCATE_PRODUCER_IDS -> command.getAllocateProducerIds().getBroker();
       case CLAIM_CHANGES -> command.getClaimChanges().getBroker();
       case REPLICAS_LEFT -> command.getReplicasLeft().getBroker();
-      case PUBLISH_PARTITIONS -> 0;
+      case PUBLISH_PARTITIONS, REGISTER_OFFSETS -> 0;
       case CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC, UPDATE_GROUP, REMOVE_GROUP, SET_TARGETS -> 0;
       case SET_FEATURE_LEVEL, SET_DRAINING, FORGET_BROKER, LOSS_ACCEPTED, COMMAND_NOT_SET -> 0;
     };
@@ -106,7 +109,9 @@ public record PeerApis(
 
   private void leaderAnnouncement(RequestContext request, Responder responder) {
     LeaderAnnouncement announcement = request.header(LeaderAnnouncement.parser());
-    checkSender(request, announcement.getBrokerId());
+    if (!isRelayed.test(announcement.getBrokerId())) {
+      checkSender(request, announcement.getBrokerId());
+    }
     leaders.announced(announcement);
     metadataIdxListener.accept(announcement.getMetadataIdx());
     responder.respond(LeaderAnnouncementResponse.getDefaultInstance());

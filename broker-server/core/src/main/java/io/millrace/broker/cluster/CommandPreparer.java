@@ -62,7 +62,7 @@ final class CommandPreparer {
       case DELETE_TOPIC -> prepareDelete(prepared.getDeleteTopicBuilder());
       case REGISTER_BROKER -> checkRegister(command.getRegisterBroker());
       case FORGET_BROKER -> checkForget(command.getForgetBroker().getBroker());
-      case UPDATE_GROUP, REMOVE_GROUP ->
+      case UPDATE_GROUP, REMOVE_GROUP, REGISTER_OFFSETS ->
           throw new RejectedException("only the coordinator may change consumer groups");
       case COMMAND_NOT_SET -> checkKnown(command);
       default -> {}

@@ -1,6 +1,10 @@
 package io.millrace.broker.common;
 
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.Errors;
+import io.millrace.protocol.message.ErrorInfo;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -84,10 +88,20 @@ public final class FatalErrorHandler implements Thread.UncaughtExceptionHandler 
   }
 
   /** Treats an {@code Error} as fatal, and logs an exception. */
-  static void taskFailed(Throwable failure) {
+  public static void taskFailed(Throwable failure) {
     reportIfError(failure);
     if (!(failure instanceof Error)) {
       LOG.error("Unexpected exception in a background task", failure);
+    }
+  }
+
+  /** Returns the error for the failure of a future. A bug is reported, and becomes SERVER_ERROR. */
+  public static ErrorInfo toError(Throwable failure) {
+    try {
+      return Errors.info(failure);
+    } catch (CompletionException bug) {
+      taskFailed(bug);
+      return Errors.info(ErrorCode.SERVER_ERROR, String.valueOf(bug.getCause()));
     }
   }
 

@@ -2,6 +2,7 @@ package io.millrace.broker.group;
 
 import static java.util.Objects.requireNonNull;
 
+import com.google.protobuf.Int64Value;
 import com.google.protobuf.Message;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
@@ -11,7 +12,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The pending reset or deletion of a consumer group, and its hold. The hold blocks joins while the
- * admin client updates the partitions. Not thread-safe.
+ * partitions are updated. Not thread-safe.
  */
 final class AdminOperation {
 
@@ -25,7 +26,7 @@ final class AdminOperation {
   /** Null if no request is pending. */
   private @Nullable Request request;
 
-  private long heldUntilMillis = Long.MIN_VALUE;
+  private boolean held;
 
   /** The fence epoch that identifies the hold, or 0 until the request is applied. */
   private long heldFenceEpoch;
@@ -34,25 +35,20 @@ final class AdminOperation {
     return request;
   }
 
-  void begin(Request begun, long heldUntil) {
+  void begin(Request begun) {
     request = begun;
-    heldUntilMillis = heldUntil;
+    held = true;
     heldFenceEpoch = 0;
   }
 
-  /** Returns the end of the hold, or {@code Long.MIN_VALUE} if there is none. */
-  long heldUntilMillis() {
-    return heldUntilMillis;
-  }
-
-  boolean isHeld(long nowMillis) {
-    return nowMillis < heldUntilMillis;
+  boolean isHeld() {
+    return held;
   }
 
   /** Ends the hold, unless it belongs to a later operation with another fence epoch. */
   void endHold(long fenceEpoch) {
     if (fenceEpoch == heldFenceEpoch) {
-      heldUntilMillis = Long.MIN_VALUE;
+      held = false;
     }
   }
 
@@ -61,8 +57,8 @@ final class AdminOperation {
   }
 
   /**
-   * Responds to the request whose proposal has finished. After a stale proposal the request stays
-   * pending and is proposed again, unless it is an expiry.
+   * Responds to the request whose proposal has finished, with the fence epoch or an error. After a
+   * stale proposal the request stays pending and is proposed again, unless it is an expiry.
    *
    * @param proposed the request that the proposal was for, or null
    */
@@ -70,20 +66,21 @@ final class AdminOperation {
       @Nullable Request proposed, long minEpoch, ProposalResult end, List<Effect> effects) {
     if (proposed == null
         || proposed != request
-        || (end.stale() && proposed.header.expiry() == null)) {
+        || (end.stale() && proposed.header.expectedEpoch().isEmpty())) {
       return;
     }
     request = null;
     if (end.applied()) {
       long fence = Math.max(end.index(), minEpoch);
       heldFenceEpoch = fence;
-      Message response = proposed.header.response(fence, proposed.removed);
+      Message response = Int64Value.of(fence);
       effects.add(new Effect.Respond(proposed.handle, response));
     } else if (end.stale()) {
-      heldUntilMillis = Long.MIN_VALUE;
+      held = false;
       String text = "Group " + proposed.header.group() + " has changed since it was found idle";
       effects.add(Effect.fail(proposed.handle, ErrorCode.GROUP_ACTIVE, text));
     } else {
+      held = false;
       ErrorInfo error = requireNonNull(end.error());
       effects.add(Effect.fail(proposed.handle, ErrorCode.of(error.getCode()), error.getText()));
     }

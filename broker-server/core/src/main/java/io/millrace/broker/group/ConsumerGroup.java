@@ -7,7 +7,6 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.PartitionKey;
-import io.millrace.broker.cluster.metadata.message.RemoveGroup;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.LimitExceededException;
@@ -42,21 +41,20 @@ import org.jspecify.annotations.Nullable;
 final class ConsumerGroup {
 
   private static final long RETRY_MILLIS = 100;
-  private static final int MAX_HOLD_MILLIS = 60_000;
 
   /**
    * A proposal that has not finished.
    *
-   * @param next the proposed state, or null for a deletion
+   * @param next the proposed state
    */
   private record InFlight(
       long minEpoch,
       Set<String> removed,
-      @Nullable ConsumerGroupEntry next,
+      ConsumerGroupEntry next,
       AdminOperation.@Nullable Request request) {
 
     boolean keepsAssigned(PartitionKey partition, String member) {
-      MemberEntry proposed = next == null ? null : next.members().get(member);
+      MemberEntry proposed = next.members().get(member);
       return proposed != null && proposed.target().containsKey(partition);
     }
   }
@@ -96,7 +94,10 @@ final class ConsumerGroup {
       topics = clusterTopics;
       dirty = true;
     }
-    boolean same = entry == null ? now == null : now != null && now.epoch() == entry.epoch();
+    boolean same =
+        entry == null
+            ? now == null
+            : now != null && now.epoch() == entry.epoch() && now.used().equals(entry.used());
     if (!same) {
       entry = now;
       removeFormerMembers(effects);
@@ -197,7 +198,7 @@ final class ConsumerGroup {
       } else if (committed != null && !isLeaving(member)) {
         onMemberHeartbeat(committed, heartbeat, handle, nowMillis, effects);
       } else if (heartbeat.kind() == HeartbeatKind.HEARTBEAT_JOIN) {
-        join(heartbeat, handle, nowMillis, effects);
+        join(heartbeat, handle, effects);
       } else {
         effects.add(new Effect.Respond(handle, nonMemberError(member, heartbeat)));
       }
@@ -262,10 +263,9 @@ final class ConsumerGroup {
     }
   }
 
-  private void join(
-      Heartbeat heartbeat, RequestHandle handle, long nowMillis, List<Effect> effects) {
+  private void join(Heartbeat heartbeat, RequestHandle handle, List<Effect> effects) {
     int members = joining.size() + members().size();
-    if (adminOperation.isHeld(nowMillis)) {
+    if (adminOperation.isHeld()) {
       effects.add(Effect.fail(handle, ErrorCode.NOT_READY, "a reset or deletion is in progress"));
     } else if (joining.hasKind(!heartbeat.kafka())) {
       effects.add(
@@ -304,49 +304,48 @@ final class ConsumerGroup {
     dirty |= !reported.equals(member) || !heartbeat.rejected().isEmpty();
   }
 
-  void resetOrDelete(
+  void fence(
       AdminRequest admin, String user, RequestHandle handle, long nowMillis, List<Effect> effects) {
-    if (admin.finished() != 0) {
-      adminOperation.endHold(admin.finished());
-      effects.add(new Effect.Respond(handle, admin.response(0, List.of())));
-      return;
-    }
+
     Set<String> members = joining.members();
     if (entry != null) {
       members.addAll(entry.members().keySet());
       members.addAll(entry.kafkaMembers());
     }
-    if (admin.expiry() != null && isHeld(nowMillis)) {
+    if (admin.expectedEpoch().isPresent() && isHeld()) {
       String text = "Group " + name + " cannot expire during a reset or deletion";
       effects.add(Effect.fail(handle, ErrorCode.GROUP_ACTIVE, text));
-    } else if (adminOperation.request() != null) {
+    } else if (isHeld()) {
       String text = "Group " + name + ": a reset or deletion is in progress";
       effects.add(Effect.fail(handle, ErrorCode.NOT_READY, text));
     } else if (!members.isEmpty() && !admin.force()) {
       effects.add(new Effect.Respond(handle, GroupResponses.active(name, members)));
     } else {
-      long heldUntilMillis = nowMillis + Math.max(0, Math.min(admin.holdMillis(), MAX_HOLD_MILLIS));
+
       try {
         memory.adopt(user);
         resize(Math.max(memory.bytes(), entry == null ? GroupFootprint.GROUP_BYTES : 0));
       } catch (LimitExceededException e) {
-        if (!admin.removal()) {
+        // A group without an entry may have offsets, and deleting them must work.
+        if (!admin.deletion()) {
           effects.add(new Effect.Respond(handle, GroupResponses.overLimit(name, e)));
           return;
         }
-        // The group may have offsets, and deleting them must work. Only the hold is given up.
-        heldUntilMillis = nowMillis;
       }
       joining.respondToAll(
           waiting -> GroupResponses.unknownMember(name, waiting.heartbeat().member()), effects);
-      adminOperation.begin(new AdminOperation.Request(handle, admin, members), heldUntilMillis);
+      adminOperation.begin(new AdminOperation.Request(handle, admin, members));
       dirty = true;
       advance(nowMillis, effects);
     }
   }
 
-  boolean isHeld(long nowMillis) {
-    return adminOperation.isHeld(nowMillis);
+  void release(long fenceEpoch) {
+    adminOperation.endHold(fenceEpoch);
+  }
+
+  boolean isHeld() {
+    return adminOperation.isHeld();
   }
 
   /** Expires sessions, completes long polls and retries proposals. */
@@ -371,8 +370,8 @@ final class ConsumerGroup {
           due = Math.min(due, session.expiryMillis(member));
         }
       }
-    } else if (isIdle()) {
-      due = Math.min(due, adminOperation.heldUntilMillis());
+    } else if (isRemovable()) {
+      due = Long.MIN_VALUE;
     }
     return due;
   }
@@ -462,10 +461,7 @@ final class ConsumerGroup {
     if (request != null) {
       removed.addAll(request.removed());
     }
-    if (request != null && request.header().removal()) {
-      proposeRemoval(request, removed, effects);
-      return;
-    }
+
     Rebalance rebalance = Rebalance.of(name, entry, removed, this::session, joining.all(), topics);
     boolean changed = TargetAssignment.differs(entry, rebalance.next());
     if (request == null && (!changed || isWithoutMembers(rebalance))) {
@@ -484,6 +480,16 @@ final class ConsumerGroup {
     inFlight = new InFlight(rebalance.minEpoch(), rebalance.removed(), rebalance.next(), request);
     UpdateGroup.Builder update = rebalance.next().toCommand();
     update.setOwner(memory.owner()).setExpectedEpoch(epoch()).setMinEpoch(rebalance.minEpoch());
+    if (request != null) {
+      request.header().expectedEpoch().ifPresent(update::setExpectedEpoch);
+      if (entry == null
+          && request
+              .header()
+              .deletion()) { // Its offsets were never listed, so a repeated deletion must look
+                             // everywhere again.
+        update.clearUsed();
+      }
+    }
     if (entry != null
         && entry.usesConsumerProtocol()
         && request == null
@@ -526,20 +532,6 @@ final class ConsumerGroup {
    */
   private boolean isWithoutMembers(Rebalance rebalance) {
     return entry != null && entry.members().isEmpty() && rebalance.next().members().isEmpty();
-  }
-
-  private void proposeRemoval(
-      AdminOperation.Request request, Set<String> removed, List<Effect> effects) {
-    long minEpoch = Rebalance.nextEpoch(entry);
-    inFlight = new InFlight(minEpoch, removed, null, request);
-    RemoveGroup.Builder remove =
-        RemoveGroup.newBuilder().setGroup(name).setExpectedEpoch(epoch()).setMinEpoch(minEpoch);
-    var expiry = request.header().expiry();
-    if (expiry != null) {
-      remove.setExpectedEpoch(expiry.getEpoch()).setIdleMillis(expiry.getIdleMillis());
-    }
-    effects.add(
-        new Effect.Propose(name, MetadataCommand.newBuilder().setRemoveGroup(remove).build()));
   }
 
   /** Returns the committed epoch, or 0 if the group is not in the metadata log. */
@@ -600,8 +592,8 @@ final class ConsumerGroup {
   }
 
   /** Returns whether this object has no state worth keeping. */
-  boolean isRemovable(long nowMillis) {
-    return isIdle() && !adminOperation.isHeld(nowMillis);
+  boolean isRemovable() {
+    return isIdle() && !adminOperation.isHeld();
   }
 
   private boolean isIdle() {

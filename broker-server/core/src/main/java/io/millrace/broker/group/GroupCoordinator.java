@@ -1,5 +1,6 @@
 package io.millrace.broker.group;
 
+import io.millrace.broker.cluster.CoordinatorRuntime;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.limit.Quota;
@@ -18,12 +19,12 @@ import java.util.TreeMap;
  * event and the time, and returns the effects to perform. Target assignments are stored in the
  * metadata log. Current ownership is soft state, rebuilt from heartbeats after a failover.
  *
- * <p>Not thread-safe. {@link GroupRuntime} calls it from one thread.
+ * <p>Not thread-safe. {@link GroupService} calls it from one thread.
  */
 public final class GroupCoordinator {
 
   /** The due time when no timeout is pending. */
-  public static final long NEVER = Long.MAX_VALUE;
+  public static final long NEVER = CoordinatorRuntime.NEVER;
 
   /** What this coordinator charges for each group in the metadata, including Kafka's. */
   public static final long EMPTY_GROUP_BYTES = GroupFootprint.GROUP_BYTES;
@@ -115,18 +116,29 @@ public final class GroupCoordinator {
     return effects;
   }
 
-  /** Begins a reset or a deletion, or ends the hold of one that has finished. */
-  public List<Effect> resetOrDelete(
+  /**
+   * Begins a reset or a deletion. The response is an error, or the fence epoch as an Int64Value.
+   */
+  public List<Effect> fence(
       View metadata, AdminRequest request, String user, RequestHandle handle, long nowMillis) {
     List<Effect> effects = changed(metadata, nowMillis);
     ConsumerGroup group = session(request.group(), nowMillis, effects);
-    group.resetOrDelete(request, user, handle, nowMillis, effects);
+    group.fence(request, user, handle, nowMillis, effects);
     changed(group);
     return effects;
   }
 
-  boolean isHeld(String group, long nowMillis) {
-    return sessions.containsKey(group) && sessions.get(group).isHeld(nowMillis);
+  /** Ends the hold that began with this fence epoch. */
+  void release(String name, long fenceEpoch) {
+    ConsumerGroup group = sessions.get(name);
+    if (group != null) {
+      group.release(fenceEpoch);
+      changed(group);
+    }
+  }
+
+  boolean isHeld(String group) {
+    return sessions.containsKey(group) && sessions.get(group).isHeld();
   }
 
   /** Returns the partitions that a member may own, with their claim epochs. */
@@ -196,7 +208,7 @@ public final class GroupCoordinator {
       }
     }
     for (ConsumerGroup group : List.copyOf(sessions.values())) {
-      if (group.isRemovable(nowMillis)) {
+      if (group.isRemovable()) {
         sessions.remove(group.name());
         group.releaseMemory();
       }

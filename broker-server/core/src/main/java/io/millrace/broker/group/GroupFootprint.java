@@ -3,6 +3,8 @@ package io.millrace.broker.group;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.Subscription;
+import io.millrace.broker.cluster.metadata.UsedPartitions;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -22,7 +24,6 @@ final class GroupFootprint {
   /** A partition in the target assignment, and in the sessions of its old and new owner. */
   private static final long PARTITION_BYTES = 400;
 
-  private static final long TOPIC_BYTES = 100;
   private static final long STRING_BYTES = 48;
 
   /** A subscription is in the member's entry, the group's entry and the last heartbeat. */
@@ -35,7 +36,11 @@ final class GroupFootprint {
     if (entry == null) {
       return GROUP_BYTES;
     }
-    long bytes = GROUP_BYTES + TOPIC_BYTES * entry.topics().size();
+    long topics =
+        Stream.concat(entry.topics().keySet().stream(), entry.used().topics().stream())
+            .distinct()
+            .count();
+    long bytes = GROUP_BYTES + UsedPartitions.TOPIC_BYTES * topics;
     if (entry.members().isEmpty()) {
       return bytes + entry.subscriptions().stream().mapToLong(GroupFootprint::of).sum();
     }

@@ -6,6 +6,7 @@ import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.Subscription;
+import io.millrace.broker.cluster.metadata.UsedPartitions;
 import io.millrace.broker.limit.Quota;
 import java.util.Collection;
 import java.util.Comparator;
@@ -80,7 +81,8 @@ final class TargetAssignment {
         subscriptions(input),
         null,
         Quota.ANONYMOUS,
-        0);
+        0,
+        input.current == null ? UsedPartitions.NONE : input.current.used());
   }
 
   private static long epoch(Input input, String member, PartitionKey partition) {

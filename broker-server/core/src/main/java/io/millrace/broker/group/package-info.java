@@ -4,7 +4,7 @@
  *
  * <p>Start with {@link io.millrace.broker.group.GroupCoordinator}, a pure state machine with one
  * {@code ConsumerGroup} per group. {@code Rebalance} and {@code Assignor} compute assignments, and
- * {@link io.millrace.broker.group.GroupRuntime} supplies the thread and the log. See
+ * {@link io.millrace.broker.group.GroupService} supplies the thread and the log. See
  * docs/inside/groups.md.
  */
 package io.millrace.broker.group;

@@ -1,56 +1,64 @@
 package io.millrace.broker.growth;
 
-import io.millrace.broker.cluster.LeaderDirectory;
+import static java.util.concurrent.CompletableFuture.completedFuture;
+
+import io.millrace.broker.cluster.LeaderCaller;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.Futures;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionLookup;
-import io.millrace.broker.peer.PeerClient;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BarrierProgressRequest;
 import io.millrace.protocol.message.BarrierProgressResponse;
-import io.millrace.protocol.message.PeerChannel;
+import io.millrace.protocol.message.BarrierProgressResponse.Result;
+import io.millrace.protocol.message.ErrorInfo;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.stream.IntStream;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import java.util.stream.Collectors;
 
 /**
  * Both sides of BARRIER_PROGRESS, which finds the barriers that a group has reached. Thread-safe
  * and non-blocking.
  */
-public record BarrierProgress(
-    int brokerId, PartitionLookup partitions, LeaderDirectory leaders, PeerClient peers) {
-
-  private static final Logger LOG = LoggerFactory.getLogger(BarrierProgress.class);
+public record BarrierProgress(PartitionLookup partitions, LeaderCaller leaders) {
 
   private static final long TIMEOUT_MILLIS = 3000;
 
-  /** Reports on the partitions that this broker leads. */
+  /** Reports on partitions that this broker leads. */
   public CompletableFuture<BarrierProgressResponse> read(BarrierProgressRequest request) {
-    List<Partition> led =
-        partitions.all().stream()
-            .filter(partition -> partition.leaderTerm() != 0)
-            .filter(partition -> partition.id().topicIdBytes().equals(request.getTopicId()))
-            .toList();
+    return Futures.inOrder(
+            request.getPartitionsList().stream().map(number -> read(request, number)).toList())
+        .thenApply(results -> BarrierProgressResponse.newBuilder().addAllResults(results).build());
+  }
+
+  private CompletableFuture<Result> read(BarrierProgressRequest request, int number) {
+    UUID topicId = Uuids.of(request.getTopicId());
+    Partition partition = partitions.find(topicId, number);
+    if (partition == null) {
+      return completedFuture(failed(partitions.explainMissing(topicId, number)));
+    }
     // A deposed leader could report the progress from before an offset reset.
-    return Futures.inOrder(led.stream().map(Partition::confirmLeader).toList())
+    return partition
+        .confirmLeader()
         .thenApply(
-            statuses -> {
-              var response = BarrierProgressResponse.newBuilder();
-              for (int i = 0; i < led.size(); i++) {
-                Partition partition = led.get(i);
-                if (statuses.get(i).isOk()) {
-                  int reached =
-                      partition.holds().barriers().reachedAt(firstUnprocessed(partition, request));
-                  response.putReached(partition.id().partition(), reached);
-                }
+            status -> {
+              if (status instanceof PartitionError error) {
+                return failed(Errors.info(error.code(), error.message()));
               }
-              return response.build();
+              int reached =
+                  partition.holds().barriers().reachedAt(firstUnprocessed(partition, request));
+              return Result.newBuilder().setReached(reached).build();
             });
+  }
+
+  private static Result failed(ErrorInfo error) {
+    return Result.newBuilder().setError(error).build();
   }
 
   private long firstUnprocessed(Partition partition, BarrierProgressRequest request) {
@@ -66,33 +74,29 @@ public record BarrierProgress(
   /** Asks all leaders of a topic. The result omits the partitions whose leader did not respond. */
   CompletableFuture<Map<Integer, Integer>> collect(
       TopicEntry topic, BarrierProgressRequest request) {
-    Map<Integer, Integer> reached = new ConcurrentHashMap<>();
-    var local = read(request).thenAccept(response -> reached.putAll(response.getReachedMap()));
-    CompletableFuture<?>[] calls =
-        IntStream.range(0, topic.partitions().size())
-            .map(partition -> leaders.leader(topic.id(), partition).broker())
-            .filter(broker -> broker != 0 && broker != brokerId)
-            .distinct()
-            .mapToObj(broker -> ask(broker, request).thenAccept(reached::putAll))
-            .toArray(CompletableFuture<?>[]::new);
-    return CompletableFuture.allOf(calls).thenCombine(local, (remote, own) -> reached);
+    var kind =
+        new LeaderCaller.Batched<>(
+            batch -> requestFor(batch, request),
+            BarrierProgressResponse::getResultsList,
+            Result::getError,
+            BarrierProgress::failed);
+    return Futures.byKey(
+            leaders.callEach(
+                topic.partitionKeys(), kind, LeaderCaller.Policy.noRetry(TIMEOUT_MILLIS)))
+        .thenApply(
+            results ->
+                results.entrySet().stream()
+                    .filter(each -> !each.getValue().hasError())
+                    .collect(
+                        Collectors.toMap(
+                            each -> each.getKey().partition(),
+                            each -> each.getValue().getReached())));
   }
 
-  private CompletableFuture<Map<Integer, Integer>> ask(int broker, BarrierProgressRequest request) {
-    return peers
-        .call(
-            broker,
-            PeerChannel.PEER_CONTROL,
-            ApiKind.BARRIER_PROGRESS,
-            request,
-            null,
-            BarrierProgressResponse.parser(),
-            TIMEOUT_MILLIS)
-        .thenApply(response -> response.header().getReachedMap())
-        .exceptionally(
-            failure -> {
-              LOG.debug("Broker {} did not report its barriers: {}", broker, failure.getMessage());
-              return Map.of();
-            });
+  private LeaderCaller.Request<BarrierProgressResponse> requestFor(
+      List<PartitionKey> batch, BarrierProgressRequest template) {
+    var request = template.toBuilder();
+    batch.forEach(each -> request.addPartitions(each.partition()));
+    return LeaderCaller.Request.of(ApiKind.BARRIER_PROGRESS, request.build(), this::read);
   }
 }

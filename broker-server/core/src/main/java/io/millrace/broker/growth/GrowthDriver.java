@@ -70,7 +70,7 @@ public record GrowthDriver(
         metadata.submitAndWait(
             MetadataCommands.publishPartitions(topic.id(), count), COMMAND_MILLIS);
     if (!error.isEmpty()) {
-      LOG.info("Failed to publish the partitions of {}, will retry: {}", topic.name(), error);
+      LOG.info("Failed to finish adding partitions to {}; will retry: {}", topic.name(), error);
     }
   }
 

@@ -36,6 +36,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
   private static final int REQUEST_OVERHEAD_BYTES = 2048;
 
   private static final int LISTINGS_PER_USER = 8;
+  private static final int GROUP_DELETIONS_PER_USER = 32;
   private static final int GROUP_SCANS_PER_USER = 256;
 
   private final NettyConnection connection;
@@ -177,8 +178,8 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
   private long scanBytes(ApiKind kind) {
     return switch (kind) {
       case GROUP_LIST -> requestBudget.maxShare() / LISTINGS_PER_USER;
-      case GROUP_DESCRIBE, OFFSET_FETCH, GROUP_ERASE ->
-          requestBudget.maxShare() / GROUP_SCANS_PER_USER;
+      case GROUP_DELETE -> requestBudget.maxShare() / GROUP_DELETIONS_PER_USER;
+      case GROUP_DESCRIBE, OFFSET_FETCH -> requestBudget.maxShare() / GROUP_SCANS_PER_USER;
       default -> 0;
     };
   }

@@ -87,6 +87,7 @@ public final class PeerNetwork implements AutoCloseable {
   private final EventLoop controlLoop;
 
   private final PeerDisks disks = new PeerDisks();
+  private final PeerLinks links;
   private final ClusterClock clock;
   private final Map<Integer, Peer> peers = new ConcurrentHashMap<>();
   private final List<IntConsumer> connectListeners = new CopyOnWriteArrayList<>();
@@ -118,6 +119,7 @@ public final class PeerNetwork implements AutoCloseable {
     this.eventLoops = eventLoops;
     this.controlLoop = eventLoops.next();
     this.clock = clock;
+    this.links = new PeerLinks(identity.brokerId(), this::isUp);
   }
 
   public LocalIdentity identity() {
@@ -193,6 +195,10 @@ public final class PeerNetwork implements AutoCloseable {
     return disks;
   }
 
+  public PeerLinks links() {
+    return links;
+  }
+
   public ClusterClock clock() {
     return clock;
   }
@@ -200,6 +206,7 @@ public final class PeerNetwork implements AutoCloseable {
   /** Handles a ping from a peer. */
   public void pinged(int brokerId, PeerPingRequest ping) {
     disks.update(brokerId, ping.getDiskLow(), ping.getDiskHangs());
+    links.update(brokerId, ping.getReachableList());
     if (ping.getClockMillis() != 0) {
       // An older build sends no elapsed time. It counts as a broker without a clock file.
       long pending =
@@ -302,6 +309,7 @@ public final class PeerNetwork implements AutoCloseable {
                 .setSeenNanos(seenNanos)
                 .setDiskLow(disks.ownIsLow())
                 .setDiskHangs(disks.ownHangs())
+                .addAllReachable(links.reachable())
                 .setClockMillis(time.localWallMillis())
                 .setElapsedMillis(time.elapsedMillis())
                 .setPendingDowntimeMillis(time.pendingDowntimeMillis())

@@ -8,6 +8,7 @@ import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.partition.Partition;
+import io.millrace.broker.peer.PeerLinks;
 import io.millrace.broker.raft.Replica;
 import java.util.ArrayList;
 import java.util.List;
@@ -26,7 +27,8 @@ import org.slf4j.LoggerFactory;
  * producer's next batch.
  *
  * <p>Also transfers all leaderships while the local disk is hung. Raft would never depose such a
- * leader, because heartbeats need no disk.
+ * leader, because heartbeats need no disk. Likewise, it transfers the leadership of the metadata
+ * away from a failed link; see {@link PeerLinks}.
  *
  * <p>Threading: thread-safe. Transfers take the node lock, so they run on a dedicated thread.
  */
@@ -44,13 +46,19 @@ public final class LeaderTransfers implements AutoCloseable {
   private final LocalPartitions partitions;
   private final ReplicaManager replicas;
   private final IntPredicate canLead;
+  private final PeerLinks links;
   private final ScheduledExecutorService worker;
+
+  /** The result of the previous check. Worker thread only. */
+  private List<Integer> betterConnected = List.of();
 
   public LeaderTransfers(
       BrokerExecutors executors,
       LocalPartitions partitions,
       ReplicaManager replicas,
-      IntPredicate canLead) {
+      IntPredicate canLead,
+      PeerLinks links) {
+    this.links = links;
     this.brokerId = executors.brokerId();
     this.partitions = partitions;
     this.replicas = replicas;
@@ -61,6 +69,29 @@ public final class LeaderTransfers implements AutoCloseable {
   public void start() {
     worker.scheduleWithFixedDelay(
         this::transferIfDiskHung, CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
+    worker.scheduleWithFixedDelay(
+        this::transferMetadataIfLinkFailed, CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
+  }
+
+  /** Acts only if two checks in a row agree, because brokers notice a crash at different times. */
+  private void transferMetadataIfLinkFailed() {
+    List<Integer> previous = betterConnected;
+    betterConnected = links.betterConnected();
+    Replica metadata = replicas.running(MetadataRaftGroup.NAME);
+    if (metadata == null || !metadata.isLeader()) {
+      return;
+    }
+    for (int peer : betterConnected) {
+      if (previous.contains(peer)
+          && canLead.test(peer)
+          && metadata.canTransferTo(peer)
+          && metadata.transferLeadership(peer)) {
+        LOG.warn(
+            "Transferring leadership of the metadata to broker {}, which reaches more brokers",
+            peer);
+        return;
+      }
+    }
   }
 
   private void transferIfDiskHung() {

@@ -117,7 +117,7 @@ class RoutesTest {
         .isInstanceOfSatisfying(
             RejectedException.class,
             rejected -> assertThat(rejected.code()).isEqualTo(ErrorCode.MALFORMED_REQUEST))
-        .hasMessage("Request has 3 topics, the limit is 2. Split the request");
+        .hasMessageEndingWith("Request has 3 topics, the limit is 2. Split the request");
   }
 
   @Test
@@ -147,12 +147,12 @@ class RoutesTest {
     assertThat(response.getEpoch()).isZero();
     assertThatThrownBy(
             () -> handle(kind, InitProducerIdRequest.newBuilder().setProducerId(7).build()))
-        .hasMessage("Cannot renew producer id 7. Send -1 for a new id");
+        .hasMessageEndingWith("Cannot renew producer id 7. Send -1 for a new id");
   }
 
   @Test
   void forwardedCommandKeepsItsDeadline() throws Exception {
-    new PeerApis(1, null, null, metadata, null, null, null).register(routes);
+    new PeerApis(1, null, null, metadata, null, null, null, broker -> false).register(routes);
     MetadataCommand command =
         MetadataCommand.newBuilder().setDeleteTopic(DeleteTopic.newBuilder().setName("x")).build();
     handle(
@@ -174,7 +174,7 @@ class RoutesTest {
 
   @Test
   void rejectsCommandForAnotherBroker() {
-    new PeerApis(1, null, null, metadata, null, null, null).register(routes);
+    new PeerApis(1, null, null, metadata, null, null, null, broker -> false).register(routes);
     connection.acceptPeer(2);
     ApiKind kind = ApiKind.METADATA_COMMAND;
     List<MetadataCommand> ofBroker3 =
@@ -197,7 +197,7 @@ class RoutesTest {
           .isInstanceOfSatisfying(
               RejectedException.class,
               rejected -> assertThat(rejected.code()).isEqualTo(ErrorCode.REJECTED))
-          .hasMessage("Broker 2 cannot act on behalf of broker 3");
+          .hasMessageEndingWith("Broker 2 cannot act on behalf of broker 3");
     }
     assertThat(metadata.submitted).isNull();
     MetadataCommand own =
@@ -210,7 +210,7 @@ class RoutesTest {
 
   @Test
   void rejectsUnparsableCommand() {
-    new PeerApis(1, null, null, metadata, null, null, null).register(routes);
+    new PeerApis(1, null, null, metadata, null, null, null, broker -> false).register(routes);
     assertThatThrownBy(
             () ->
                 handle(
@@ -219,7 +219,7 @@ class RoutesTest {
                     (byte) -1,
                     (byte) -1))
         .isInstanceOf(RejectedException.class)
-        .hasMessageStartingWith("Invalid metadata command: ");
+        .hasMessageStartingWith("MALFORMED_REQUEST: Invalid metadata command: ");
     assertThat(metadata.submitted).isNull();
   }
 
@@ -227,7 +227,8 @@ class RoutesTest {
   void rejectsAnnouncementForAnotherBroker() {
     LeaderDirectory leaders = new LeaderDirectory(1);
     AtomicInteger said = new AtomicInteger();
-    new PeerApis(1, null, null, metadata, leaders, said::set, null).register(routes);
+    new PeerApis(1, null, null, metadata, leaders, said::set, null, broker -> false)
+        .register(routes);
     ApiKind kind = ApiKind.LEADER_ANNOUNCEMENT;
     connection.acceptPeer(2);
     LeaderAnnouncement announcement =
@@ -245,7 +246,7 @@ class RoutesTest {
     assertThat(leaders.leader(TOPIC, 4).broker()).isEqualTo(2);
     assertThat(said).hasValue(7);
     assertThatThrownBy(() -> handle(kind, announcement.toBuilder().setBrokerId(3).build()))
-        .hasMessage("Broker 2 cannot act on behalf of broker 3");
+        .hasMessageEndingWith("Broker 2 cannot act on behalf of broker 3");
     assertThat(leaders.leader(TOPIC, 4).broker()).isEqualTo(2);
   }
 
@@ -260,7 +261,8 @@ class RoutesTest {
             metadata,
             null,
             null,
-            null)
+            null,
+            broker -> false)
         .register(routes);
     handle(
         ApiKind.PEER_PING,
@@ -281,7 +283,7 @@ class RoutesTest {
                   ? new LeaderMover.Result(true, "")
                   : new LeaderMover.Result(false, "not in sync"));
         };
-    new PeerApis(1, null, null, metadata, null, null, mover).register(routes);
+    new PeerApis(1, null, null, metadata, null, null, mover, broker -> false).register(routes);
     ApiKind kind = ApiKind.TRANSFER_LEADER;
     TransferLeaderRequest request =
         TransferLeaderRequest.newBuilder()
@@ -301,14 +303,14 @@ class RoutesTest {
             () ->
                 handle(
                     kind, request.toBuilder().setTopicId(ByteString.copyFromUtf8("abc")).build()))
-        .hasMessage("Topic id has 3 bytes, expected 16");
+        .hasMessageEndingWith("Topic id has 3 bytes, expected 16");
   }
 
   @Test
   void routesRaftMessagesToTheTransport() throws Exception {
     connection.acceptPeer(2);
     try (RaftTransport requests = new RaftTransport(1, broker -> {}, null, null)) {
-      new PeerApis(1, requests, null, metadata, null, null, null).register(routes);
+      new PeerApis(1, requests, null, metadata, null, null, null, broker -> false).register(routes);
       handle(
           ApiKind.RAFT, RaftHeader.newBuilder().setType(2).setGroup("nowhere").build(), (byte) 1);
     }

@@ -2,12 +2,12 @@ package io.millrace.broker.group;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import com.google.protobuf.Int64Value;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.PartitionKey;
-import io.millrace.broker.cluster.metadata.message.RemoveGroup;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
@@ -15,15 +15,11 @@ import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.AssignedPartition;
 import io.millrace.protocol.message.BareResponse;
-import io.millrace.protocol.message.GroupDeleteRequest;
-import io.millrace.protocol.message.GroupDeleteResponse;
 import io.millrace.protocol.message.GroupDescribeResponse;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.GroupPhase;
-import io.millrace.protocol.message.GroupResetRequest;
-import io.millrace.protocol.message.GroupResetResponse;
 import io.millrace.protocol.message.HeartbeatKind;
 import io.millrace.protocol.message.HeldPartition;
 import io.millrace.protocol.message.MemberNote;
@@ -33,6 +29,7 @@ import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalLong;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.stream.IntStream;
@@ -114,9 +111,6 @@ class GroupCoordinatorTest {
         UpdateGroup command = next.getUpdateGroup();
         ConsumerGroupEntry entry = ConsumerGroupEntry.apply(entries.get(GROUP), index, command);
         entries.put(GROUP, entry);
-      } else if (next.hasRemoveGroup()) {
-        RemoveGroup command = next.getRemoveGroup();
-        entries.remove(command.getGroup());
       }
       changed();
       perform(coordinator.onProposalResult(view, GROUP, ProposalResult.applied(index), now));
@@ -583,19 +577,10 @@ class GroupCoordinatorTest {
   }
 
   @Test
-  void dropsDeletedGroupWhenHoldExpires() {
-    Call call = new Call();
-    perform(
-        coordinator.resetOrDelete(
-            view,
-            AdminRequest.of(
-                GroupDeleteRequest.newBuilder().setGroup(GROUP).setHoldMillis(1000).build()),
-            user,
-            call,
-            now));
-    commit();
-    assertThat(coordinator.dueMillis()).isEqualTo(now + 1000);
-    tickWhenDue();
+  void dropsDeletedGroupWhenHoldEnds() {
+    finished(delete());
+    assertThat(coordinator.dueMillis()).isLessThanOrEqualTo(now);
+    perform(coordinator.tick(view, now));
     assertThat(coordinator.dueMillis()).isEqualTo(GroupCoordinator.NEVER);
     // A heartbeat from a non-member leaves no state either.
     assertThat(send(beat("a")).error()).isEqualTo(ErrorCode.UNKNOWN_MEMBER);
@@ -604,13 +589,29 @@ class GroupCoordinatorTest {
     assertThat(coordinator.dueMillis()).isEqualTo(GroupCoordinator.NEVER);
   }
 
-  private Call reset(boolean force) {
+  private Call fence(boolean deletion, boolean force) {
     Call call = new Call();
-    GroupResetRequest request =
-        GroupResetRequest.newBuilder().setGroup(GROUP).setForce(force).setHoldMillis(1000).build();
-    perform(coordinator.resetOrDelete(view, AdminRequest.of(request), user, call, now));
+    var request = new AdminRequest(GROUP, deletion, force, OptionalLong.empty());
+    perform(coordinator.fence(view, request, user, call, now));
     commit();
     return call;
+  }
+
+  private Call reset(boolean force) {
+    return fence(false, force);
+  }
+
+  /** Fences the group, removes its entry and returns the fence epoch. The group is still held. */
+  private long delete() {
+    long epoch = fenceEpoch(fence(true, true));
+    entries.remove(GROUP);
+    changed();
+    perform(coordinator.changed(view, now));
+    return epoch;
+  }
+
+  private static long fenceEpoch(Call call) {
+    return ((Int64Value) call.reply).getValue();
   }
 
   @Test
@@ -621,19 +622,17 @@ class GroupCoordinatorTest {
     assertThat(rejected.text()).contains("billing has 1 members: a");
     Call poll = send(after("a", a));
     Call forced = reset(true);
-    GroupResetResponse done = (GroupResetResponse) forced.reply;
-    assertThat(done.getFenceEpoch()).isEqualTo(102);
-    assertThat(done.getRemovedList()).containsExactly("a");
+    assertThat(fenceEpoch(forced)).isEqualTo(102);
     assertThat(poll.error()).isEqualTo(ErrorCode.UNKNOWN_MEMBER);
     assertThat(send(join("a")).error()).isEqualTo(ErrorCode.NOT_READY);
-    pass(1000);
+    finished(102);
     Call back = joined("a");
     assertThat(back.assignment().getAssigned(0).getClaimEpoch()).isEqualTo(103);
   }
 
   @Test
   void finishedRequestEndsHold() {
-    assertThat(((GroupResetResponse) reset(false).reply).getFenceEpoch()).isEqualTo(101);
+    assertThat(fenceEpoch(reset(false))).isEqualTo(101);
     assertThat(send(join("a")).error()).isEqualTo(ErrorCode.NOT_READY);
     finished(101);
     assertThat(joined("a").assigned()).hasSize(4);
@@ -641,8 +640,10 @@ class GroupCoordinatorTest {
 
   @Test
   void finishedRequestKeepsLaterHold() {
-    assertThat(((GroupResetResponse) reset(false).reply).getFenceEpoch()).isEqualTo(101);
-    assertThat(((GroupResetResponse) reset(false).reply).getFenceEpoch()).isEqualTo(102);
+    assertThat(fenceEpoch(reset(false))).isEqualTo(101);
+    assertThat(reset(false).error()).isEqualTo(ErrorCode.NOT_READY);
+    finished(101);
+    assertThat(fenceEpoch(reset(false))).isEqualTo(102);
     finished(101);
     assertThat(send(join("a")).error()).isEqualTo(ErrorCode.NOT_READY);
     finished(102);
@@ -650,16 +651,7 @@ class GroupCoordinatorTest {
   }
 
   private void finished(long fenceEpoch) {
-    Call call = new Call();
-    perform(
-        coordinator.resetOrDelete(
-            view,
-            AdminRequest.of(
-                GroupResetRequest.newBuilder().setGroup(GROUP).setFinished(fenceEpoch).build()),
-            user,
-            call,
-            now));
-    assertThat(call.error()).isEqualTo(ErrorCode.NONE);
+    coordinator.release(GROUP, fenceEpoch);
   }
 
   @Test
@@ -667,17 +659,8 @@ class GroupCoordinatorTest {
     joined("a");
     send(beat("a").setKind(HeartbeatKind.HEARTBEAT_LEAVE));
     commit();
-    Call call = new Call();
-    perform(
-        coordinator.resetOrDelete(
-            view,
-            AdminRequest.of(GroupDeleteRequest.newBuilder().setGroup(GROUP).build()),
-            user,
-            call,
-            now));
-    commit();
-    assertThat(((GroupDeleteResponse) call.reply).getFenceEpoch()).isEqualTo(103);
-    assertThat(entries).isEmpty();
+    assertThat(delete()).isEqualTo(103);
+    finished(103);
     Call unknown = new Call();
     perform(coordinator.describe(view, GROUP, unknown, now));
     assertThat(unknown.error()).isEqualTo(ErrorCode.UNKNOWN_GROUP);
@@ -838,8 +821,7 @@ class GroupCoordinatorTest {
     assertThat(entries.get(GROUP).members()).containsKey("a");
     assertThat(memory.used("billing")).isEqualTo(charged);
 
-    var request = GroupDeleteRequest.newBuilder().setGroup(GROUP).setForce(true).build();
-    perform(coordinator.resetOrDelete(view, AdminRequest.of(request), "admin", new Call(), now));
+    finished(delete());
     pass(100);
     assertThat(entries).isEmpty();
     assertThat(memory.used("billing")).isZero();
@@ -848,22 +830,9 @@ class GroupCoordinatorTest {
   @Test
   void atTheLimitAnUnknownGroupCanBeDeletedButNotReset() {
     leaveMemory(0);
-    Call reset = new Call();
-    Call delete = new Call();
-
-    perform(
-        coordinator.resetOrDelete(
-            view,
-            AdminRequest.of(GroupResetRequest.newBuilder().setGroup(GROUP).build()),
-            user,
-            reset,
-            now));
-    var request = GroupDeleteRequest.newBuilder().setGroup(GROUP).setHoldMillis(60_000).build();
-    perform(coordinator.resetOrDelete(view, AdminRequest.of(request), user, delete, now));
+    assertThat(reset(false).error()).isEqualTo(ErrorCode.LIMIT_EXCEEDED);
+    finished(delete());
     pass(100);
-
-    assertThat(reset.error()).isEqualTo(ErrorCode.LIMIT_EXCEEDED);
-    assertThat(delete.reply).isInstanceOf(GroupDeleteResponse.class);
     assertThat(memory.total().available()).isZero();
   }
 
@@ -882,10 +851,9 @@ class GroupCoordinatorTest {
   }
 
   private Call expire(long epoch) {
-    var request = GroupDeleteRequest.newBuilder().setGroup(GROUP).setHoldMillis(1000);
-    request.getExpiryBuilder().setEpoch(epoch).setIdleMillis(1);
+    var request = new AdminRequest(GROUP, true, false, OptionalLong.of(epoch));
     Call call = new Call();
-    perform(coordinator.resetOrDelete(view, AdminRequest.of(request.build()), user, call, now));
+    perform(coordinator.fence(view, request, user, call, now));
     return call;
   }
 
@@ -896,8 +864,8 @@ class GroupCoordinatorTest {
     commit();
 
     Call expiry = expire(7);
-    RemoveGroup removal = ((Effect.Propose) proposals.remove()).command().getRemoveGroup();
-    assertThat(removal.getExpectedEpoch()).isEqualTo(7);
+    UpdateGroup fence = ((Effect.Propose) proposals.remove()).command().getUpdateGroup();
+    assertThat(fence.getExpectedEpoch()).isEqualTo(7);
     perform(coordinator.onProposalResult(view, GROUP, ProposalResult.outdated(), now));
 
     assertThat(proposals).isEmpty();

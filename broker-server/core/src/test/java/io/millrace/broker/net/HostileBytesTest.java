@@ -87,7 +87,7 @@ class HostileBytesTest {
         TestRoutes.handshake(
             SELF, config.maxFrameBytes(), credentials, hello -> authenticated.incrementAndGet());
     Routes peerRoutes = new Routes();
-    new PeerApis(1, raft, null, null, null, null, null).register(peerRoutes);
+    new PeerApis(1, raft, null, null, null, null, null, broker -> false).register(peerRoutes);
     routes.add(ApiKind.RAFT, peerRoutes.find(ApiKind.RAFT));
     for (ApiKind kind :
         List.of(ApiKind.METADATA_COMMAND, ApiKind.LEADER_ANNOUNCEMENT, ApiKind.TRANSFER_LEADER)) {

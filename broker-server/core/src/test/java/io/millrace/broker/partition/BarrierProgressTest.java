@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.growth.BarrierProgress;
 import io.millrace.protocol.message.BarrierProgressRequest;
+import io.millrace.protocol.message.BarrierProgressResponse;
 import java.util.Collection;
 import java.util.List;
 import java.util.UUID;
@@ -29,12 +30,16 @@ class BarrierProgressTest {
       var request =
           BarrierProgressRequest.newBuilder()
               .setGroup("billing")
+              .addPartitions(0)
+              .addPartitions(1)
               .setTopicId(fixture.get(0).id.topicIdBytes());
       fixture.get(0).raft.quorumContact = false;
 
-      var response = new BarrierProgress(1, lookup, null, null).read(request.build()).join();
+      var response = new BarrierProgress(lookup, null).read(request.build()).join();
 
-      assertThat(response.getReachedMap()).containsOnlyKeys(1);
+      assertThat(response.getResultsList())
+          .map(BarrierProgressResponse.Result::hasError)
+          .containsExactly(true, false);
     }
   }
 }

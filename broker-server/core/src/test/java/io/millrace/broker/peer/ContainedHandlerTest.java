@@ -25,7 +25,7 @@ class ContainedHandlerTest {
 
     @Override
     public void onFailure(PeerRequestException failure) {
-      called(failure.getMessage());
+      called(failure.text());
     }
 
     private void called(String what) {

@@ -1,8 +1,11 @@
 package io.millrace.kafka.group;
 
+import static io.millrace.broker.cluster.CoordinatorRuntime.NEVER;
+
 import com.google.protobuf.Message;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.DeduplicatingErrorLog;
+import io.millrace.broker.cluster.CoordinatorRuntime;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.MetadataPart;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
@@ -13,17 +16,16 @@ import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.FatalErrorHandler;
-import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.group.GroupCoordinator;
-import io.millrace.broker.group.GroupRuntime;
+import io.millrace.broker.group.GroupService;
 import io.millrace.broker.group.Heartbeat;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.GroupNames;
-import io.millrace.common.ErrorCode;
+import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.protocol.message.BareResponse;
-import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.GroupDeleteRequest;
 import io.millrace.protocol.message.GroupDescribeResponse;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import java.util.Collection;
@@ -34,8 +36,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.function.Function;
 import java.util.function.Supplier;
 import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.protocol.Errors;
@@ -49,9 +49,11 @@ import org.slf4j.LoggerFactory;
  * term changes, a write to the metadata log fails, or the native coordinator changes the entry, as
  * a forced reset does.
  *
- * <p>All state is confined to the native coordinator's thread, which {@link #submit} enters.
+ * <p>All state is confined to the thread of the {@link CoordinatorRuntime}, which {@link #submit}
+ * enters.
  */
-final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseable {
+final class KafkaCoordinator
+    implements CoordinatorRuntime.Coordinator, GroupService.ExternalGroups {
 
   private static final Logger LOG = LoggerFactory.getLogger(KafkaCoordinator.class);
 
@@ -60,7 +62,7 @@ final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseabl
 
   private static final int MAX_ID_PREFIX_CHARS = 100;
   private static final Account COORDINATOR = new Account("the coordinator", true);
-  private static final long NEVER = Long.MAX_VALUE;
+
   private static final long TICK_MILLIS = 100;
 
   /** Enough to remember the last commit in about 20,000 partitions. */
@@ -76,7 +78,7 @@ final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseabl
     final ConsumerMembers consumers;
     private final String name;
     private final Quota.Charge memory;
-    private long expiryMillis = thread.nowMillis() + EXPIRY_MILLIS;
+    private long expiryMillis = runtime.nowMillis() + EXPIRY_MILLIS;
     private boolean deleting;
 
     private Group(String name) {
@@ -87,7 +89,7 @@ final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseabl
               name,
               entry(),
               this::sharedEntry,
-              new ClusterGroupStorage(services, thread, term, name, memory::owner),
+              new ClusterGroupStorage(services, runtime.term(), name, memory::owner),
               knownOffsetMemory);
       membership = new ClassicGroup(replicated.image(), this);
       consumers = new ConsumerMembers(name, this);
@@ -125,7 +127,7 @@ final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseabl
 
     @Override
     public long nowMillis() {
-      return thread.nowMillis();
+      return runtime.nowMillis();
     }
 
     @Override
@@ -192,7 +194,7 @@ final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseabl
     }
 
     private void postponeExpiry() {
-      expiryMillis = thread.nowMillis() + EXPIRY_MILLIS;
+      expiryMillis = runtime.nowMillis() + EXPIRY_MILLIS;
     }
 
     /**
@@ -229,32 +231,29 @@ final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseabl
   private final int initialDelayMillis;
   private final ByteBudget knownOffsetMemory = new ByteBudget(KNOWN_OFFSET_BYTES);
   private final MetadataRaftGroup metadata;
-  private final GroupRuntime nativeGroups;
-  private final Scheduler thread;
+  private final GroupService nativeGroups;
+  private final CoordinatorRuntime runtime;
   private final Map<String, Group> groups = new HashMap<>();
-  private final AtomicBoolean tickScheduled = new AtomicBoolean();
+
   private final DeduplicatingErrorLog rejections = new DeduplicatingErrorLog(LOG);
   private final OffsetReadBudget reads = new OffsetReadBudget();
-  private volatile boolean closed;
-
-  /** The term in which the groups were loaded, or 0 if this broker is not the coordinator. */
-  private long term;
 
   /** Whether {@link #expire} is in progress for some group. */
   private boolean expiring;
+
+  private boolean mayHaveNewGroups;
 
   KafkaCoordinator(BrokerServices services, int initialDelayMillis) {
     this.initialDelayMillis = initialDelayMillis;
     this.services = services;
     metadata = services.metadataGroup();
     nativeGroups = services.groups().coordinator();
-    thread = nativeGroups.thread();
+    runtime = services.coordinators();
   }
 
-  void start() {
-    nativeGroups.attachKafkaGroups(this::describe);
-    metadata.addListener(this);
-    metadataChanged();
+  void install() {
+    nativeGroups.attach(this);
+    runtime.add(this);
   }
 
   /** Returns the id of the broker that is the coordinator, or 0 if it is unknown. Thread-safe. */
@@ -264,25 +263,13 @@ final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseabl
 
   /** Runs an action on the coordinator thread, provided that a majority appears to be up. */
   <T> CompletableFuture<T> submit(Supplier<CompletableFuture<T>> action) {
-    return CompletableFuture.supplyAsync(
-            () -> {
-              checkTerm();
-              if (term == 0) {
-                throw Errors.NOT_COORDINATOR.exception();
-              }
-              if (!metadata.isFresh()) {
-                throw Errors.COORDINATOR_NOT_AVAILABLE.exception();
-              }
-              return action.get();
-            },
-            task -> thread.schedule(0, task))
-        .thenCompose(Function.identity());
+    return runtime.submit(action, KafkaErrors::notServing);
   }
 
   /** Fails unless a majority confirms that this broker is still the coordinator. */
   CompletableFuture<Void> confirm() {
     return metadata
-        .confirmLeader(term)
+        .confirmLeader(runtime.term())
         .thenAccept(
             leading -> {
               if (!leading) {
@@ -312,16 +299,7 @@ final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseabl
     if (response instanceof GroupHeartbeatResponse assignment) {
       return assignment;
     }
-    ErrorInfo error = ((BareResponse) response).getContext().getError();
-    Errors kafka =
-        switch (ErrorCode.of(error.getCode())) {
-          case UNKNOWN_MEMBER -> Errors.UNKNOWN_MEMBER_ID;
-          case MEMBER_FENCED -> Errors.FENCED_INSTANCE_ID;
-          case LIMIT_EXCEEDED -> Errors.GROUP_MAX_SIZE_REACHED;
-          case NOT_LEADER, SHUTTING_DOWN -> Errors.NOT_COORDINATOR;
-          default -> Errors.COORDINATOR_LOAD_IN_PROGRESS; // Retriable.
-        };
-    throw kafka.exception(error.getText());
+    throw KafkaErrors.ofGroup(((BareResponse) response).getContext().getError());
   }
 
   /** Throws if no kind of group can have this name. */
@@ -403,7 +381,6 @@ final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseabl
 
     groups.put(name, group);
     group.postponeExpiry();
-    scheduleTick();
     return group;
   }
 
@@ -418,7 +395,7 @@ final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseabl
         && cached.replicated.isStale(entry)) {
       unload(name);
     }
-    return term != 0 && isStored(name)
+    return runtime.term() != 0 && isStored(name)
         ? groups.computeIfAbsent(name, Group::new)
         : groups.get(name);
   }
@@ -435,19 +412,26 @@ final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseabl
     group.memory.set(0);
   }
 
-  private Optional<GroupDescribeResponse> describe(String name) {
-    checkTerm();
+  @Override
+  public void offsetsWillChange(String name) {
+    if (groups.containsKey(name)) {
+      unload(name);
+    }
+  }
+
+  @Override
+  public Optional<GroupDescribeResponse> describe(String name) {
     return Optional.ofNullable(load(name))
         .filter(
             group -> !group.usesConsumerProtocol() && !group.membership.protocolType().isEmpty())
         .map(
             group ->
-                GroupDescriptions.toNative(name, group.membership, state(), thread.nowMillis()));
+                GroupDescriptions.toNative(name, group.membership, state(), runtime.nowMillis()));
   }
 
   /** Reads a group's offsets in every partition of the cluster. */
   CompletableFuture<ReplicatedGroup.Offsets> readAll(Group group, Account reader) {
-    return read(group, allPartitions(), reader);
+    return read(group, state().partitionKeys(), reader);
   }
 
   /** Reads committed offsets, within the reader's share of the {@link OffsetReadBudget}. */
@@ -456,30 +440,41 @@ final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseabl
     return reads.run(reader, partitions.size(), () -> group.replicated.read(partitions));
   }
 
-  private List<PartitionKey> allPartitions() {
-    return state().groupKeys().stream()
-        .filter(key -> !key.isMetadata())
-        .map(key -> new PartitionKey(key.topicId(), key.partition()))
-        .toList();
-  }
-
   /** Deletes a group without members, and its offsets. Joins and commits must wait meanwhile. */
   CompletableFuture<Void> delete(String name, Account caller) {
     Group group = acquire(get(name), Errors.NON_EMPTY_GROUP);
     if (!group.membership.members().isEmpty() || !group.consumers.isEmpty()) {
       throw Errors.NON_EMPTY_GROUP.exception();
     }
-    var stored = readAll(group, caller).thenApply(ReplicatedGroup.Offsets::all);
+    var deleted = reads.run(caller, state().partitionKeys().size(), () -> deleteIfExists(group));
     group.deleting = true;
-    return stored
-        .thenCompose(
-            offsets -> {
-              if (offsets.isEmpty() && entry(name) == null) {
-                throw Errors.GROUP_ID_NOT_FOUND.exception();
-              }
-              return group.replicated.delete(offsets.keySet());
-            })
-        .whenComplete((done, failure) -> group.deleting = false);
+    return deleted.whenCompleteAsync((done, failure) -> group.deleting = false, runtime);
+  }
+
+  private CompletableFuture<Void> deleteIfExists(Group group) {
+    CompletableFuture<Void> exists =
+        group.entry() != null
+            ? group.replicated.awaitStored()
+            : group
+                .replicated
+                .read(state().partitionKeys())
+                .thenAccept(
+                    offsets -> {
+                      if (offsets.all().isEmpty()) {
+                        throw Errors.GROUP_ID_NOT_FOUND.exception();
+                      }
+                    });
+    var request = GroupDeleteRequest.newBuilder().setGroup(group.name).build();
+    return exists.thenCompose(
+        done ->
+            services
+                .groupAdministration()
+                .delete(request, group.memory.owner())
+                .<Void>thenApply(response -> null)
+                .exceptionally(
+                    failure -> {
+                      throw KafkaErrors.ofGroup(FatalErrorHandler.toError(failure));
+                    }));
   }
 
   /**
@@ -491,7 +486,7 @@ final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseabl
     group.replicated.requireNewEpoch();
     group
         .replicated
-        .read(allPartitions())
+        .read(state().partitionKeys())
         .thenCompose(
             offsets -> {
               boolean untouched = load(group.name) == group && group.expiryMillis == NEVER;
@@ -511,22 +506,23 @@ final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseabl
   }
 
   @Override
+  public void start(long term) {
+    metadataChanged();
+  }
+
+  @Override
   public void metadataChanged() {
-    scheduleTick();
+    mayHaveNewGroups = true;
   }
 
-  private void scheduleTick() {
-    if (tickScheduled.compareAndSet(false, true)) {
-      thread.schedule(TICK_MILLIS, this::tick);
-    }
+  @Override
+  public long dueMillis(long nowMillis) {
+    return groups.isEmpty() && !mayHaveNewGroups ? NEVER : nowMillis + TICK_MILLIS;
   }
 
-  private void tick() {
-    tickScheduled.set(false);
-    checkTerm();
-    if (term == 0) {
-      return;
-    }
+  @Override
+  public void tick() {
+    mayHaveNewGroups = false;
     // Reload stale groups and load stored ones, so that sessions expire even without requests.
     List.copyOf(groups.keySet()).forEach(this::load);
     state().groups().keySet().forEach(this::load);
@@ -535,29 +531,17 @@ final class KafkaCoordinator implements MetadataRaftGroup.Listener, AutoCloseabl
         .toList()
         .forEach(group -> unload(group.name));
     for (Group group : groups.values()) {
-      scheduleTick();
       group.membership.tick();
       group.consumers.removeFormerMembers();
       group.recharge();
-      if (!expiring && group.isIdle() && thread.nowMillis() >= group.expiryMillis) {
+      if (!expiring && group.isIdle() && runtime.nowMillis() >= group.expiryMillis) {
         expire(group);
       }
     }
   }
 
-  private void checkTerm() {
-    long current = closed ? 0 : metadata.readyTerm();
-    if (current != term) {
-      term = current;
-      List.copyOf(groups.keySet()).forEach(this::unload);
-    }
-  }
-
-  /** Fails all waiting requests. Thread-safe. */
   @Override
-  public void close() {
-    closed = true;
-    metadata.removeListener(this);
-    thread.schedule(0, this::checkTerm);
+  public void stop() {
+    List.copyOf(groups.keySet()).forEach(this::unload);
   }
 }

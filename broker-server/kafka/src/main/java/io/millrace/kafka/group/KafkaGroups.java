@@ -109,7 +109,7 @@ public final class KafkaGroups implements AutoCloseable {
     apis.add(ApiKeys.LIST_GROUPS, 0, 5, admin::list);
     apis.add(ApiKeys.DESCRIBE_GROUPS, 0, 6, admin::describe);
     apis.add(ApiKeys.DELETE_GROUPS, 0, 2, admin::delete);
-    coordinator.start();
+    coordinator.install();
   }
 
   /** Authorizes a request for one group, and then runs its handler on the coordinator thread. */
@@ -236,7 +236,7 @@ public final class KafkaGroups implements AutoCloseable {
 
   @Override
   public void close() {
-    coordinator.close();
+
     matcher.shutdownNow();
   }
 }

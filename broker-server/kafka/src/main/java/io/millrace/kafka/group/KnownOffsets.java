@@ -1,19 +1,14 @@
 package io.millrace.kafka.group;
 
-import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.PartitionKey;
-import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
-import io.millrace.broker.cluster.metadata.message.UsedPartitionsImage;
+import io.millrace.broker.cluster.metadata.UsedPartitions;
 import io.millrace.broker.common.ByteBudget;
-import io.millrace.broker.common.Uuids;
-import java.util.BitSet;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.TreeMap;
 import java.util.UUID;
 import java.util.function.Predicate;
 
@@ -36,13 +31,9 @@ import java.util.function.Predicate;
 final class KnownOffsets {
 
   private static final int OFFSET_BYTES = 200;
-  private static final int TOPIC_BYTES = 500;
 
-  /** The partitions that may have an offset, by topic. */
-  private final Map<UUID, BitSet> used = new TreeMap<>();
-
-  /** False for a group that was used before this list was kept, or by native clients. */
-  private final boolean complete;
+  /** The entry's list, with the partitions that are about to be added to it. */
+  private UsedPartitions used;
 
   private final Map<PartitionKey, Optional<CommittedOffset>> committed = new HashMap<>();
   private final ByteBudget memory;
@@ -54,18 +45,12 @@ final class KnownOffsets {
    */
   KnownOffsets(ConsumerGroupEntry entry, ByteBudget memory) {
     this.memory = memory;
-    complete = entry == null || (entry.classic() != null && entry.classic().hasUsed());
-    if (entry != null && complete) {
-      for (var topic : entry.classic().getUsed().getTopicsList()) {
-        used.put(Uuids.of(topic.getTopicId()), BitSet.valueOf(topic.getPartitions().toByteArray()));
-      }
-    }
+    used = entry == null ? UsedPartitions.NONE : entry.used();
   }
 
   /** Returns whether the partition certainly has no offset of this group. */
   boolean isUnused(PartitionKey partition) {
-    BitSet partitions = used.get(partition.topicId());
-    return complete && (partitions == null || !partitions.get(partition.partition()));
+    return !used.mayContain(partition);
   }
 
   /** Returns whether {@link #get} can answer for the partition. */
@@ -82,41 +67,22 @@ final class KnownOffsets {
   boolean use(PartitionKey partition) {
     boolean isNew = isUnused(partition);
     if (isNew) {
-      used.computeIfAbsent(partition.topicId(), id -> new BitSet()).set(partition.partition());
+      used = used.plus(UsedPartitions.of(List.of(partition)));
     }
     return isNew;
   }
 
   /** Forgets the partitions of the topics that no longer exist. */
   void retainTopics(Predicate<UUID> exists) {
-    used.keySet().removeIf(exists.negate());
+    used = used.retain(exists);
     List.copyOf(committed.keySet()).stream()
         .filter(each -> !exists.test(each.topicId()))
         .forEach(this::forget);
   }
 
-  /** Returns the image with the list of used partitions. */
-  ClassicGroupImage addTo(ClassicGroupImage image) {
-    var list = UsedPartitionsImage.newBuilder();
-    used.forEach(
-        (id, partitions) ->
-            list.addTopicsBuilder()
-                .setTopicId(Uuids.toBytes(id))
-                .setPartitions(ByteString.copyFrom(partitions.toByteArray())));
-    return complete ? image.toBuilder().setUsed(list).build() : image;
-  }
-
-  /**
-   * Returns the heap usage of the list, in here and in the metadata, after adding these partitions.
-   */
+  /** Returns the heap usage of the list after adding these partitions. */
   long bytesWith(Collection<PartitionKey> added) {
-    long newTopics =
-        added.stream()
-            .map(PartitionKey::topicId)
-            .distinct()
-            .filter(id -> !used.containsKey(id))
-            .count();
-    return complete ? TOPIC_BYTES * (used.size() + newTopics) : 0;
+    return UsedPartitions.TOPIC_BYTES * used.plus(UsedPartitions.of(added)).topics().size();
   }
 
   void remember(PartitionKey partition, Optional<CommittedOffset> offset) {

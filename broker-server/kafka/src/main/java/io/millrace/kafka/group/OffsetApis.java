@@ -256,7 +256,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
     Set<UUID> topics = listed.stream().map(PartitionKey::topicId).collect(Collectors.toSet());
     ConsumerGroupEntry entry = coordinator.entry(name);
     if (entry != null && version >= FIRST_VERSION_WITH_UNSTABLE) {
-      boolean hasList = entry.classic() != null && entry.classic().hasUsed();
+      boolean hasList = entry.used().isKnown();
       Predicate<UUID> isUsed =
           id -> hasList || topics.contains(id) || entry.topics().containsKey(id);
       read.unknown().stream().filter(each -> isUsed.test(each.topicId())).forEach(listed::add);

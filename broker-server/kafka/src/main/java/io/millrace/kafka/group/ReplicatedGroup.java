@@ -3,14 +3,15 @@ package io.millrace.kafka.group;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.cluster.metadata.UsedPartitions;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
-import io.millrace.broker.cluster.metadata.message.RemoveGroup;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 import io.millrace.kafka.protocol.Futures;
+import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.protocol.message.OffsetFetchResult;
 import java.util.ArrayDeque;
 import java.util.Collection;
@@ -260,29 +261,9 @@ final class ReplicatedGroup {
     }
   }
 
-  /** Erases the offsets, and then the metadata entry, so that a failed deletion can be repeated. */
-  CompletableFuture<Void> delete(Set<PartitionKey> withOffsets) {
-    Map<PartitionKey, Optional<CommittedOffset>> erasures = new HashMap<>();
-    withOffsets.forEach(partition -> erasures.put(partition, Optional.empty()));
-    var removal = RemoveGroup.newBuilder().setGroup(update.getGroup());
-    // An entry in flight, such as that for a session that has just expired, changes the epoch.
-    CompletableFuture<Void> stored =
-        appending ? store(image()) : CompletableFuture.completedFuture(null);
-    return stored
-        .thenCompose(done -> write(erasures))
-        .thenAccept(results -> results.values().forEach(Errors::maybeThrow))
-        .thenApply(
-            erased ->
-                MetadataCommand.newBuilder()
-                    .setRemoveGroup(removal.setExpectedEpoch(epoch()))
-                    .build())
-        .thenCompose(storage::append)
-        .thenAccept(
-            index -> {
-              if (index == 0) {
-                throw Errors.NOT_COORDINATOR.exception();
-              }
-            });
+  /** Waits for an entry in flight, such as the one that removes a member who has just expired. */
+  CompletableFuture<Void> awaitStored() {
+    return appending ? store(image()) : CompletableFuture.completedFuture(null);
   }
 
   /** Sends the waiting metadata entry and writes, as far as the ordering rules allow. */
@@ -306,7 +287,7 @@ final class ReplicatedGroup {
     nextStore = null;
     appending = true;
     Set<PartitionKey> listed = Set.copyOf(unlisted);
-    update.setClassic(known.addTo(update.getClassic()));
+    update.setUsed(UsedPartitions.of(listed).toImage());
     long minEpoch = Math.max(update.getMinEpoch(), epoch() + 1);
     var command = MetadataCommand.newBuilder().setUpdateGroup(update.setMinEpoch(minEpoch)).build();
     FatalErrorHandler.watch(
@@ -366,18 +347,8 @@ final class ReplicatedGroup {
             && !write.offset.equals(known.get(partition)))) {
       known.forget(partition);
     }
-    write.result.complete(toKafka(result.code()));
+    write.result.complete(KafkaErrors.ofOffsetCommit(result.code()));
     flush();
-  }
-
-  private static Errors toKafka(ErrorCode code) {
-    return switch (code) {
-      case NONE -> Errors.NONE;
-      case LIMIT_EXCEEDED -> Errors.POLICY_VIOLATION;
-      case PRODUCER_FENCED, TRANSACTION_ABORTED -> Errors.INVALID_PRODUCER_EPOCH;
-      case INVALID_TRANSACTION_STATE -> Errors.INVALID_TXN_STATE;
-      default -> Errors.COORDINATOR_LOAD_IN_PROGRESS; // Retriable.
-    };
   }
 
   private long epoch() {

@@ -1,6 +1,7 @@
 package io.millrace.kafka.protocol;
 
 import io.millrace.auth.Permission;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.TransactionRef;
@@ -60,24 +61,9 @@ public record TransactionCalls(TransactionService service) {
               if (failure.getCause() instanceof CloseConnectionException close) {
                 throw close;
               }
-              ErrorInfo cause = TransactionService.toError(failure);
-              throw toKafka(ErrorCode.of(cause.getCode()), fenced, aborted)
+              ErrorInfo cause = FatalErrorHandler.toError(failure);
+              throw KafkaErrors.ofTransaction(ErrorCode.of(cause.getCode()), fenced, aborted)
                   .exception(cause.getText());
             });
-  }
-
-  private static Errors toKafka(ErrorCode code, Errors fenced, Errors aborted) {
-    return switch (code) {
-      case NOT_LEADER -> Errors.NOT_COORDINATOR;
-      case CONCURRENT_TRANSACTION, THROTTLED -> Errors.CONCURRENT_TRANSACTIONS;
-      case PRODUCER_FENCED -> fenced;
-      case TRANSACTION_ABORTED -> aborted;
-      case UNKNOWN_TRANSACTIONAL_ID -> Errors.INVALID_PRODUCER_ID_MAPPING;
-      case INVALID_TRANSACTION_STATE -> Errors.INVALID_TXN_STATE;
-      case INVALID_SETTING -> Errors.INVALID_TRANSACTION_TIMEOUT;
-      case MALFORMED_REQUEST -> Errors.INVALID_REQUEST;
-      case LIMIT_EXCEEDED -> Errors.POLICY_VIOLATION;
-      default -> code.retriable() ? Errors.COORDINATOR_NOT_AVAILABLE : Errors.UNKNOWN_SERVER_ERROR;
-    };
   }
 }

@@ -1,24 +1,19 @@
 package io.millrace.kafka.share;
 
+import static io.millrace.protocol.frame.Errors.info;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import com.google.protobuf.Message;
-import com.google.protobuf.Parser;
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
-import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.cluster.LeaderCaller;
+import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.common.Uuids;
-import io.millrace.broker.peer.PeerClient;
-import io.millrace.broker.peer.PeerRequestException;
 import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
-import io.millrace.common.MillraceException;
-import io.millrace.common.Outcome;
 import io.millrace.kafka.protocol.Caller;
+import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.protocol.frame.ApiKind;
-import io.millrace.protocol.message.BareResponse;
-import io.millrace.protocol.message.ErrorInfo;
-import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.QueueCreateRequest;
 import io.millrace.protocol.message.QueueDeleteRequest;
 import io.millrace.protocol.message.QueueDescribeRequest;
@@ -31,21 +26,13 @@ import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.ResponseContext;
 import io.millrace.queue.QueueApis;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Function;
-import java.util.function.IntFunction;
 import java.util.function.Supplier;
 import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.protocol.Errors;
 
 /** Administers the queues behind share groups, and translates their errors. Thread-safe. */
 record QueueCalls(BrokerServices broker, QueueApis apis) {
-
-  /** Long enough for an election, or for a new queue to start. */
-  private static final int TIMEOUT_MILLIS = 5000;
-
-  private static final int RETRY_MILLIS = 100;
 
   /** Returns a queue's definition, or null. */
   QueueInfo find(String name) {
@@ -109,11 +96,12 @@ record QueueCalls(BrokerServices broker, QueueApis apis) {
       String summary, Supplier<CompletableFuture<ResponseContext>> change, ErrorCode harmless) {
     return completedFuture(change)
         .thenCompose(Supplier::get)
-        .handle((context, failure) -> failure == null ? context.getError() : errorOf(failure))
+        .handle((context, failure) -> failure == null ? context.getError() : info(failure))
         .thenAccept(
             error -> {
               if (error.getCode() != 0 && error.getCode() != harmless.number()) {
-                throw toKafka(error.toBuilder().setText(summary + ": " + error.getText()).build());
+                throw KafkaErrors.ofShareGroup(
+                    error.toBuilder().setText(summary + ": " + error.getText()).build());
               }
             });
   }
@@ -129,11 +117,7 @@ record QueueCalls(BrokerServices broker, QueueApis apis) {
     return atLeader(
             queue,
             partition,
-            leader ->
-                leader == broker.identity().id()
-                    ? apis.describe(request)
-                    : call(leader, ApiKind.QUEUE_DESCRIBE, request, QueueDescribeResponse.parser()),
-            QueueDescribeResponse::getContext)
+            LeaderCaller.Request.of(ApiKind.QUEUE_DESCRIBE, request, apis::describe))
         .thenApply(QueueDescribeResponse::getStats);
   }
 
@@ -147,13 +131,7 @@ record QueueCalls(BrokerServices broker, QueueApis apis) {
             .setOffset(offset)
             .build();
     return atLeader(
-        queue,
-        partition,
-        leader ->
-            leader == broker.identity().id()
-                ? apis.reset(request)
-                : call(leader, ApiKind.QUEUE_RESET, request, BareResponse.parser()),
-        BareResponse::getContext);
+        queue, partition, LeaderCaller.Request.of(ApiKind.QUEUE_RESET, request, apis::reset));
   }
 
   /** A queue's id is the index of its creation, so a leader that lacks it knows to wait. */
@@ -161,54 +139,16 @@ record QueueCalls(BrokerServices broker, QueueApis apis) {
     return RequestContext.newBuilder().setMetadataIndex(queue.getId()).build();
   }
 
-  private <R extends Message> CompletableFuture<R> call(
-      int leader, ApiKind kind, Message request, Parser<R> parser) {
+  private <R extends Message> CompletableFuture<R> atLeader(
+      QueueInfo queue, int partition, LeaderCaller.Request<R> request) {
+    var key = new PartitionKey(Uuids.of(queue.getTopicId()), partition);
     return broker
-        .peerClient()
-        .call(leader, PeerChannel.PEER_CONTROL, kind, request, null, parser, TIMEOUT_MILLIS)
-        .thenApply(PeerClient.Response::header);
-  }
-
-  /**
-   * Sends a request to a partition's leader, and repeats it while it certainly had no effect.
-   * Without a known leader it goes to this broker, which explains what is wrong.
-   */
-  private <R> CompletableFuture<R> atLeader(
-      QueueInfo queue,
-      int partition,
-      IntFunction<CompletableFuture<R>> send,
-      Function<R, ResponseContext> context) {
-    return repeat(
-        () -> {
-          int leader = broker.leaders().leader(Uuids.of(queue.getTopicId()), partition).broker();
-          return send.apply(leader == 0 ? broker.identity().id() : leader);
-        },
-        context,
-        broker.scheduler().nowMillis() + TIMEOUT_MILLIS);
-  }
-
-  private <R> CompletableFuture<R> repeat(
-      Supplier<CompletableFuture<R>> send,
-      Function<R, ResponseContext> context,
-      long deadlineMillis) {
-    return completedFuture(send)
-        .thenCompose(Supplier::get)
-        .handle(
-            (response, failure) -> {
-              ErrorInfo error =
-                  failure == null ? context.apply(response).getError() : errorOf(failure);
-              ErrorCode code = ErrorCode.of(error.getCode());
-              if (code == ErrorCode.NONE) {
-                return completedFuture(response);
-              }
-              if (!code.retriable()
-                  || code.outcome() != Outcome.NOT_DONE
-                  || broker.scheduler().nowMillis() >= deadlineMillis) {
-                throw toKafka(error);
-              }
-              return pause(RETRY_MILLIS).thenCompose(done -> repeat(send, context, deadlineMillis));
-            })
-        .thenCompose(Function.identity());
+        .leaderCaller()
+        .call(key, request, LeaderCaller.Policy.AT_MOST_ONCE)
+        .exceptionally(
+            failure -> {
+              throw KafkaErrors.ofShareGroup(info(failure));
+            });
   }
 
   /** Returns a future that completes after a delay. */
@@ -216,40 +156,5 @@ record QueueCalls(BrokerServices broker, QueueApis apis) {
     CompletableFuture<Void> done = new CompletableFuture<>();
     broker.timer().newTimeout(timeout -> done.complete(null), millis, TimeUnit.MILLISECONDS);
     return done;
-  }
-
-  /** Returns the native error in a failed future. Any other failure is a bug and is rethrown. */
-  private static ErrorInfo errorOf(Throwable failure) {
-    Throwable cause = Errors.maybeUnwrapException(failure);
-    ErrorCode code;
-    if (cause instanceof RejectedException e) {
-      code = e.code();
-    } else if (cause instanceof RejectedException e) {
-      code = e.code();
-    } else if (cause instanceof MillraceException e) {
-      code = e.code();
-    } else if (cause instanceof PeerRequestException e) {
-      code = e.certainlyNotSent() ? ErrorCode.NOT_READY : ErrorCode.OUTCOME_UNKNOWN;
-    } else {
-      throw new CompletionException(cause);
-    }
-    return ErrorInfo.newBuilder().setCode(code.number()).setText(cause.getMessage()).build();
-  }
-
-  private static ApiException toKafka(ErrorInfo error) {
-    ErrorCode code = ErrorCode.of(error.getCode());
-    Errors kafka =
-        switch (code) {
-          case INVALID_GROUP_NAME, INVALID_TOPIC_NAME -> Errors.INVALID_GROUP_ID;
-          case WRONG_GROUP_TYPE, UNKNOWN_QUEUE -> Errors.GROUP_ID_NOT_FOUND;
-          case LIMIT_EXCEEDED -> Errors.GROUP_MAX_SIZE_REACHED;
-          // The topic has just been deleted, which the next attempt will find.
-          case UNKNOWN_TOPIC -> Errors.COORDINATOR_LOAD_IN_PROGRESS;
-          default ->
-              code.retriable() || code.outcome() == Outcome.UNKNOWN
-                  ? Errors.COORDINATOR_LOAD_IN_PROGRESS
-                  : Errors.INVALID_REQUEST;
-        };
-    return kafka.exception(error.getText());
   }
 }

@@ -13,16 +13,15 @@ import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.state.GroupNames;
-import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.BudgetedResponse;
 import io.millrace.kafka.protocol.Futures;
 import io.millrace.kafka.protocol.GroupSettings;
 import io.millrace.kafka.protocol.Ids;
+import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.message.AcquiredRange;
-import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.protocol.message.QueueReceiveResponse;
@@ -400,18 +399,8 @@ final class ShareFetchApis {
                 errors.stream()
                     .filter(error -> error.getCode() != 0)
                     .findFirst()
-                    .map(ShareFetchApis::toKafka)
+                    .map(KafkaErrors::ofAcknowledgement)
                     .orElse(ApiError.NONE));
-  }
-
-  private static ApiError toKafka(ErrorInfo error) {
-    Errors kafka =
-        switch (ErrorCode.of(error.getCode())) {
-          case LEASE_LOST -> Errors.INVALID_RECORD_STATE;
-          case NOT_LEADER, UNKNOWN_PARTITION, UNKNOWN_QUEUE -> Errors.NOT_LEADER_OR_FOLLOWER;
-          default -> Errors.REQUEST_TIMED_OUT;
-        };
-    return new ApiError(kafka, error.getText());
   }
 
   /**

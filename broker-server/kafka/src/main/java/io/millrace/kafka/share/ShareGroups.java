@@ -6,6 +6,7 @@ import static org.apache.kafka.common.requests.ShareGroupHeartbeatRequest.LEAVE_
 
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
+import io.millrace.broker.cluster.CoordinatorRuntime;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.limit.Limit;
@@ -18,6 +19,7 @@ import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.Futures;
 import io.millrace.kafka.protocol.GroupSettings;
 import io.millrace.kafka.protocol.Ids;
+import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueSettings;
@@ -53,7 +55,7 @@ import org.apache.kafka.common.resource.ResourceType;
  * consuming, and keeps them from resetting or deleting a group that is in use. A new coordinator
  * learns the members from their next heartbeats. Thread-safe.
  */
-public final class ShareGroups {
+public final class ShareGroups implements CoordinatorRuntime.Coordinator {
 
   /** The heap usage of a member and of its group, with the longest ids and names. */
   private static final long MEMBER_BYTES = 4096;
@@ -101,8 +103,7 @@ public final class ShareGroups {
   /** The members by group and id. A group without members has no entry. */
   private final Map<String, Map<String, Member>> groups = new HashMap<>();
 
-  private boolean expiryScheduled;
-  private long term;
+  private volatile boolean coordinating;
   private long termStartMillis;
 
   /**
@@ -122,20 +123,35 @@ public final class ShareGroups {
     apis.add(ApiKeys.SHARE_GROUP_DESCRIBE, 1, 1, this::describeAll);
     new ShareOffsetApis(this, queues, settings).register(apis);
     new ShareFetchApis(queues, settings).register(apis);
-    broker.metadataGroup().addListener(this::noteTerm);
+    broker.coordinators().add(this);
   }
 
-  private synchronized void noteTerm() {
-    if (term != broker.metadataGroup().readyTerm()) {
-      term = broker.metadataGroup().readyTerm();
-      termStartMillis = broker.scheduler().nowMillis();
-    }
+  @Override
+  public synchronized void start(long term) {
+    coordinating = true;
+    termStartMillis = broker.scheduler().nowMillis();
+  }
+
+  @Override
+  public synchronized void stop() {
+    coordinating = false;
+    expire(Long.MAX_VALUE);
+  }
+
+  @Override
+  public synchronized long dueMillis(long nowMillis) {
+    return groups.isEmpty() ? CoordinatorRuntime.NEVER : nowMillis + EXPIRY_CHECK_MILLIS;
+  }
+
+  @Override
+  public void tick() {
+    expire(broker.scheduler().nowMillis());
   }
 
   /** Throws unless the user has a permission on the group, and this broker is the coordinator. */
   void admit(Caller caller, Permission permission, String group) {
     caller.require(permission, group);
-    if (!broker.metadataGroup().isReady()) {
+    if (!coordinating) {
       throw Errors.NOT_COORDINATOR.exception();
     }
     if (broker.metadata().state().groups().containsKey(group)) {
@@ -171,7 +187,11 @@ public final class ShareGroups {
     List<String> topics = subscription(data);
     CompletableFuture<Void> ready =
         topics.isEmpty() ? completedFuture(null) : ensureQueue(request, topics.get(0));
-    return ready.thenApply(done -> assign(request, topics));
+    return ready.thenCompose(
+        done ->
+            broker
+                .coordinators()
+                .submit(() -> completedFuture(assign(request, topics)), KafkaErrors::notServing));
   }
 
   /** Creates the group's queue if it is missing and its topic exists. */
@@ -293,7 +313,7 @@ public final class ShareGroups {
             broker.scheduler().nowMillis() + timeouts.sessionMillis(),
             reserve(request, before));
     groups.computeIfAbsent(data.groupId(), absent -> new TreeMap<>()).put(data.memberId(), member);
-    scheduleExpiry();
+
     var response =
         new ShareGroupHeartbeatResponseData()
             .setMemberId(data.memberId())
@@ -342,16 +362,8 @@ public final class ShareGroups {
     }
   }
 
-  private void scheduleExpiry() {
-    if (!expiryScheduled && !groups.isEmpty()) {
-      expiryScheduled = true;
-      broker.scheduler().schedule(EXPIRY_CHECK_MILLIS, this::expire);
-    }
-  }
-
-  /** Removes the silent members, or all of them if this broker is no longer the coordinator. */
-  private synchronized void expire() {
-    long now = broker.metadataGroup().isReady() ? broker.scheduler().nowMillis() : Long.MAX_VALUE;
+  /** Removes the silent members. */
+  private synchronized void expire(long now) {
     for (String group : List.copyOf(groups.keySet())) {
       for (String id : List.copyOf(groups.get(group).keySet())) {
         if (now >= groups.get(group).get(id).expiryMillis) {
@@ -359,8 +371,6 @@ public final class ShareGroups {
         }
       }
     }
-    expiryScheduled = false;
-    scheduleExpiry();
   }
 
   /** Returns the state of each share group: every queue, and those that wait for their topic. */
@@ -391,7 +401,7 @@ public final class ShareGroups {
           "Share group %s has %s members. Stop them first"
               .formatted(group, membersOf(group).size()));
     }
-    noteTerm();
+
     long waitMillis = 2L * settings.apply(group).share().heartbeatMillis();
     if (queues.find(group) != null
         && broker.scheduler().nowMillis() < termStartMillis + waitMillis) {

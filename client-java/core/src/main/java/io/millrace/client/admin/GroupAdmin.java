@@ -28,8 +28,8 @@ public interface GroupAdmin {
   CompletableFuture<Description> describe(String group);
 
   /**
-   * Overwrites committed offsets and verifies them. No member can join in the meantime. Fails with
-   * the code GROUP_ACTIVE if the group has members.
+   * Overwrites committed offsets. No member can join in the meantime. Fails with the code
+   * GROUP_ACTIVE if the group has members.
    *
    * @param force removes and fences the members instead of failing; they rejoin afterwards
    * @return the new committed offsets
@@ -38,8 +38,8 @@ public interface GroupAdmin {
       String group, Map<TopicPartition, Long> offsets, boolean force);
 
   /**
-   * Deletes a group and its offsets. All brokers must be reachable. Calling it again completes an
-   * interrupted deletion.
+   * Deletes a group and its offsets. The partitions that it has used must be available. Calling it
+   * again completes an interrupted deletion.
    *
    * @param force as for {@link #reset}
    * @return the number of partitions that stored state for the group

@@ -177,7 +177,7 @@ final class FakeRequests {
             null);
       }
       case GROUP_DELETE -> {
-        var response = GroupDeleteResponse.newBuilder().setFenceEpoch(7).build();
+        var response = GroupDeleteResponse.newBuilder().setPartitions(7).build();
         cluster.send(channel, kind, correlation, response, null);
       }
       case BROKER_STATUS ->

@@ -61,7 +61,7 @@ class AuthorizationIT {
       OFFSET_FETCH | READ GROUP g, READ TOPIC t | group: 'g' partitions { ID }
       GROUP_DESCRIBE | READ GROUP g | group: 'g'
       GROUP_DELETE | ADMIN GROUP g | group: 'g'
-      GROUP_RESET | ADMIN GROUP g | group: 'g'
+      GROUP_RESET | ADMIN GROUP g, READ TOPIC t | group: 'g' offsets { topic: 't' }
       GROUP_ERASE | ADMIN GROUP g | group: 'g' fence_epoch: 3
       QUEUE_CREATE | ADMIN GROUP r, READ TOPIC t, ADMIN TOPIC t.r.dlq | queue: 'r' topic: 't'
       QUEUE_DELETE | ADMIN GROUP r | queue: 'r'

@@ -79,13 +79,9 @@ public final class ClusterRpc implements MetadataForwarder, LeaderAnnouncer.Send
   @Override
   public void send(int brokerId, LeaderAnnouncement announcement) {
     // Announcements are repeated, so a failure can be ignored.
-    request(
-        brokerId,
-        ApiKind.LEADER_ANNOUNCEMENT,
-        announcement,
-        null,
-        ApiKind.LEADER_ANNOUNCEMENT.response(),
-        ANNOUNCEMENT_TIMEOUT_MILLIS);
+    new PeerClient(network)
+        .callOrRelay(
+            brokerId, ApiKind.LEADER_ANNOUNCEMENT, announcement, null, ANNOUNCEMENT_TIMEOUT_MILLIS);
   }
 
   @Override

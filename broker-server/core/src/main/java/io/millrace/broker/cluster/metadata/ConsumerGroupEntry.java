@@ -7,7 +7,9 @@ import io.millrace.broker.cluster.metadata.message.GroupTopicImage;
 import io.millrace.broker.cluster.metadata.message.MemberImage;
 import io.millrace.broker.cluster.metadata.message.SubscriptionImage;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
+import io.millrace.broker.cluster.metadata.message.UsedPartitionsImage;
 import io.millrace.broker.common.Uuids;
+import java.util.Collection;
 import java.util.Collections;
 import java.util.List;
 import java.util.NavigableMap;
@@ -26,6 +28,7 @@ import org.jspecify.annotations.Nullable;
  * @param owner the user whose quota the group counts against, or empty
  * @param timeMillis the elapsed time of the last update, or 0 if it is unknown. An empty group has
  *     had no members since then.
+ * @param used the partitions that may have an offset
  */
 public record ConsumerGroupEntry(
     String name,
@@ -36,7 +39,8 @@ public record ConsumerGroupEntry(
     List<Subscription> subscriptions,
     @Nullable ClassicGroupImage classic,
     String owner,
-    long timeMillis) {
+    long timeMillis,
+    UsedPartitions used) {
 
   public ConsumerGroupEntry {
     members = Collections.unmodifiableNavigableMap(members);
@@ -123,13 +127,40 @@ public record ConsumerGroupEntry(
         entry.subscriptions,
         command.hasClassic() ? command.getClassic() : null,
         command.getOwner(),
-        command.getTimeMillis());
+        command.getTimeMillis(),
+        usedAfter(current, command, members.values()));
+  }
+
+  /**
+   * A native member's first claim stores an offset. A Kafka client stores none until it commits.
+   */
+  private static UsedPartitions usedAfter(
+      @Nullable ConsumerGroupEntry current, UpdateGroup command, Collection<MemberEntry> members) {
+    if (!command.hasUsed()) {
+      return usedIn(command.getClassic());
+    }
+    UsedPartitions used =
+        (current == null ? UsedPartitions.NONE : current.used)
+            .plus(UsedPartitions.of(command.getUsed()));
+    var assigned = members.stream().flatMap(member -> member.target().keySet().stream());
+    return command.hasClassic() ? used : used.plus(UsedPartitions.of(assigned.toList()));
+  }
+
+  /** Reads the list of a data directory in which only the groups of Kafka clients had one. */
+  private static UsedPartitions usedIn(ClassicGroupImage classic) {
+    return classic.hasUsed() ? UsedPartitions.of(classic.getUsed()) : UsedPartitions.UNKNOWN;
+  }
+
+  ConsumerGroupEntry withUsed(UsedPartitions list) {
+    return new ConsumerGroupEntry(
+        name, epoch, assignor, members, topics, subscriptions, classic, owner, timeMillis, list);
   }
 
   /** Returns the update that produces this state of a native group. */
   public UpdateGroup.Builder toCommand() {
     GroupStateImage image = toImage();
     return UpdateGroup.newBuilder()
+        .setUsed(UsedPartitionsImage.getDefaultInstance())
         .setGroup(name)
         .setAssignor(assignor)
         .setOwner(owner)
@@ -157,6 +188,9 @@ public record ConsumerGroupEntry(
     subscriptions.forEach(subscription -> image.addSubscriptions(subscription.toImage()));
     if (classic != null) {
       image.setClassic(classic);
+    }
+    if (used.isKnown()) {
+      image.setUsed(used.toImage());
     }
     return image.build();
   }
@@ -186,6 +220,7 @@ public record ConsumerGroupEntry(
         subscriptions.stream().map(Subscription::of).toList(),
         image.hasClassic() ? image.getClassic() : null,
         image.getOwner(),
-        image.getTimeMillis());
+        image.getTimeMillis(),
+        image.hasUsed() ? UsedPartitions.of(image.getUsed()) : usedIn(image.getClassic()));
   }
 }

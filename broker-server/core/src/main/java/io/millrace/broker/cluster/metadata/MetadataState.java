@@ -271,6 +271,11 @@ public record MetadataState(
     return keys;
   }
 
+  /** Returns the partitions of all topics. */
+  public List<PartitionKey> partitionKeys() {
+    return topics().stream().flatMap(topic -> topic.partitionKeys().stream()).toList();
+  }
+
   /** Returns the name of a topic or tombstone, or null. */
   public @Nullable String topicName(UUID id) {
     DeletedTopic tombstone = deleted(id);

@@ -1,5 +1,7 @@
 package io.millrace.broker.cluster.metadata;
 
+import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.ByteString;
 import io.millrace.broker.cluster.message.AllocateProducerIds;
 import io.millrace.broker.cluster.message.AlterTopic;
@@ -12,6 +14,7 @@ import io.millrace.broker.cluster.message.PartitionAssignment;
 import io.millrace.broker.cluster.message.ProducerIdBlock;
 import io.millrace.broker.cluster.message.PublishPartitions;
 import io.millrace.broker.cluster.metadata.MetadataState.Draft;
+import io.millrace.broker.cluster.metadata.message.RegisterOffsets;
 import io.millrace.broker.cluster.metadata.message.RemoveGroup;
 import io.millrace.broker.cluster.metadata.message.UpdateGroup;
 import io.millrace.broker.common.RejectedException;
@@ -45,6 +48,7 @@ final class MetadataTransitions {
           result.setProducerIds(allocateProducerIds(draft, command.getAllocateProducerIds()));
       case SET_FEATURE_LEVEL -> setFeatureLevel(draft, command.getSetFeatureLevel().getLevel());
       case UPDATE_GROUP -> updateConsumerGroup(draft, command.getUpdateGroup());
+      case REGISTER_OFFSETS -> registerOffsets(draft, command.getRegisterOffsets());
       case REMOVE_GROUP -> removeConsumerGroup(draft, command.getRemoveGroup());
       case REGISTER_BROKER ->
           result.setMetadataIdx(
@@ -242,7 +246,26 @@ final class MetadataTransitions {
   private static void updateConsumerGroup(Draft draft, UpdateGroup command) {
     String name = command.getGroup();
     requireEpoch(draft, name, command.getExpectedEpoch());
-    draft.groups.put(name, ConsumerGroupEntry.apply(draft.groups.get(name), draft.index, command));
+    var group =
+        requireNonNull(ConsumerGroupEntry.apply(draft.groups.get(name), draft.index, command));
+    draft.groups.put(name, group.withUsed(group.used().retain(draft.namesById::containsKey)));
+  }
+
+  private static void registerOffsets(Draft draft, RegisterOffsets command) {
+    ConsumerGroupEntry group = draft.groups.get(command.getGroup());
+    if (group == null) {
+      updateConsumerGroup(
+          draft,
+          UpdateGroup.newBuilder()
+              .setGroup(command.getGroup())
+              .setOwner(command.getOwner())
+              .setTimeMillis(command.getTimeMillis())
+              .setUsed(command.getUsed())
+              .build());
+    } else {
+      UsedPartitions used = group.used().plus(UsedPartitions.of(command.getUsed()));
+      draft.groups.put(group.name(), group.withUsed(used.retain(draft.namesById::containsKey)));
+    }
   }
 
   private static void removeConsumerGroup(Draft draft, RemoveGroup command) {

@@ -1,9 +1,18 @@
 package io.millrace.broker.cluster.metadata;
 
+import io.millrace.broker.common.Uuids;
+import io.millrace.protocol.message.OffsetFetchPartition;
 import java.util.UUID;
 
-/** A partition in a consumer group's assignment, ordered by topic id and partition number. */
+/** Identifies a partition. Keys are ordered by topic id and partition number. */
 public record PartitionKey(UUID topicId, int partition) implements Comparable<PartitionKey> {
+
+  public OffsetFetchPartition toWire() {
+    return OffsetFetchPartition.newBuilder()
+        .setTopicId(Uuids.toBytes(topicId))
+        .setPartition(partition)
+        .build();
+  }
 
   @Override
   public int compareTo(PartitionKey other) {

@@ -89,6 +89,13 @@ public record TopicEntry(
     return new TopicEntry(name, id, overrides, settings, all, createdIndex, counts);
   }
 
+  /** Returns the keys of all partitions, including those that are being added. */
+  public List<PartitionKey> partitionKeys() {
+    return IntStream.range(0, partitions.size())
+        .mapToObj(number -> new PartitionKey(id, number))
+        .toList();
+  }
+
   /** Returns the error for an attempt to create this topic again. */
   public RejectedException alreadyExists() {
     return new RejectedException(

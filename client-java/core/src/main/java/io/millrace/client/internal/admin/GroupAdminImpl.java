@@ -26,50 +26,34 @@ import io.millrace.protocol.message.GroupDeleteRequest;
 import io.millrace.protocol.message.GroupDeleteResponse;
 import io.millrace.protocol.message.GroupDescribeRequest;
 import io.millrace.protocol.message.GroupDescribeResponse;
-import io.millrace.protocol.message.GroupEraseRequest;
-import io.millrace.protocol.message.GroupEraseResponse;
-import io.millrace.protocol.message.GroupEraseResult;
 import io.millrace.protocol.message.GroupListRequest;
 import io.millrace.protocol.message.GroupListResponse;
 import io.millrace.protocol.message.GroupListing;
 import io.millrace.protocol.message.GroupMemberInfo;
 import io.millrace.protocol.message.GroupResetRequest;
-import io.millrace.protocol.message.GroupResetResponse;
 import io.millrace.protocol.message.MetadataRequest;
-import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.OffsetFetchPartition;
 import io.millrace.protocol.message.OffsetFetchRequest;
 import io.millrace.protocol.message.OffsetFetchResponse;
 import io.millrace.protocol.message.OffsetFetchResult;
-import io.millrace.protocol.message.RequestContext;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.BiFunction;
 import java.util.function.Function;
-import java.util.stream.Collectors;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Implements {@link GroupAdmin}. The coordinator knows a group's members and each partition leader
- * stores its offsets, so most operations combine several requests. They share one {@link Deadline}.
+ * stores its offsets, so listings and descriptions combine several requests. They share one {@link
+ * Deadline}.
  */
 public final class GroupAdminImpl implements GroupAdmin {
-
-  private static final Logger LOG = LoggerFactory.getLogger(GroupAdminImpl.class);
-
-  /** How long the coordinator blocks joins if this client dies during a reset or deletion. */
-  private static final int HOLD_MILLIS = 30_000;
 
   private static final Comparator<OffsetFetchResult> BY_PARTITION =
       Comparator.comparing(OffsetFetchResult::getTopic)
@@ -81,15 +65,6 @@ public final class GroupAdminImpl implements GroupAdmin {
   private record Responses<T>(List<T> results, Map<Integer, String> errorsByBroker) {
     List<String> errors() {
       return List.copyOf(errorsByBroker.values());
-    }
-
-    /** Returns the results, or throws if a broker that is not optional did not respond. */
-    List<T> requireAll(Set<Integer> optionalBrokers) {
-      if (!optionalBrokers.containsAll(errorsByBroker.keySet())) {
-        throw new MillraceException(
-            ErrorCode.NOT_READY, "some brokers did not respond: " + errors());
-      }
-      return results;
     }
   }
 
@@ -183,218 +158,39 @@ public final class GroupAdminImpl implements GroupAdmin {
       String group, Map<TopicPartition, Long> offsets, boolean force) {
     Map<TopicPartition, Long> targets = Map.copyOf(Checks.notNull("offsets", offsets));
     targets.values().forEach(offset -> Checks.atLeast("offset", offset, 0));
-    var request = GroupResetRequest.newBuilder().setGroup(Checks.anyGroupName(group));
-    return whileHeld(
-        Api.GROUP_RESET,
-        ctx -> request.clone().setContext(ctx).setForce(force).setHoldMillis(HOLD_MILLIS).build(),
-        GroupResetResponse::getFenceEpoch,
-        (fence, deadline) -> overwrite(group, targets, fence, deadline),
-        (fence, ctx) -> request.clone().setContext(ctx).setFinished(fence).build());
-  }
-
-  private CompletableFuture<Map<TopicPartition, Long>> overwrite(
-      String group, Map<TopicPartition, Long> targets, long fence, Deadline deadline) {
-    var template = CommitPartition.newBuilder().setRewind(true).setFenceEpoch(fence).build();
-    return commit(group, targets, template, deadline)
-        .thenCompose(done -> committed(group, targets.keySet(), deadline))
-        .thenApply(
-            actual -> {
-              targets.forEach((tp, offset) -> verify(group, tp, offset, actual.get(tp)));
-              return targets;
-            });
-  }
-
-  private static void verify(
-      String group, TopicPartition partition, long expected, CommittedOffset actual) {
-    if (actual == null || actual.offset() != expected) {
-      throw new MillraceException(
-          ErrorCode.REJECTED,
-          "the offset of group %s in %s was reset to %s but is now %s; another client changed it"
-              .formatted(group, partition, expected, actual == null ? "unset" : actual.offset()));
-    }
+    var request =
+        GroupResetRequest.newBuilder().setGroup(Checks.anyGroupName(group)).setForce(force);
+    targets.forEach(
+        (partition, offset) ->
+            request
+                .addOffsetsBuilder()
+                .setTopic(Checks.topicName(partition.topic()))
+                .setPartition(partition.partition())
+                .setOffset(offset));
+    return untilFinished(Api.GROUP_RESET, ctx -> request.setContext(ctx).build(), done -> targets);
   }
 
   @Override
   public CompletableFuture<Integer> delete(String group, boolean force) {
-    var request = GroupDeleteRequest.newBuilder().setGroup(Checks.anyGroupName(group));
-
-    return whileHeld(
+    var request =
+        GroupDeleteRequest.newBuilder().setGroup(Checks.anyGroupName(group)).setForce(force);
+    return untilFinished(
         Api.GROUP_DELETE,
-        ctx -> request.clone().setContext(ctx).setForce(force).setHoldMillis(HOLD_MILLIS).build(),
-        GroupDeleteResponse::getFenceEpoch,
-        (fence, deadline) -> new Erasure(group, fence, force, deadline).run(),
-        (fence, ctx) -> request.clone().setContext(ctx).setFinished(fence).build());
+        ctx -> request.setContext(ctx).build(),
+        GroupDeleteResponse::getPartitions);
   }
 
   /**
-   * Erases a group's offsets on every broker, and retries until none is left.
-   *
-   * <p>A partition is done once any one attempt has found it clean, because the hold keeps the
-   * group from coming back. Waiting for an attempt in which all are clean would never end while
-   * leaders are being balanced, since each attempt meets another partition in the middle of a
-   * transfer.
+   * Gives the coordinator all of the remaining time, and repeats an operation that it left
+   * unfinished.
    */
-  private final class Erasure {
-    private record Place(ByteString topicId, int partition) {}
-
-    private final String group;
-    private final boolean force;
-    private final Deadline deadline;
-    private final AtomicLong fence;
-    private final Set<GroupEraseResult> erased = ConcurrentHashMap.newKeySet();
-
-    /** The partitions that failed in every attempt so far, or null before the first has ended. */
-    private volatile Set<Place> unconfirmed;
-
-    Erasure(String group, long fence, boolean force, Deadline deadline) {
-      this.group = group;
-      this.fence = new AtomicLong(fence);
-      this.force = force;
-      this.deadline = deadline;
-    }
-
-    /** Returns the number of partitions that had state. */
-    CompletableFuture<Integer> run() {
-      return requests.repeat(
-          "deleting group " + group,
-          deadline,
-          () -> replacedBrokers(deadline).thenCompose(this::attempt));
-    }
-
-    /** Erases once, then checks that no partition escaped by changing its leader. */
-    private CompletableFuture<Integer> attempt(Set<Integer> optionalBrokers) {
-      var request = GroupEraseRequest.newBuilder().setGroup(group).setFenceEpoch(fence.get());
-      Map<Place, MillraceException> failures = new ConcurrentHashMap<>();
-      return toAllBrokers(
-              Api.GROUP_ERASE,
-              deadline,
-              ctx -> request.setContext(ctx).build(),
-              GroupEraseResponse::getResultsList)
-          .thenAccept(
-              responses -> {
-                raiseFence(responses.results());
-                for (GroupEraseResult result : responses.requireAll(optionalBrokers)) {
-                  if (result.getError().getCode() == 0) {
-                    erased.add(result);
-                  } else {
-                    failures.put(
-                        new Place(result.getTopicId(), result.getPartition()),
-                        retriable(result.getError()));
-                  }
-                }
-              })
-          .thenCompose(done -> allOffsets(group, deadline))
-          .thenApply(
-              responses -> {
-                for (OffsetFetchResult result : responses.requireAll(optionalBrokers)) {
-                  var place = new Place(result.getTopicId(), result.getPartition());
-                  if (result.getError().getCode() != 0) {
-                    failures.put(place, retriable(result.getError()));
-                  } else if (hasState(result)) {
-                    throw new MillraceException(ErrorCode.NOT_READY, "some offsets still exist");
-                  }
-                }
-                requireConfirmed(failures);
-                return erased.size();
-              });
-    }
-
-    /** Throws if a partition has failed in this attempt and in all earlier ones. */
-    private void requireConfirmed(Map<Place, MillraceException> failures) {
-      if (unconfirmed != null) {
-        failures.keySet().retainAll(unconfirmed);
-      }
-      unconfirmed = failures.keySet();
-      if (!failures.isEmpty()) {
-        throw failures.values().iterator().next();
-      }
-    }
-
-    /** Returns a partition's error if another attempt can help, and otherwise throws it. */
-    private static MillraceException retriable(ErrorInfo error) {
-      ErrorCode code = ErrorCode.of(error.getCode());
-      // A partition that a broker listed but no longer has was moved, so a retry finds it.
-      var failure =
-          new MillraceException(
-              code == ErrorCode.UNKNOWN_PARTITION ? ErrorCode.NOT_READY : code, error.getText());
-      if (!failure.code().retriable()) {
-        throw failure;
-      }
-      return failure;
-    }
-
-    /**
-     * A client can invent a claim epoch above any that the coordinator hands out. Its offsets could
-     * never be deleted, unless a forced deletion adopts that epoch for the next attempt.
-     */
-    private void raiseFence(List<GroupEraseResult> results) {
-      long highest = results.stream().mapToLong(GroupEraseResult::getFenceEpoch).max().orElse(0);
-      if (force && highest > fence.get()) {
-        fence.set(highest);
-        throw new MillraceException(ErrorCode.NOT_READY, "a claim has epoch " + highest);
-      }
-    }
-  }
-
-  /**
-   * Returns the brokers that are down, provided that every partition is led by another one. Offsets
-   * can then be erased without them.
-   */
-  private CompletableFuture<Set<Integer>> replacedBrokers(Deadline deadline) {
-    return describeCluster(deadline)
-        .thenCompose(
-            cluster -> {
-              Set<Integer> down =
-                  cluster.brokers().stream()
-                      .filter(broker -> !broker.reachable())
-                      .map(ClusterDescription.Broker::id)
-                      .collect(Collectors.toSet());
-              return down.isEmpty()
-                  ? CompletableFuture.completedFuture(down)
-                  : requests.toAnyBroker(
-                      Api.METADATA,
-                      deadline,
-                      ctx -> MetadataRequest.newBuilder().setContext(ctx).build(),
-                      metadata -> isLedWithout(metadata, down) ? down : Set.of());
-            });
-  }
-
-  private static boolean isLedWithout(MetadataResponse metadata, Set<Integer> brokers) {
-    return metadata.getTopicsList().stream()
-        .flatMap(topic -> topic.getPartitionsList().stream())
-        .allMatch(
-            partition -> partition.getLeader() != 0 && !brokers.contains(partition.getLeader()));
-  }
-
-  /**
-   * Blocks joins at the coordinator, and runs the work with the fence epoch that the coordinator
-   * returns. Joins are unblocked afterwards, even if the work failed. A tenth of the timeout is
-   * reserved for the release.
-   */
-  private <R extends Message, T> CompletableFuture<T> whileHeld(
-      Api<R> api,
-      RequestDriver.Request hold,
-      Function<R, Long> fenceEpoch,
-      BiFunction<Long, Deadline, CompletableFuture<T>> work,
-      BiFunction<Long, RequestContext, Message> release) {
+  private <R extends Message, T> CompletableFuture<T> untilFinished(
+      Api<R> api, RequestDriver.Request request, Function<R, T> result) {
     Deadline deadline = context.newDeadline();
-    Deadline workDeadline = Deadline.after(deadline.timeoutMillis() * 9 / 10);
-    CompletableFuture<Long> held =
-        requests.toCoordinator(api, workDeadline, hold).thenApply(fenceEpoch);
-    CompletableFuture<T> result = held.thenCompose(fence -> work.apply(fence, workDeadline));
-    CompletableFuture<R> released =
-        result
-            .exceptionally(reportedBelow -> null)
-            .thenCompose(done -> held)
-            .thenCompose(
-                fence -> requests.toCoordinator(api, deadline, ctx -> release.apply(fence, ctx)))
-            .exceptionally(
-                failure -> {
-                  LOG.debug(
-                      "{} failed to unblock joins; the block will expire", api.kind(), failure);
-                  return null;
-                });
-    return context.callbacks().deliver(released.thenCompose(done -> result));
+    var response =
+        requests.repeat(
+            api.kind().name(), deadline, () -> requests.toCoordinator(api, deadline, request));
+    return context.callbacks().deliver(response.thenApply(result));
   }
 
   /**

@@ -16,10 +16,8 @@ import io.millrace.protocol.message.DeleteTopicResponse;
 import io.millrace.protocol.message.FetchResponse;
 import io.millrace.protocol.message.GroupDeleteResponse;
 import io.millrace.protocol.message.GroupDescribeResponse;
-import io.millrace.protocol.message.GroupEraseResponse;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.millrace.protocol.message.GroupListResponse;
-import io.millrace.protocol.message.GroupResetResponse;
 import io.millrace.protocol.message.HelloResponse;
 import io.millrace.protocol.message.InitProducerIdResponse;
 import io.millrace.protocol.message.ListOffsetsResponse;
@@ -85,9 +83,9 @@ public record Api<R extends Message>(ApiKind kind, Effect effect) {
   public static final Api<RecoverGroupResponse> RECOVER_GROUP = idempotent(ApiKind.RECOVER_GROUP);
   public static final Api<GroupListResponse> GROUP_LIST = idempotent(ApiKind.GROUP_LIST);
   public static final Api<GroupDescribeResponse> GROUP_DESCRIBE = readOnly(ApiKind.GROUP_DESCRIBE);
-  public static final Api<GroupResetResponse> GROUP_RESET = idempotent(ApiKind.GROUP_RESET);
-  public static final Api<GroupDeleteResponse> GROUP_DELETE = idempotent(ApiKind.GROUP_DELETE);
-  public static final Api<GroupEraseResponse> GROUP_ERASE = idempotent(ApiKind.GROUP_ERASE);
+  public static final Api<BareResponse> GROUP_RESET = once(ApiKind.GROUP_RESET);
+  public static final Api<GroupDeleteResponse> GROUP_DELETE = once(ApiKind.GROUP_DELETE);
+
   public static final Api<QueueCreateResponse> QUEUE_CREATE = once(ApiKind.QUEUE_CREATE);
   public static final Api<QueueDeleteResponse> QUEUE_DELETE = once(ApiKind.QUEUE_DELETE);
   public static final Api<QueueListResponse> QUEUE_LIST = readOnly(ApiKind.QUEUE_LIST);

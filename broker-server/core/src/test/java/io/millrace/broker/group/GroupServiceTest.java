@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.Commands;
+import io.millrace.broker.cluster.CoordinatorRuntime;
 import io.millrace.broker.cluster.FakeCluster;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataState;
@@ -23,7 +24,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** Tests when the coordinator thread wakes, using a manual clock. */
-class GroupRuntimeTest {
+class GroupServiceTest {
 
   private static final long HOUR_MILLIS = 3_600_000;
 
@@ -67,27 +68,28 @@ class GroupRuntimeTest {
   private final FakeCluster cluster = new FakeCluster(2);
   private final Wakes one = new Wakes();
   private final Wakes two = new Wakes();
-  private final GroupRuntime first =
-      new GroupRuntime(
-          1,
-          cluster.node(1).group,
-          new Quota(Limit.GROUP_MEMORY, 1 << 30),
-          ClusterClock.ofSystem(() -> 0),
-          one,
-          () -> one.ended = true);
-  private final GroupRuntime second =
-      new GroupRuntime(
-          2,
-          cluster.node(2).group,
-          new Quota(Limit.GROUP_MEMORY, 1 << 30),
-          ClusterClock.ofSystem(() -> 0),
-          two,
-          () -> two.ended = true);
+  private final CoordinatorRuntime runtime = runtime(1, one);
+  private final GroupService first = service(1, runtime);
+
+  private CoordinatorRuntime runtime(int broker, Wakes thread) {
+    return new CoordinatorRuntime(
+        broker, cluster.node(broker).group, () -> true, thread, () -> thread.ended = true);
+  }
+
+  private GroupService service(int broker, CoordinatorRuntime on) {
+    var service =
+        new GroupService(
+            on,
+            cluster.node(broker).group,
+            new Quota(Limit.GROUP_MEMORY, 1 << 30),
+            ClusterClock.ofSystem(() -> 0));
+    on.add(service);
+    return service;
+  }
 
   @BeforeEach
   void start() {
-    first.start();
-    second.start();
+    service(2, runtime(2, two));
     cluster.elect(1);
     for (FakeCluster.Node node : cluster.nodes.values()) {
       int id = node.self.id();
@@ -126,7 +128,7 @@ class GroupRuntimeTest {
 
   /** Accepts at most one response. */
   private static AtomicReference<Message> send(
-      GroupRuntime to, GroupHeartbeatRequest.Builder request) {
+      GroupService to, GroupHeartbeatRequest.Builder request) {
     AtomicReference<Message> reply = new AtomicReference<>();
     to.heartbeat(
         Heartbeat.of(request.build(), "1.2.3.4", "", false),
@@ -242,8 +244,8 @@ class GroupRuntimeTest {
   void closeRespondsToAcceptedRequestsBeforeStopping() {
     AtomicReference<Message> poll = joined("a");
     AtomicReference<Message> joining = send(first, join("b"));
-    first.close();
-    first.close();
+    runtime.close();
+    runtime.close();
     AtomicReference<Message> late = send(first, join("c"));
     assertThat(errorOf(late)).isEqualTo(ErrorCode.SHUTTING_DOWN);
     assertThat(joining.get()).isNull();

@@ -1,0 +1,299 @@
+package io.millrace.broker.admin;
+
+import static java.util.Objects.requireNonNull;
+import static java.util.concurrent.CompletableFuture.completedFuture;
+
+import io.millrace.broker.api.Connection;
+import io.millrace.broker.api.GroupApis;
+import io.millrace.broker.api.Routes;
+import io.millrace.broker.cluster.CoordinatorRuntime;
+import io.millrace.broker.cluster.Deadlines;
+import io.millrace.broker.cluster.LeaderCaller.Policy;
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.UsedPartitions;
+import io.millrace.broker.common.EventLog;
+import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Futures;
+import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.group.AdminRequest;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Errors;
+import io.millrace.protocol.message.BareResponse;
+import io.millrace.protocol.message.CommitPartition;
+import io.millrace.protocol.message.CommitResult;
+import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.GroupDeleteRequest;
+import io.millrace.protocol.message.GroupDeleteResponse;
+import io.millrace.protocol.message.GroupEraseRequest;
+import io.millrace.protocol.message.GroupEraseResult;
+import io.millrace.protocol.message.GroupResetRequest;
+import io.millrace.protocol.message.OffsetFetchResult;
+import io.millrace.protocol.message.RequestContext;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.OptionalLong;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Deletes and resets consumer groups at the coordinator, for every protocol and for {@link
+ * GroupExpiry}. Offsets are stored in their partitions, so both take several steps:
+ *
+ * <ol>
+ *   <li>Read the offsets. If a partition that is needed is unavailable, fail before any change.
+ *   <li>Fence the group: start a new group epoch without members, and block joins.
+ *   <li>Erase or overwrite the offsets with that epoch, which makes older claims fail.
+ *   <li>For a deletion, remove the group's entry. Until then it lists what a retry must erase.
+ *   <li>Let members join again.
+ * </ol>
+ *
+ * <p>A failure after step 2 has an unknown outcome, and repeating the request finishes the work.
+ * Thread-safe and non-blocking. Futures fail with a {@link MillraceException}.
+ */
+public record GroupAdministration(CoordinatorRuntime runtime, GroupApis local, EventLog events) {
+
+  public void register(Routes routes) {
+    routes.add(
+        ApiKind.GROUP_RESET,
+        (request, responder) ->
+            responder.respondWhenDone(
+                reset(request.header(GroupResetRequest.parser()), request.scope().user())));
+    routes.add(
+        ApiKind.GROUP_DELETE,
+        (request, responder) -> {
+          var header = request.header(GroupDeleteRequest.parser()).toBuilder();
+          if (request.connection().role() != Connection.Role.PEER) {
+            header.clearExpiry();
+          }
+          responder.respondWhenDone(delete(header.build(), request.scope().user()));
+        });
+  }
+
+  /** Deletes a group and its offsets. A group that does not exist counts as deleted. */
+  public CompletableFuture<GroupDeleteResponse> delete(GroupDeleteRequest request, String user) {
+    String name = request.getGroup();
+    local.checkName(name);
+    var idleEpoch =
+        request.hasExpiry()
+            ? OptionalLong.of(request.getExpiry().getEpoch())
+            : OptionalLong.empty();
+    var fence = new AdminRequest(name, true, request.getForce(), idleEpoch);
+    return runtime
+        .submit(() -> findOffsets(name, readPolicy(request.getContext())))
+        .thenCompose(
+            found -> {
+              var response = GroupDeleteResponse.newBuilder().setPartitions(found.size()).build();
+              return found.isEmpty() && !state().groups().containsKey(name)
+                  ? completedFuture(response)
+                  : whileFenced(fence, user, epoch -> erase(request, found, epoch))
+                      .thenApply(done -> response);
+            });
+  }
+
+  /**
+   * Returns a group's offsets and claims. The partitions that it has used must respond. The others
+   * are asked if they are available, because a client can make a claim without an assignment.
+   */
+  CompletableFuture<Map<PartitionKey, OffsetFetchResult>> findOffsets(String name, Policy policy) {
+    UsedPartitions used = usedBy(name);
+    var isUsed =
+        state().partitionKeys().stream().collect(Collectors.partitioningBy(used::mayContain));
+    var others =
+        requireNonNull(isUsed.get(false)).stream()
+            .filter(local.leaderCaller()::isAvailable)
+            .toList();
+    var required = local.offsetCalls().read(name, requireNonNull(isUsed.get(true)), policy);
+    var optional = local.offsetCalls().read(name, others, Policy.noRetry(policy.timeoutMillis()));
+    return requireAll(required, OffsetFetchResult::getError)
+        .thenCombine(
+            Futures.byKey(optional),
+            (found, more) -> {
+              found.putAll(more);
+              found
+                  .values()
+                  .removeIf(
+                      each ->
+                          !each.getCommitted() && !each.getStaged() && each.getHolder().isEmpty());
+              return found;
+            });
+  }
+
+  private CompletableFuture<Void> erase(
+      GroupDeleteRequest request, Map<PartitionKey, OffsetFetchResult> found, long epoch) {
+    String name = request.getGroup();
+    // A used partition that had no offset needs the fence too, because a claim may be on its way.
+    UsedPartitions used = usedBy(name);
+    var partitions =
+        state().partitionKeys().stream()
+            .filter(each -> found.containsKey(each) || (used.isKnown() && used.mayContain(each)))
+            .toList();
+    // A client can invent a claim epoch above any that the coordinator hands out.
+    Map<Long, List<PartitionKey>> byFence =
+        partitions.stream().collect(Collectors.groupingBy(each -> fenceAt(found.get(each), epoch)));
+    var erase =
+        GroupEraseRequest.newBuilder()
+            .setGroup(name)
+            .setUnlessCommittedAfterMillis(request.getExpiry().getCutoffMillis());
+    Map<PartitionKey, CompletableFuture<GroupEraseResult>> erased = new HashMap<>();
+    byFence.forEach(
+        (fence, some) ->
+            erased.putAll(
+                local
+                    .offsetCalls()
+                    .erase(erase.setFenceEpoch(fence).build(), some, Policy.IDEMPOTENT)));
+    return requireAll(erased, GroupEraseResult::getError)
+        .thenCompose(
+            done -> local.coordinator().remove(name, epoch, request.getExpiry().getIdleMillis()));
+  }
+
+  private static long fenceAt(@Nullable OffsetFetchResult current, long epoch) {
+    return current == null ? epoch : Math.max(epoch, current.getFenceEpoch());
+  }
+
+  private CompletableFuture<BareResponse> reset(GroupResetRequest request, String user) {
+    String name = request.getGroup();
+    local.checkName(name);
+    var fence = new AdminRequest(name, false, request.getForce(), OptionalLong.empty());
+    return runtime
+        .submit(() -> checkedTargets(request))
+        .thenCompose(
+            targets -> whileFenced(fence, user, epoch -> overwrite(name, user, targets, epoch)))
+        .thenApply(done -> BareResponse.getDefaultInstance());
+  }
+
+  /** Returns the requested offsets, once their partitions have confirmed that they have them. */
+  private CompletableFuture<Map<PartitionKey, Long>> checkedTargets(GroupResetRequest request) {
+    Map<PartitionKey, Long> targets = new HashMap<>();
+    request.getOffsetsList().forEach(each -> targets.put(resolve(each), each.getOffset()));
+    var read =
+        local
+            .offsetCalls()
+            .read(request.getGroup(), targets.keySet(), readPolicy(request.getContext()));
+    return requireAll(read, OffsetFetchResult::getError)
+        .thenApply(
+            current -> {
+              targets.forEach(
+                  (partition, offset) ->
+                      checkOffset(offset, requireNonNull(current.get(partition))));
+              return targets;
+            });
+  }
+
+  private PartitionKey resolve(GroupResetRequest.Offset target) {
+    TopicEntry topic = state().topic(target.getTopic());
+    if (topic == null) {
+      throw RejectedException.unknownTopic(target.getTopic());
+    }
+    if (topic.partition(target.getPartition()) == null) {
+      throw Errors.exception(local.partitions().explainMissing(topic.id(), target.getPartition()));
+    }
+    return new PartitionKey(topic.id(), target.getPartition());
+  }
+
+  private static void checkOffset(long offset, OffsetFetchResult current) {
+    if (offset < 0 || offset > current.getHighWatermark()) {
+      throw new RejectedException(
+          ErrorCode.OFFSET_OUT_OF_RANGE,
+          "%s-%d: offset %d is not between 0 and the high watermark %d",
+          current.getTopic(),
+          current.getPartition(),
+          offset,
+          current.getHighWatermark());
+    }
+  }
+
+  private CompletableFuture<?> overwrite(
+      String name, String user, Map<PartitionKey, Long> targets, long epoch) {
+    events.add(EventLog.Kind.ADMIN, "Resetting the offsets of group %s", name);
+    Map<PartitionKey, CommitPartition> commits = new HashMap<>();
+    var commit = CommitPartition.newBuilder().setRewind(true).setFenceEpoch(epoch);
+    targets.forEach(
+        (partition, offset) -> commits.put(partition, commit.setOffset(offset).build()));
+    return local
+        .coordinator()
+        .register(name, user, targets.keySet(), true)
+        .thenApply(registered -> local.offsetCalls().commit(name, user, commits, Policy.IDEMPOTENT))
+        .thenCompose(results -> requireAll(results, CommitResult::getError));
+  }
+
+  /** Runs steps 2 to 5. The work gets the fence epoch. */
+  private CompletableFuture<?> whileFenced(
+      AdminRequest request, String user, Function<Long, CompletableFuture<?>> work) {
+    return local
+        .coordinator()
+        .fence(request, user)
+        .thenCompose(
+            epoch ->
+                completedFuture(epoch)
+                    .thenCompose(work::apply)
+                    .whenComplete(
+                        (done, failure) -> local.coordinator().release(request.group(), epoch))
+                    .exceptionally(
+                        failure -> {
+                          throw unfinished(request, FatalErrorHandler.toError(failure));
+                        }));
+  }
+
+  /** The failed step may have done nothing, but the earlier ones have taken effect. */
+  private static RejectedException unfinished(AdminRequest request, ErrorInfo cause) {
+    return new RejectedException(
+        ErrorCode.of(cause.getCode()).retriable()
+            ? ErrorCode.OUTCOME_UNKNOWN
+            : ErrorCode.IN_PROGRESS,
+        "Group %s may be partly %s. Repeat the request to finish. Cause: %s",
+        request.group(),
+        request.deletion() ? "deleted" : "reset",
+        cause.getText());
+  }
+
+  /** Waits for all results, and fails if one has an error. A deleted topic needs no result. */
+  private <T> CompletableFuture<Map<PartitionKey, T>> requireAll(
+      Map<PartitionKey, CompletableFuture<T>> pending, Function<T, ErrorInfo> errorOf) {
+    return Futures.byKey(pending)
+        .thenApply(
+            results -> {
+              results.forEach((partition, result) -> check(partition, errorOf.apply(result)));
+              return results;
+            });
+  }
+
+  private void check(PartitionKey partition, ErrorInfo error) {
+    ErrorCode code = ErrorCode.of(error.getCode());
+    TopicEntry topic = state().topic(partition.topicId());
+    if (code == ErrorCode.NONE || topic == null) {
+      return;
+    }
+    // The partition's NOT_LEADER must not reach a client, which would look for another coordinator.
+    throw code.retriable()
+        ? new RejectedException(
+            ErrorCode.NOT_READY,
+            "%s-%d is unavailable; see `cluster status` (%s)",
+            topic.name(),
+            partition.partition(),
+            error.getText())
+        : Errors.exception(error);
+  }
+
+  /** Ends in time to tell the client that nothing has changed. */
+  private static Policy readPolicy(RequestContext context) {
+    long millis = Math.min(Policy.IDEMPOTENT.retryMillis(), Deadlines.millisFor(context) / 2);
+    return new Policy(millis, millis, true);
+  }
+
+  private UsedPartitions usedBy(String name) {
+    ConsumerGroupEntry entry = state().groups().get(name);
+    return entry == null ? UsedPartitions.UNKNOWN : entry.used();
+  }
+
+  private MetadataState state() {
+    return local.metadata().state();
+  }
+}
