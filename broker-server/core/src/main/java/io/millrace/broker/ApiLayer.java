@@ -20,6 +20,7 @@ import io.millrace.broker.api.PeerApis;
 import io.millrace.broker.api.ProduceHandler;
 import io.millrace.broker.api.RequestLimits;
 import io.millrace.broker.api.Routes;
+import io.millrace.broker.api.Scope;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.ProducerIds;
 import io.millrace.broker.cluster.metadata.MetadataState;
@@ -111,7 +112,8 @@ final class ApiLayer {
             context.timer,
             context.readPool,
             LIMITS);
-    groupAdministration = new GroupAdministration(cluster.coordinators, groupApis, context.events);
+    groupAdministration =
+        new GroupAdministration(cluster.coordinators, groupApis, context.events, Scope.ALL);
     var expiry =
         new GroupExpiry(
             groupAdministration,

@@ -111,6 +111,13 @@ public final class ClusterOperations {
     return context.callbacks().deliver(admin.groups().details(group));
   }
 
+  /**
+   * Deletes a group, or fails with GROUP_ACTIVE if it had a member or a commit within this time.
+   */
+  public CompletableFuture<Integer> deleteGroupIfIdle(String group, Duration idle) {
+    return admin.groups().delete(group, false, idle);
+  }
+
   /** Returns the state of every consumer group in one partition, sorted by group name. */
   public CompletableFuture<List<OffsetFetchResult>> groupsAt(TopicPartition partition) {
     var groups = admin.groups().groupsAt(partition, new ArrayList<>(), context.newDeadline());

@@ -6,6 +6,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.GroupApis;
 import io.millrace.broker.api.Routes;
+import io.millrace.broker.api.Scope;
 import io.millrace.broker.cluster.CoordinatorRuntime;
 import io.millrace.broker.cluster.Deadlines;
 import io.millrace.broker.cluster.LeaderCaller.Policy;
@@ -34,6 +35,7 @@ import io.millrace.protocol.message.GroupEraseResult;
 import io.millrace.protocol.message.GroupResetRequest;
 import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.protocol.message.RequestContext;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -57,15 +59,18 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A failure after step 2 has an unknown outcome, and repeating the request finishes the work.
  * Thread-safe and non-blocking. Futures fail with a {@link MillraceException}.
+ *
+ * @param scope the caller, who pays for new state and may not see the names of all topics
  */
-public record GroupAdministration(CoordinatorRuntime runtime, GroupApis local, EventLog events) {
+public record GroupAdministration(
+    CoordinatorRuntime runtime, GroupApis local, EventLog events, Scope scope) {
 
   public void register(Routes routes) {
     routes.add(
         ApiKind.GROUP_RESET,
         (request, responder) ->
             responder.respondWhenDone(
-                reset(request.header(GroupResetRequest.parser()), request.scope().user())));
+                as(request.scope()).reset(request.header(GroupResetRequest.parser()))));
     routes.add(
         ApiKind.GROUP_DELETE,
         (request, responder) -> {
@@ -73,34 +78,73 @@ public record GroupAdministration(CoordinatorRuntime runtime, GroupApis local, E
           if (request.connection().role() != Connection.Role.PEER) {
             header.clearExpiry();
           }
-          responder.respondWhenDone(delete(header.build(), request.scope().user()));
+          responder.respondWhenDone(as(request.scope()).delete(header.build()));
         });
   }
 
+  private GroupAdministration as(Scope caller) {
+    return new GroupAdministration(runtime, local, events, caller);
+  }
+
   /** Deletes a group and its offsets. A group that does not exist counts as deleted. */
-  public CompletableFuture<GroupDeleteResponse> delete(GroupDeleteRequest request, String user) {
-    String name = request.getGroup();
-    local.checkName(name);
+  public CompletableFuture<GroupDeleteResponse> delete(GroupDeleteRequest request) {
+    local.checkName(request.getGroup());
+    return runtime
+        .submit(() -> findOffsets(request.getGroup(), readPolicy(request.getContext())))
+        .thenCompose(found -> delete(checkIdle(request, found.values()), found));
+  }
+
+  private CompletableFuture<GroupDeleteResponse> delete(
+      GroupDeleteRequest request, Map<PartitionKey, OffsetFetchResult> found) {
+    int stored = (int) found.values().stream().filter(GroupAdministration::hasState).count();
+    var response = GroupDeleteResponse.newBuilder().setPartitions(stored).build();
+    if (stored == 0 && !state().groups().containsKey(request.getGroup())) {
+      return completedFuture(response);
+    }
     var idleEpoch =
         request.hasExpiry()
             ? OptionalLong.of(request.getExpiry().getEpoch())
             : OptionalLong.empty();
-    var fence = new AdminRequest(name, true, request.getForce(), idleEpoch);
-    return runtime
-        .submit(() -> findOffsets(name, readPolicy(request.getContext())))
-        .thenCompose(
-            found -> {
-              var response = GroupDeleteResponse.newBuilder().setPartitions(found.size()).build();
-              return found.isEmpty() && !state().groups().containsKey(name)
-                  ? completedFuture(response)
-                  : whileFenced(fence, user, epoch -> erase(request, found, epoch))
-                      .thenApply(done -> response);
-            });
+    var fence = new AdminRequest(request.getGroup(), true, request.getForce(), idleEpoch);
+    return whileFenced(fence, epoch -> erase(request, found, epoch)).thenApply(done -> response);
   }
 
   /**
-   * Returns a group's offsets and claims. The partitions that it has used must respond. The others
-   * are asked if they are available, because a client can make a claim without an assignment.
+   * Checks a request's minimum idle time, and adds the conditions that stop it if the group
+   * returns.
+   */
+  private GroupDeleteRequest checkIdle(
+      GroupDeleteRequest request, Collection<OffsetFetchResult> found) {
+    if (request.getMinIdleMillis() <= 0) {
+      return request;
+    }
+    ConsumerGroupEntry entry = state().groups().get(request.getGroup());
+    long cutoffMillis = local.clock().elapsedMillis() - request.getMinIdleMillis();
+    if (lastUseMillis(entry, found) > cutoffMillis) {
+      throw new RejectedException(
+          ErrorCode.GROUP_ACTIVE, "Group %s is no longer idle", request.getGroup());
+    }
+    var conditional = request.toBuilder();
+    conditional
+        .getExpiryBuilder()
+        .setEpoch(entry == null ? 0 : entry.epoch())
+        .setCutoffMillis(cutoffMillis);
+    return conditional.build();
+  }
+
+  /** Returns the elapsed time of a group's last update or commit, or 0 if neither is known. */
+  long lastUseMillis(@Nullable ConsumerGroupEntry entry, Collection<OffsetFetchResult> offsets) {
+    return offsets.stream()
+        .mapToLong(
+            each ->
+                each.getStaged() ? local.clock().elapsedMillis() : each.getCommitLogTimeMillis())
+        .reduce(entry == null ? 0 : entry.timeMillis(), Math::max);
+  }
+
+  /**
+   * Returns a group's offsets, claims and fences. The partitions that it has used must respond. The
+   * others are asked if they are available, because a client can make a claim without an
+   * assignment.
    */
   CompletableFuture<Map<PartitionKey, OffsetFetchResult>> findOffsets(String name, Policy policy) {
     UsedPartitions used = usedBy(name);
@@ -117,23 +161,23 @@ public record GroupAdministration(CoordinatorRuntime runtime, GroupApis local, E
             Futures.byKey(optional),
             (found, more) -> {
               found.putAll(more);
-              found
-                  .values()
-                  .removeIf(
-                      each ->
-                          !each.getCommitted() && !each.getStaged() && each.getHolder().isEmpty());
+              found.values().removeIf(each -> !hasState(each) && each.getFenceEpoch() == 0);
               return found;
             });
+  }
+
+  /** Returns false for the bare fence that an earlier deletion has left. */
+  static boolean hasState(OffsetFetchResult result) {
+    return result.getCommitted() || result.getStaged() || !result.getHolder().isEmpty();
   }
 
   private CompletableFuture<Void> erase(
       GroupDeleteRequest request, Map<PartitionKey, OffsetFetchResult> found, long epoch) {
     String name = request.getGroup();
-    // A used partition that had no offset needs the fence too, because a claim may be on its way.
-    UsedPartitions used = usedBy(name);
+    ConsumerGroupEntry entry = state().groups().get(name);
     var partitions =
         state().partitionKeys().stream()
-            .filter(each -> found.containsKey(each) || (used.isKnown() && used.mayContain(each)))
+            .filter(each -> found.containsKey(each) || mayBeClaimed(entry, each))
             .toList();
     // A client can invent a claim epoch above any that the coordinator hands out.
     Map<Long, List<PartitionKey>> byFence =
@@ -154,18 +198,27 @@ public record GroupAdministration(CoordinatorRuntime runtime, GroupApis local, E
             done -> local.coordinator().remove(name, epoch, request.getExpiry().getIdleMillis()));
   }
 
+  /**
+   * Such a partition needs the fence even if it had no offset, because a claim may be on its way.
+   */
+  private static boolean mayBeClaimed(@Nullable ConsumerGroupEntry entry, PartitionKey partition) {
+    return entry != null
+        && (entry.used().isKnown()
+            ? entry.used().mayContain(partition)
+            : entry.topics().containsKey(partition.topicId()));
+  }
+
   private static long fenceAt(@Nullable OffsetFetchResult current, long epoch) {
     return current == null ? epoch : Math.max(epoch, current.getFenceEpoch());
   }
 
-  private CompletableFuture<BareResponse> reset(GroupResetRequest request, String user) {
+  private CompletableFuture<BareResponse> reset(GroupResetRequest request) {
     String name = request.getGroup();
     local.checkName(name);
     var fence = new AdminRequest(name, false, request.getForce(), OptionalLong.empty());
     return runtime
         .submit(() -> checkedTargets(request))
-        .thenCompose(
-            targets -> whileFenced(fence, user, epoch -> overwrite(name, user, targets, epoch)))
+        .thenCompose(targets -> whileFenced(fence, epoch -> overwrite(name, targets, epoch)))
         .thenApply(done -> BareResponse.getDefaultInstance());
   }
 
@@ -210,8 +263,7 @@ public record GroupAdministration(CoordinatorRuntime runtime, GroupApis local, E
     }
   }
 
-  private CompletableFuture<?> overwrite(
-      String name, String user, Map<PartitionKey, Long> targets, long epoch) {
+  private CompletableFuture<?> overwrite(String name, Map<PartitionKey, Long> targets, long epoch) {
     events.add(EventLog.Kind.ADMIN, "Resetting the offsets of group %s", name);
     Map<PartitionKey, CommitPartition> commits = new HashMap<>();
     var commit = CommitPartition.newBuilder().setRewind(true).setFenceEpoch(epoch);
@@ -219,17 +271,19 @@ public record GroupAdministration(CoordinatorRuntime runtime, GroupApis local, E
         (partition, offset) -> commits.put(partition, commit.setOffset(offset).build()));
     return local
         .coordinator()
-        .register(name, user, targets.keySet(), true)
-        .thenApply(registered -> local.offsetCalls().commit(name, user, commits, Policy.IDEMPOTENT))
+        .registerWhileHeld(name, scope.user(), targets.keySet())
+        .thenApply(
+            registered ->
+                local.offsetCalls().commit(name, scope.user(), commits, Policy.IDEMPOTENT))
         .thenCompose(results -> requireAll(results, CommitResult::getError));
   }
 
   /** Runs steps 2 to 5. The work gets the fence epoch. */
   private CompletableFuture<?> whileFenced(
-      AdminRequest request, String user, Function<Long, CompletableFuture<?>> work) {
+      AdminRequest request, Function<Long, CompletableFuture<?>> work) {
     return local
         .coordinator()
-        .fence(request, user)
+        .fence(request, scope.user())
         .thenCompose(
             epoch ->
                 completedFuture(epoch)
@@ -248,7 +302,7 @@ public record GroupAdministration(CoordinatorRuntime runtime, GroupApis local, E
         ErrorCode.of(cause.getCode()).retriable()
             ? ErrorCode.OUTCOME_UNKNOWN
             : ErrorCode.IN_PROGRESS,
-        "Group %s may be partly %s. Repeat the request to finish. Cause: %s",
+        "Group %s may be partly %s: %s. Repeat the request once that is resolved",
         request.group(),
         request.deletion() ? "deleted" : "reset",
         cause.getText());
@@ -270,6 +324,12 @@ public record GroupAdministration(CoordinatorRuntime runtime, GroupApis local, E
     TopicEntry topic = state().topic(partition.topicId());
     if (code == ErrorCode.NONE || topic == null) {
       return;
+    }
+    if (!scope.canSeeTopic(topic.name())) {
+      throw new RejectedException(
+          code.retriable() ? ErrorCode.NOT_READY : code,
+          "A partition that may have an offset reports %s; ask an administrator",
+          code);
     }
     // The partition's NOT_LEADER must not reach a client, which would look for another coordinator.
     throw code.retriable()

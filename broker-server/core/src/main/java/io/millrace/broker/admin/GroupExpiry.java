@@ -171,6 +171,7 @@ public final class GroupExpiry {
         continue;
       }
       var offsets = await(administration.findOffsets(next.group, ONE_ATTEMPT)).values();
+      offsets.removeIf(each -> !GroupAdministration.hasState(each));
       long usedMillis = lastUse(entry, offsets);
       if (entry == null && offsets.isEmpty()) {
         freedBytes += next.bytes; // Another broker has deleted it.
@@ -196,20 +197,13 @@ public final class GroupExpiry {
 
   /** Such a group may have committed recently. It is skipped, so that the others still expire. */
   private boolean hasUnavailableOffsets(@Nullable ConsumerGroupEntry entry) {
-    return entry != null
-        && !local.metadata().state().partitionKeys().stream()
-            .filter(entry.used()::mayContain)
-            .allMatch(local.leaderCaller()::isAvailable);
+    return !local.metadata().state().partitionKeys().stream()
+        .filter(each -> entry == null || entry.used().mayContain(each))
+        .allMatch(local.leaderCaller()::isAvailable);
   }
 
   private long lastUse(@Nullable ConsumerGroupEntry entry, Collection<OffsetFetchResult> offsets) {
-    long last = entry == null ? 0 : entry.timeMillis();
-    for (OffsetFetchResult each : offsets) {
-      last =
-          Math.max(
-              last,
-              each.getStaged() ? local.clock().elapsedMillis() : each.getCommitLogTimeMillis());
-    }
+    long last = administration.lastUseMillis(entry, offsets);
     return last == 0 ? startMillis : last;
   }
 
@@ -222,10 +216,7 @@ public final class GroupExpiry {
         .setIdleMillis(local.clock().elapsedMillis() - usedMillis)
         .setCutoffMillis(cutoffMillis);
     var request =
-        LeaderCaller.Request.of(
-            ApiKind.GROUP_DELETE,
-            header.build(),
-            same -> administration.delete(same, Quota.ANONYMOUS));
+        LeaderCaller.Request.of(ApiKind.GROUP_DELETE, header.build(), administration::delete);
     await(local.leaderCaller().callCoordinator(request, ONE_ATTEMPT));
   }
 

@@ -23,7 +23,6 @@ import io.millrace.broker.state.GroupNames;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
-import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BareResponse;
@@ -59,7 +58,9 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
+import java.util.function.IntPredicate;
 import java.util.function.Supplier;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -206,56 +207,79 @@ public record GroupApis(
   }
 
   /**
-   * Has the coordinator list a tool's partitions as {@linkplain UsedPartitions used} first. Those
-   * of a member were listed with its assignment. The marks of handled dead letters have no
-   * consumers, and must be stored even when there is no memory for another group.
+   * Has the coordinator list a tool's partitions as {@linkplain UsedPartitions used}. Those of a
+   * member were listed with its assignment. It asks again after the commit, because the group may
+   * have been deleted in between.
+   *
+   * <p>The marks of handled dead letters are exempt. They have no consumers, and must be stored
+   * even when there is no memory for another group.
    */
   private CompletableFuture<CommitResponse> registerAndCommit(CommitRequest header) {
-    var unclaimed =
-        header.getPartitionsList().stream().filter(item -> item.getClaimEpoch() == 0).toList();
-    if (unclaimed.isEmpty() || header.getGroup().equals(DeadLetterNames.PROGRESS_GROUP)) {
+    if (header.getPartitionsList().stream().allMatch(item -> item.getClaimEpoch() != 0)
+        || header.getGroup().equals(DeadLetterNames.PROGRESS_GROUP)) {
       return commit(header);
     }
     check(header.getGroup(), header.getPartitionsCount());
-    var register =
-        GroupRegisterRequest.newBuilder().setGroup(header.getGroup()).setUser(header.getUser());
-    unclaimed.forEach(
-        item ->
-            register
-                .addPartitionsBuilder()
-                .setTopicId(item.getTopicId())
-                .setPartition(item.getPartition()));
-    var request =
-        LeaderCaller.Request.of(ApiKind.GROUP_REGISTER, register.build(), this::registerOffsets);
-    return leaderCaller
-        .callCoordinator(
-            request, LeaderCaller.Policy.noRetry(Deadlines.millisFor(header.getContext())))
-        .exceptionally(
-            failure -> {
-              // No offset was stored, and the coordinator's NOT_LEADER is not this partition's.
-              MillraceException error = Errors.exception(Errors.info(failure));
-              throw error.retriable()
-                  ? new RejectedException(
-                      ErrorCode.NOT_READY,
-                      "Cannot register the commit with the group coordinator: %s",
-                      error.text())
-                  : error;
-            })
-        .thenCompose(registered -> commit(header));
+    return registerAtCoordinator(header, i -> mayBeStored(header.getPartitions(i)), false)
+        .thenCompose(registered -> commit(header))
+        .thenCompose(
+            response ->
+                registerAtCoordinator(header, i -> !response.getResults(i).hasError(), true)
+                    .thenApply(registered -> response));
   }
 
-  /** Skips partitions that do not exist, for which the commit itself reports an error. */
-  private CompletableFuture<BareResponse> registerOffsets(GroupRegisterRequest request) {
-    List<PartitionKey> existing = new ArrayList<>();
-    for (OffsetFetchPartition item : request.getPartitionsList()) {
-      UUID topicId = Uuids.orNull(item.getTopicId());
-      TopicEntry topic = topicId == null ? null : metadata.state().topic(topicId);
-      if (topic != null && topic.partition(item.getPartition()) != null) {
-        existing.add(new PartitionKey(topic.id(), item.getPartition()));
-      }
+  /** A commit that is bound to be rejected must not create a group. */
+  private boolean mayBeStored(CommitPartition item) {
+    var partition = PartitionMessages.find(partitions, item.getTopicId(), item.getPartition());
+    return partition != null
+        && partition.leaderTerm() != 0
+        && (item.getUnchecked() || item.getOffset() <= partition.highWatermark());
+  }
+
+  /** Registers the partitions at the selected positions of a commit. */
+  private CompletableFuture<?> registerAtCoordinator(
+      CommitRequest header, IntPredicate selected, boolean stored) {
+    var register =
+        GroupRegisterRequest.newBuilder().setGroup(header.getGroup()).setUser(header.getUser());
+    IntStream.range(0, header.getPartitionsCount())
+        .filter(selected)
+        .mapToObj(header::getPartitions)
+        .forEach(
+            item ->
+                register.addPartitions(toWire(Uuids.of(item.getTopicId()), item.getPartition())));
+    if (register.getPartitionsCount() == 0) {
+      return CompletableFuture.completedFuture(null);
     }
+    var request =
+        LeaderCaller.Request.of(ApiKind.GROUP_REGISTER, register.build(), this::registerOffsets);
+    var policy = LeaderCaller.Policy.noRetry(Deadlines.millisFor(header.getContext()));
+    return leaderCaller
+        .callCoordinator(request, policy)
+        .exceptionally(
+            failure -> {
+              throw notRegistered(Errors.info(failure), stored);
+            });
+  }
+
+  /** Gives the outcome of the commit. The coordinator's NOT_LEADER is not this partition's. */
+  private static RejectedException notRegistered(ErrorInfo cause, boolean stored) {
+    ErrorCode code = ErrorCode.of(cause.getCode());
+    if (stored) {
+      code = ErrorCode.OUTCOME_UNKNOWN;
+    } else if (code.retriable()) {
+      code = ErrorCode.NOT_READY;
+    }
+    return new RejectedException(
+        code, "Cannot register the commit with the group coordinator: %s", cause.getText());
+  }
+
+  private CompletableFuture<BareResponse> registerOffsets(GroupRegisterRequest request) {
+    var keys =
+        request.getPartitionsList().stream()
+            .map(item -> new PartitionKey(Uuids.of(item.getTopicId()), item.getPartition()))
+            .toList();
     return coordinator
-        .register(request.getGroup(), request.getUser(), existing, false)
+        .register(request.getGroup(), request.getUser(), keys)
         .thenApply(done -> BareResponse.getDefaultInstance());
   }
 

@@ -109,6 +109,7 @@ public record PeerApis(
 
   private void leaderAnnouncement(RequestContext request, Responder responder) {
     LeaderAnnouncement announcement = request.header(LeaderAnnouncement.parser());
+    // A relay may speak for a broker that this one cannot hear. Announcements are only hints.
     if (!isRelayed.test(announcement.getBrokerId())) {
       checkSender(request, announcement.getBrokerId());
     }

@@ -188,14 +188,19 @@ public final class CoordinatorRuntime
   }
 
   private void step(Runnable task) {
+    refresh();
+    isolated(task);
+    if (term != 0) {
+      coordinators.forEach(this::scheduleTick);
+    }
+  }
+
+  /** A bug in one coordinator must not keep the others, or a waiting request, from running. */
+  private static void isolated(Runnable task) {
     try {
-      refresh();
       task.run();
     } catch (RuntimeException e) {
       FatalErrorHandler.taskFailed(e);
-    }
-    if (term != 0) {
-      coordinators.forEach(this::scheduleTick);
     }
   }
 
@@ -206,7 +211,7 @@ public final class CoordinatorRuntime
     if (current != term) {
       enter(current);
     } else if (term != 0 && seen != previous) {
-      coordinators.forEach(Coordinator::metadataChanged);
+      coordinators.forEach(coordinator -> isolated(coordinator::metadataChanged));
     }
   }
 
@@ -214,12 +219,12 @@ public final class CoordinatorRuntime
     if (term != 0) {
       term = 0;
       coordinators.forEach(this::cancelTick);
-      coordinators.forEach(Coordinator::stop);
+      coordinators.forEach(coordinator -> isolated(coordinator::stop));
     }
     term = next;
     if (next != 0) {
       LOG.info("Broker {} is the coordinator in term {}", self, next);
-      coordinators.forEach(coordinator -> coordinator.start(next));
+      coordinators.forEach(coordinator -> isolated(() -> coordinator.start(next)));
     }
   }
 

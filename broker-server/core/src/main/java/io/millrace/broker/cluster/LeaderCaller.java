@@ -116,7 +116,7 @@ public final class LeaderCaller {
   /**
    * Creates a caller.
    *
-   * @param metadataLeader returns a broker id, or 0 if the leader is unknown or on this broker
+   * @param metadataLeader returns a broker id, or 0 if the leader is unknown
    * @param hasRoute whether the transport seems to reach a broker
    */
   public LeaderCaller(

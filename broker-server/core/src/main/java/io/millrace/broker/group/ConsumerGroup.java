@@ -481,14 +481,7 @@ final class ConsumerGroup {
     UpdateGroup.Builder update = rebalance.next().toCommand();
     update.setOwner(memory.owner()).setExpectedEpoch(epoch()).setMinEpoch(rebalance.minEpoch());
     if (request != null) {
-      request.header().expectedEpoch().ifPresent(update::setExpectedEpoch);
-      if (entry == null
-          && request
-              .header()
-              .deletion()) { // Its offsets were never listed, so a repeated deletion must look
-                             // everywhere again.
-        update.clearUsed();
-      }
+      adaptToFence(update, request.header());
     }
     if (entry != null
         && entry.usesConsumerProtocol()
@@ -498,6 +491,17 @@ final class ConsumerGroup {
     }
     effects.add(
         new Effect.Propose(name, MetadataCommand.newBuilder().setUpdateGroup(update).build()));
+  }
+
+  private void adaptToFence(UpdateGroup.Builder update, AdminRequest request) {
+    request.expectedEpoch().ifPresent(update::setExpectedEpoch);
+    if (request.deletion() && entry == null) {
+      // Leaves the used partitions unknown, so that a repeated deletion looks everywhere again.
+      update.clearUsed();
+    } else if (request.deletion() && entry != null && !entry.hasMembers()) {
+      // Keeps the idle time, so that an interrupted expiry is repeated.
+      update.setTimeMillis(entry.timeMillis());
+    }
   }
 
   /**

@@ -54,8 +54,8 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
       return Optional.empty();
     }
 
-    /** Announces a commit that does not pass through the module. */
-    default void offsetsWillChange(String name) {}
+    /** Called before and after a commit that does not pass through the module. */
+    default void offsetsRegistered(String name, Collection<PartitionKey> partitions) {}
   }
 
   private static final Logger LOG = LoggerFactory.getLogger(GroupService.class);
@@ -169,25 +169,31 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
    * Lists partitions as {@linkplain UsedPartitions used} by a group, which is created if necessary.
    *
    * @param user pays for the group if it is new
-   * @param holder whether the caller has fenced the group. Others must wait for its release.
    */
   public CompletableFuture<Void> register(
-      String name, String user, Collection<PartitionKey> partitions, boolean holder) {
-    return runtime
-        .submit(
-            () -> {
-              if (isHeld(name) && !holder) {
-                throw new RejectedException(
-                    ErrorCode.NOT_READY, "Group %s: a reset or deletion is in progress", name);
-              }
-              ConsumerGroupEntry entry = metadata.state().groups().get(name);
-              boolean listed =
-                  entry != null && partitions.stream().allMatch(entry.used()::mayContain);
-              return listed
-                  ? confirmLeader()
-                  : addUsed(name, entry, user, UsedPartitions.of(partitions));
-            })
-        .thenRunAsync(() -> external.offsetsWillChange(name), runtime);
+      String name, String user, Collection<PartitionKey> partitions) {
+    return runtime.submit(
+        () -> {
+          if (isHeld(name)) {
+            throw new RejectedException(
+                ErrorCode.NOT_READY, "Group %s: a reset or deletion is in progress", name);
+          }
+          return registerNow(name, user, partitions);
+        });
+  }
+
+  /** Like {@link #register}, for the caller that has fenced the group. */
+  public CompletableFuture<Void> registerWhileHeld(
+      String name, String user, Collection<PartitionKey> partitions) {
+    return runtime.submit(() -> registerNow(name, user, partitions));
+  }
+
+  private CompletableFuture<Void> registerNow(
+      String name, String user, Collection<PartitionKey> partitions) {
+    ConsumerGroupEntry entry = metadata.state().groups().get(name);
+    boolean listed = entry != null && partitions.stream().allMatch(entry.used()::mayContain);
+    return (listed ? confirmLeader() : addUsed(name, entry, user, UsedPartitions.of(partitions)))
+        .thenRunAsync(() -> external.offsetsRegistered(name, partitions), runtime);
   }
 
   /** A deposed coordinator would still have the list of a group that its successor has deleted. */
@@ -344,7 +350,8 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
               ProposalResult end =
                   failure != null ? updateFailed(ErrorCode.OUTCOME_UNKNOWN, failure) : end(outcome);
               runtime.execute(
-                  () -> { // The sessions of an earlier term no longer exist.
+                  () -> {
+                    // The sessions of an earlier term no longer exist.
                     if (term == runtime.term()) {
                       perform(coordinator.onProposalResult(view(), name, end, nowMillis()));
                     }
@@ -352,10 +359,12 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
             });
   }
 
-  /** Adds the time to an update of a group. The idle time of an empty group counts from it. */
+  /**
+   * Adds the time to a group update that has none. The idle time of an empty group counts from it.
+   */
   public MetadataCommand stamped(MetadataCommand command) {
     MetadataCommand.Builder stamped = command.toBuilder();
-    if (command.hasUpdateGroup()) {
+    if (command.hasUpdateGroup() && command.getUpdateGroup().getTimeMillis() == 0) {
       stamped.getUpdateGroupBuilder().setTimeMillis(clock.elapsedMillis());
     }
     return stamped.build();

@@ -413,9 +413,11 @@ final class KafkaCoordinator
   }
 
   @Override
-  public void offsetsWillChange(String name) {
-    if (groups.containsKey(name)) {
-      unload(name);
+  public void offsetsRegistered(String name, Collection<PartitionKey> partitions) {
+    Group group = groups.get(name);
+    if (group != null) {
+      partitions.forEach(group.replicated.known::use);
+      partitions.forEach(group.replicated.known::forget);
     }
   }
 
@@ -442,16 +444,21 @@ final class KafkaCoordinator
 
   /** Deletes a group without members, and its offsets. Joins and commits must wait meanwhile. */
   CompletableFuture<Void> delete(String name, Account caller) {
-    Group group = acquire(get(name), Errors.NON_EMPTY_GROUP);
+    return delete(GroupDeleteRequest.newBuilder().setGroup(name).build(), caller);
+  }
+
+  private CompletableFuture<Void> delete(GroupDeleteRequest request, Account caller) {
+    Group group = acquire(get(request.getGroup()), Errors.NON_EMPTY_GROUP);
     if (!group.membership.members().isEmpty() || !group.consumers.isEmpty()) {
       throw Errors.NON_EMPTY_GROUP.exception();
     }
-    var deleted = reads.run(caller, state().partitionKeys().size(), () -> deleteIfExists(group));
+    var deleted =
+        reads.run(caller, state().partitionKeys().size(), () -> deleteIfExists(group, request));
     group.deleting = true;
     return deleted.whenCompleteAsync((done, failure) -> group.deleting = false, runtime);
   }
 
-  private CompletableFuture<Void> deleteIfExists(Group group) {
+  private CompletableFuture<Void> deleteIfExists(Group group, GroupDeleteRequest request) {
     CompletableFuture<Void> exists =
         group.entry() != null
             ? group.replicated.awaitStored()
@@ -464,12 +471,12 @@ final class KafkaCoordinator
                         throw Errors.GROUP_ID_NOT_FOUND.exception();
                       }
                     });
-    var request = GroupDeleteRequest.newBuilder().setGroup(group.name).build();
+
     return exists.thenCompose(
         done ->
             services
                 .groupAdministration()
-                .delete(request, group.memory.owner())
+                .delete(request)
                 .<Void>thenApply(response -> null)
                 .exceptionally(
                     failure -> {
@@ -484,6 +491,12 @@ final class KafkaCoordinator
     expiring = true;
     group.expiryMillis = NEVER;
     group.replicated.requireNewEpoch();
+    // The conditions keep an offset that a tool commits in the meantime.
+    var request = GroupDeleteRequest.newBuilder().setGroup(group.name);
+    request
+        .getExpiryBuilder()
+        .setEpoch(group.entry() == null ? 0 : group.entry().epoch())
+        .setCutoffMillis(services.clock().elapsedMillis());
     group
         .replicated
         .read(state().partitionKeys())
@@ -491,7 +504,7 @@ final class KafkaCoordinator
             offsets -> {
               boolean untouched = load(group.name) == group && group.expiryMillis == NEVER;
               return untouched && offsets.all().isEmpty() && offsets.staged().isEmpty()
-                  ? delete(group.name, COORDINATOR)
+                  ? delete(request.build(), COORDINATOR)
                   : CompletableFuture.completedFuture(null);
             })
         .whenComplete(

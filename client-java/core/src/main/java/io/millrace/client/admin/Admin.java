@@ -92,7 +92,8 @@ public interface Admin {
 
   /**
    * Marks records as processed by a consumer group, without joining it. The committed offset never
-   * moves backwards. Fails with the code GROUP_ACTIVE while a member owns the partition.
+   * moves backwards. Fails with the code GROUP_ACTIVE while a member owns the partition. It creates
+   * the group if necessary, so it needs the group coordinator.
    *
    * @param below marks all records below this offset
    * @param above further ranges to mark, ascending and disjoint

@@ -14,6 +14,7 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.common.TopicPartition;
 import io.millrace.embedded.ClusterFixture;
+import io.millrace.inspect.ClusterOperations;
 import io.millrace.protocol.message.ClaimPartition;
 import java.io.IOException;
 import java.time.Duration;
@@ -125,6 +126,29 @@ class GroupAdministrationIT {
         .isInstanceOfSatisfying(
             MillraceException.class, e -> assertThat(e.outcome()).isEqualTo(Outcome.UNKNOWN));
     assertThat(admin.groups().delete("stuck", true).join()).isOne();
+
+    // The invented fence stays in the partition, and must not prevent the next deletion.
+    admin.markProcessed("stuck", healthy, 0, List.of()).join();
+    assertThat(admin.groups().delete("stuck", true).join()).isOne();
+  }
+
+  @Test
+  void rejectedCommitCreatesNoGroup() {
+    assertThatThrownBy(admin.markProcessed("too-far", healthy, 5, List.of())::join)
+        .hasMessageContaining("OFFSET_OUT_OF_RANGE");
+    assertThat(entry("too-far")).isNull();
+  }
+
+  @Test
+  void onlyAnIdleGroupIsDeletedByIdleTime() {
+    admin.markProcessed("recent", healthy, 0, List.of()).join();
+    var operations = ClusterOperations.of(admin);
+
+    assertThatThrownBy(operations.deleteGroupIfIdle("recent", Duration.ofDays(1))::join)
+        .hasMessageContaining("no longer idle");
+    await()
+        .ignoreExceptions()
+        .until(() -> operations.deleteGroupIfIdle("recent", Duration.ofMillis(1)).join() == 1);
   }
 
   private ConsumerGroupEntry entry(String group) {

@@ -1,15 +1,11 @@
 package io.millrace.tools.group;
 
-import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.internal.admin.GroupDetails;
-import io.millrace.common.ErrorCode;
-import io.millrace.common.MillraceException;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.DeadLetterTopics;
 import io.millrace.inspect.Formats;
 import io.millrace.inspect.GroupView;
-import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Deletion;
 import io.millrace.tools.cli.Output.Rows;
@@ -17,7 +13,6 @@ import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -131,8 +126,7 @@ public final class GroupCommand {
     private Duration idle;
 
     private List<String> names(GroupAdmin.Listing listing) {
-      // New leaders list the groups of a broker that is down. If a partition has none, the
-      // deletions fail.
+      // The listing omits unavailable partitions, so each deletion checks the idle time again.
       return listing.groups().stream()
           .filter(
               group ->
@@ -140,27 +134,6 @@ public final class GroupCommand {
           .map(GroupAdmin.Group::name)
           .filter(name -> !name.equals(DeadLetterTopics.PROGRESS_GROUP))
           .toList();
-    }
-
-    /** Checks the group again, because the listing is older and omits unavailable partitions. */
-    private CompletableFuture<Integer> deleteIfIdle(Admin admin, String group) {
-      return ClusterOperations.of(admin)
-          .describeGroup(group)
-          .thenAccept(this::checkIdle)
-          .thenCompose(checked -> admin.groups().delete(group, false));
-    }
-
-    private void checkIdle(GroupDetails group) {
-      if (!group.brokerErrors().isEmpty()
-          || group.partitions().stream().anyMatch(OffsetFetchResult::hasError)) {
-        throw new MillraceException(
-            ErrorCode.NOT_READY,
-            "an unavailable broker or partition may have a recent commit; see 'cluster status'");
-      }
-      if (group.partitions().stream()
-          .anyMatch(each -> each.hasIdleMillis() && each.getIdleMillis() < idle.toMillis())) {
-        throw new MillraceException(ErrorCode.GROUP_ACTIVE, "the group is no longer idle");
-      }
     }
 
     @Override
@@ -174,7 +147,9 @@ public final class GroupCommand {
             connect,
             admin -> admin.groups().list().thenApply(this::names),
             (admin, group) ->
-                idle == null ? admin.groups().delete(group, force) : deleteIfIdle(admin, group));
+                idle == null
+                    ? admin.groups().delete(group, force)
+                    : ClusterOperations.of(admin).deleteGroupIfIdle(group, idle));
         return;
       }
       String group = deletion.name();

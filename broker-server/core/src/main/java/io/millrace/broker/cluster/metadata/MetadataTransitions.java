@@ -248,7 +248,11 @@ final class MetadataTransitions {
     requireEpoch(draft, name, command.getExpectedEpoch());
     var group =
         requireNonNull(ConsumerGroupEntry.apply(draft.groups.get(name), draft.index, command));
-    draft.groups.put(name, group.withUsed(group.used().retain(draft.namesById::containsKey)));
+    // An entry without a list must give the same state as a checkpoint from its own time.
+    if (command.hasUsed()) {
+      group = group.withUsed(group.used().retain(draft.namesById::containsKey));
+    }
+    draft.groups.put(name, group);
   }
 
   private static void registerOffsets(Draft draft, RegisterOffsets command) {

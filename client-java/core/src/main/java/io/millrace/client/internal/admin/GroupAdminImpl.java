@@ -36,6 +36,7 @@ import io.millrace.protocol.message.OffsetFetchPartition;
 import io.millrace.protocol.message.OffsetFetchRequest;
 import io.millrace.protocol.message.OffsetFetchResponse;
 import io.millrace.protocol.message.OffsetFetchResult;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
@@ -172,8 +173,16 @@ public final class GroupAdminImpl implements GroupAdmin {
 
   @Override
   public CompletableFuture<Integer> delete(String group, boolean force) {
+    return delete(group, force, Duration.ZERO);
+  }
+
+  /** Deletes a group that has been idle for at least this long. */
+  public CompletableFuture<Integer> delete(String group, boolean force, Duration idle) {
     var request =
-        GroupDeleteRequest.newBuilder().setGroup(Checks.anyGroupName(group)).setForce(force);
+        GroupDeleteRequest.newBuilder()
+            .setGroup(Checks.anyGroupName(group))
+            .setForce(force)
+            .setMinIdleMillis(idle.toMillis());
     return untilFinished(
         Api.GROUP_DELETE,
         ctx -> request.setContext(ctx).build(),
