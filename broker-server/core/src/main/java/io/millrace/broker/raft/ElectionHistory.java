@@ -1,5 +1,9 @@
 package io.millrace.broker.raft;
 
+import com.alipay.sofa.jraft.entity.LogId;
+import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteResponse;
+import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.protocol.message.ElectionStep;
 import io.millrace.protocol.message.ElectionStep.Kind;
 import java.util.ArrayDeque;
@@ -11,7 +15,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Remembers what a replica did in its latest elections, so that the console can show it. Raft never
- * reads it. Thread-safe, and may be called under the node lock.
+ * reads it. Thread-safe, and {@link #add} may be called under the node lock.
  */
 public final class ElectionHistory {
 
@@ -22,6 +26,31 @@ public final class ElectionHistory {
 
   ElectionHistory(LongSupplier wallMillis) {
     this.wallMillis = wallMillis;
+  }
+
+  void campaigned(RequestVoteRequest request) {
+    add(request.getPreVote() ? Kind.ASKED_PRE_VOTES : Kind.ASKED_VOTES, request.getTerm(), 0, "");
+  }
+
+  void voteAnswered(Replica voter, RequestVoteRequest request, RequestVoteResponse response) {
+    Kind kind = request.getPreVote() ? Kind.ANSWERED_PRE_VOTE : Kind.ANSWERED_VOTE;
+    int candidate = PeerIds.brokerOf(PeerIds.parse(request.getServerId()));
+    add(kind, request.getTerm(), candidate, response.getGranted() ? "" : whyNot(voter, request));
+  }
+
+  /** JRaft gives no reason for a rejection, so this names a rule that forbids the vote. */
+  private static String whyNot(Replica voter, RequestVoteRequest request) {
+    LogId candidateLog = new LogId(request.getLastLogIndex(), request.getLastLogTerm());
+    int votedFor = PeerIds.brokerOf(voter.metaStorage.getVotedFor());
+    if (voter.term() > request.getTerm()) {
+      return "it is already in term " + voter.term();
+    } else if (NodeLogManager.of(voter.node).getLastLogId(false).compareTo(candidateLog) > 0) {
+      return "its own log is more up to date";
+    } else if (!request.getPreVote() && votedFor != 0) {
+      return "it has already voted for broker " + votedFor;
+    }
+    int leader = voter.leader();
+    return request.getPreVote() && leader != 0 ? "the leader is still broker " + leader : "unknown";
   }
 
   /**

@@ -11,6 +11,7 @@ import com.alipay.sofa.jraft.storage.snapshot.SnapshotReader;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.jraft.RaftPools;
 import io.millrace.protocol.message.ElectionStep.Kind;
 import java.nio.ByteBuffer;
 
@@ -34,6 +35,7 @@ final class StateMachineBridge extends StateMachineAdapter {
     }
   }
 
+  final ElectionHistory elections;
   private final ReplicaStateMachine stateMachine;
   private final Checkpointer checkpointer;
   private final Replica replica;
@@ -47,7 +49,9 @@ final class StateMachineBridge extends StateMachineAdapter {
       ReplicaStateMachine stateMachine,
       StateMachineFactory observer,
       Checkpointer checkpointer,
-      PrefixTruncator truncator) {
+      PrefixTruncator truncator,
+      ElectionHistory elections) {
+    this.elections = elections;
     this.observer = observer;
     this.truncator = truncator;
     this.replica = replica;
@@ -88,11 +92,18 @@ final class StateMachineBridge extends StateMachineAdapter {
     }
     stateMachine.applyBatchEnd(appliedIndex);
     observer.entriesApplied();
-    replica.announceCommitIndex();
+    announceCommitIndex();
     if (stateMachine.needsCheckpoint()) {
       checkpointer.writeEarly(appliedIndex, appliedTerm);
     }
     checkpointer.applied(appliedIndex, appliedTerm, bytes);
+  }
+
+  /** See {@link ReplicaStateMachine#isReadOnFollowers}. Any thread may call this. */
+  void announceCommitIndex() {
+    if (stateMachine.isReadOnFollowers() && replica.isLeader()) {
+      RaftPools.callbacks().execute(replica.members()::sendHeartbeats);
+    }
   }
 
   /**
@@ -117,6 +128,7 @@ final class StateMachineBridge extends StateMachineAdapter {
 
   @Override
   public void onLeaderStart(long term) {
+    elections.add(Kind.STARTED_LEADING, term, 0, "");
     if (replica.onLeaderStart(term)) {
       replica.setLeader(replica.brokerId());
       stateMachine.leaderStarted(term);
@@ -127,8 +139,8 @@ final class StateMachineBridge extends StateMachineAdapter {
   @Override
   public void onLeaderStop(Status status) {
     boolean transfer = status.getRaftError() == RaftError.ETRANSFERLEADERSHIP;
-    replica.setLeader(0);
-    replica.onLeaderStop(status.getErrorMsg());
+    long term = replica.onLeaderStop();
+    elections.add(Kind.STOPPED_LEADING, term, 0, status.getErrorMsg());
     stateMachine.leaderStopped(transfer);
     observer.leaderStopped();
   }
@@ -137,7 +149,7 @@ final class StateMachineBridge extends StateMachineAdapter {
   public void onStartFollowing(LeaderChangeContext context) {
     int leader = PeerIds.brokerOf(context.getLeaderId());
     replica.setLeader(leader);
-    replica.elections().add(Kind.STARTED_FOLLOWING, context.getTerm(), leader, "");
+    elections.add(Kind.STARTED_FOLLOWING, context.getTerm(), leader, "");
     stateMachine.leaderChanged(leader, context.getTerm());
   }
 
@@ -145,7 +157,7 @@ final class StateMachineBridge extends StateMachineAdapter {
   public void onStopFollowing(LeaderChangeContext context) {
     int leader = PeerIds.brokerOf(context.getLeaderId());
     String reason = context.getStatus().getErrorMsg();
-    replica.elections().add(Kind.STOPPED_FOLLOWING, context.getTerm(), leader, reason);
+    elections.add(Kind.STOPPED_FOLLOWING, context.getTerm(), leader, reason);
     replica.setLeader(0);
     stateMachine.leaderChanged(0, context.getTerm());
   }

@@ -4,7 +4,8 @@
  * <p>State machines do not depend on JRaft. They propose batches through {@link
  * io.millrace.broker.raft.RaftGroup} and receive committed entries through {@link
  * io.millrace.broker.raft.ReplicaStateMachine}. Start with those interfaces, then read {@link
- * io.millrace.broker.raft.Replica}, which connects a JRaft node to its log and state machine.
+ * io.millrace.broker.raft.Replica}, a running JRaft node. {@code ReplicaWiring} connects it to its
+ * log and state machine.
  *
  * <p>{@code Checkpointer} and {@code PrefixTruncator} take the place of JRaft's snapshots. {@code
  * FastElections} shortens failover, and {@code NodeOptionsFactory} explains every JRaft option.

@@ -19,6 +19,7 @@ import io.millrace.broker.raft.RaftContext;
 import io.millrace.broker.raft.RaftSettings;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.ReplicaSpec;
+import io.millrace.broker.raft.ReplicaWiring;
 import io.millrace.broker.raft.ReplicationWindow;
 import io.millrace.broker.raft.StateMachineFactory;
 import io.millrace.broker.raft.message.StoredHealth;
@@ -371,7 +372,7 @@ public final class ReplicaManager implements AutoCloseable {
     Consumer<String> onFailure =
         reason -> transition(slot, State.RUNNING, 0, () -> replicaFailed(slot, reason));
     try {
-      return Replica.start(context, slot.spec, files, slot.factory(), onFailure);
+      return ReplicaWiring.start(context, slot.spec, files, slot.factory(), onFailure);
     } catch (CorruptLogException e) {
       throw loader.corrupt(e);
     }
