@@ -13,7 +13,6 @@ import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
-import io.millrace.broker.cluster.metadata.MetadataSidecar;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.Scheduler;
@@ -22,6 +21,7 @@ import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.ServerTls;
 import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.fetch.FetchCoordinator;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.limit.Quota;
@@ -29,15 +29,14 @@ import io.millrace.broker.monitor.ClusterEvents;
 import io.millrace.broker.monitor.Readiness;
 import io.millrace.broker.monitor.Sampler;
 import io.millrace.broker.net.NettyServer;
-import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionExtension;
 import io.millrace.broker.partition.PartitionLookup;
-import io.millrace.broker.partition.PartitionTransactions;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.state.ProducerOwners;
 import io.millrace.broker.time.ClusterClock;
+import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.ReachedLimit;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.netty.util.Timer;
@@ -77,23 +76,11 @@ public final class BrokerServices {
     return broker.api.routes;
   }
 
-  /**
-   * Gives every replica more state. Call it in {@link Extension#install}.
-   *
-   * @throws IllegalStateException if another module has done so, because a partition has one slot
-   */
-  public void extendPartitions(Function<Partition, PartitionExtension> factory) {
-    if (broker.partitions.extension != null) {
-      throw new IllegalStateException("only one module can keep state in the partitions");
+  /** Gives every replica the state behind a type of entry. Call it in {@link Extension#install}. */
+  public void extendPartitions(ControlType type, Function<Partition, PartitionExtension> factory) {
+    if (broker.partitions.extensions.putIfAbsent(type, factory) != null) {
+      throw new IllegalStateException("another module already owns the entries of type " + type);
     }
-    broker.partitions.extension = factory;
-  }
-
-  /** Sets the hooks of the transaction module. Call it in {@link Extension#install}. */
-  public void installTransactions(
-      MetadataSidecar registry, Function<Partition, PartitionTransactions> factory) {
-    broker.raft.metadataGroup.setSidecar(registry);
-    broker.partitions.transactions = factory;
   }
 
   /** Publishes the address that a module has bound for a setting, whose port may be 0. */

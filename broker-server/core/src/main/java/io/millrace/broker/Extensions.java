@@ -7,6 +7,7 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.config.ConfigKey;
+import io.millrace.protocol.batch.ControlType;
 import java.nio.file.Path;
 import java.util.Comparator;
 import java.util.List;
@@ -21,14 +22,18 @@ import java.util.stream.Stream;
  */
 public record Extensions(List<Extension> all) {
 
-  static final String QUEUE = "millrace-queue";
-  static final String TRANSACTION = "millrace-transaction";
+  private static final String QUEUE = "millrace-queue";
+  private static final String TRANSACTION = "millrace-transaction";
   private static final String AUTH = "millrace-auth";
 
   /** Each module has ten field numbers in the metadata; see {@code MetadataPart}. */
   private static final Map<Integer, String> MODULE_BY_FIRST_FIELD =
       Map.of(
           30, QUEUE, 40, AUTH, 50, "millrace-kafka", MetadataRaftGroup.SIDECAR_FIELD, TRANSACTION);
+
+  /** The modules that keep state in partitions; see {@code PartitionExtension}. */
+  static final Map<ControlType, String> MODULE_BY_ENTRY_TYPE =
+      Map.of(ControlType.QUEUE, QUEUE, ControlType.TRANSACTION, TRANSACTION);
 
   /** Returns the settings of all modules on the class path, for {@link BrokerConfig#load}. */
   public static List<ConfigKey<?>> settings() {

@@ -12,17 +12,16 @@ import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.LocalBroker;
+import io.millrace.broker.fetch.FetchCoordinator;
 import io.millrace.broker.growth.BarrierProgress;
 import io.millrace.broker.growth.GrowthDriver;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
-import io.millrace.broker.partition.FetchCoordinator;
 import io.millrace.broker.partition.NoExtension;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionEnvironment;
 import io.millrace.broker.partition.PartitionExtension;
 import io.millrace.broker.partition.PartitionMetrics;
-import io.millrace.broker.partition.PartitionTransactions;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.replica.LeaderTransfers;
 import io.millrace.broker.replica.LocalPartitions;
@@ -31,8 +30,11 @@ import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.replica.RetentionManager;
 import io.millrace.broker.replica.compaction.CompactionManager;
 import io.millrace.broker.state.ProducerOwners;
+import io.millrace.protocol.batch.ControlType;
+import java.util.EnumMap;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
-import org.jspecify.annotations.Nullable;
 
 /** Wires the local partitions and the background tasks that keep them in line with the metadata. */
 final class PartitionLayer {
@@ -45,11 +47,9 @@ final class PartitionLayer {
   final Reconciler reconciler;
   final BarrierProgress barriers;
 
-  /** Null unless a module sets it, which happens before the first replica opens. */
-  volatile @Nullable Function<Partition, PartitionExtension> extension;
-
-  /** Likewise. */
-  volatile @Nullable Function<Partition, PartitionTransactions> transactions;
+  /** Modules add their factories before the first replica opens. */
+  final Map<ControlType, Function<Partition, PartitionExtension>> extensions =
+      new ConcurrentHashMap<>();
 
   private final ControlLoop reconcilerLoop;
   private final ControlLoop growthLoop;
@@ -78,8 +78,7 @@ final class PartitionLayer {
             new PartitionMetrics(context.meters),
             context.events,
             executors.fatalErrorHandler(),
-            this::extend,
-            this::transactionsOf);
+            this::extend);
     var directories =
         new ReplicaDirectories(
             context.disk, context.directory.topics(), self.clusterId(), self.incarnation());
@@ -152,22 +151,21 @@ final class PartitionLayer {
     raft.metadataGroup.addListener(growthLoop::wake);
   }
 
-  private PartitionExtension extend(Partition partition) {
-    if (extension != null) {
-      return extension.apply(partition);
-    }
-    String reason =
-        BrokerConfig.describeMissingModule(partition.id() + " has queue state", Extensions.QUEUE);
-    return new NoExtension(() -> environment.fatalErrorHandler().fatal(reason));
+  private Map<ControlType, PartitionExtension> extend(Partition partition) {
+    Map<ControlType, PartitionExtension> created = new EnumMap<>(ControlType.class);
+    Extensions.MODULE_BY_ENTRY_TYPE.forEach(
+        (type, module) -> {
+          var factory = extensions.get(type);
+          created.put(
+              type, factory == null ? missing(module, partition) : factory.apply(partition));
+        });
+    return created;
   }
 
-  private PartitionTransactions transactionsOf(Partition partition) {
-    if (transactions != null) {
-      return transactions.apply(partition);
-    }
-    String need = partition.id() + " has transactions";
-    String reason = BrokerConfig.describeMissingModule(need, Extensions.TRANSACTION);
-    return PartitionTransactions.missing(() -> environment.fatalErrorHandler().fatal(reason));
+  private PartitionExtension missing(String module, Partition partition) {
+    String reason =
+        BrokerConfig.describeMissingModule(partition.id() + " has state of a module", module);
+    return new NoExtension(() -> environment.fatalErrorHandler().fatal(reason));
   }
 
   void start() {

@@ -15,7 +15,6 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.partition.NoExtension;
-import io.millrace.broker.partition.PartitionTransactions;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.frame.ApiKind;
@@ -97,11 +96,6 @@ class ExtensionsTest {
         ControlBatch.encode(ControlType.TRANSACTION, MetadataCommand.getDefaultInstance());
     assertThatIllegalArgumentException().isThrownBy(() -> metadata.apply(1, 1, entry, null));
     assertThat(fields).containsExactly(MetadataRaftGroup.SIDECAR_FIELD);
-
-    var stops = new AtomicInteger();
-    var partition = PartitionTransactions.missing(stops::incrementAndGet);
-    assertThatIllegalStateException().isThrownBy(() -> partition.apply(ByteString.EMPTY));
-    assertThat(stops).hasValue(1);
   }
 
   @Test
@@ -110,7 +104,6 @@ class ExtensionsTest {
     var extension = new NoExtension(stops::incrementAndGet);
     ByteString state = ByteString.copyFromUtf8("leases");
 
-    extension.restore(ByteString.EMPTY);
     assertThatIllegalStateException().isThrownBy(() -> extension.restore(state));
     assertThatIllegalStateException().isThrownBy(() -> extension.apply(state));
     assertThat(stops).hasValue(2);

@@ -3,8 +3,9 @@ package io.millrace.kafka;
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.FetchHandler;
-import io.millrace.broker.partition.FetchParams;
-import io.millrace.broker.partition.FetchedData;
+import io.millrace.broker.fetch.FetchParams;
+import io.millrace.broker.fetch.FetchedData;
+import io.millrace.broker.partition.PartitionReader;
 import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.KafkaErrors;
@@ -48,6 +49,7 @@ record FetchApi(BrokerServices broker, Partitions partitions) {
     if (data.sessionEpoch() > 0) {
       throw Errors.FETCH_SESSION_ID_NOT_FOUND.exception();
     }
+    boolean uncommitted = data.isolationLevel() == IsolationLevel.READ_UNCOMMITTED.id();
     List<Partitions.Leader> leaders = new ArrayList<>();
     List<FetchParams.Target> targets = new ArrayList<>();
     for (FetchTopic topic : data.topics()) {
@@ -61,9 +63,8 @@ record FetchApi(BrokerServices broker, Partitions partitions) {
                 item.currentLeaderEpoch());
         leaders.add(leader);
         int maxBytes = maxBytes(item.partitionMaxBytes());
-        targets.add(
-            new FetchParams.Target(
-                leader.partition(), item.fetchOffset(), 0, maxBytes, UNLIMITED, 0, -1));
+        var from = new PartitionReader.Request(item.fetchOffset(), 0, "", 0, uncommitted, -1);
+        targets.add(new FetchParams.Target(leader.partition(), from, maxBytes, UNLIMITED));
       }
     }
     if (targets.isEmpty()) {
@@ -73,13 +74,11 @@ record FetchApi(BrokerServices broker, Partitions partitions) {
     var params =
         new FetchParams(
             targets,
-            "",
             Math.max(0, data.minBytes()),
             maxBytes(data.maxBytes()),
             data.minBytes() > 0 ? waitMillis : 0,
             UNLIMITED,
-            UNLIMITED,
-            data.isolationLevel() == IsolationLevel.READ_UNCOMMITTED.id());
+            UNLIMITED);
     return read(params).thenApply(fetched -> toResponse(data, leaders, fetched));
   }
 
@@ -140,13 +139,13 @@ record FetchApi(BrokerServices broker, Partitions partitions) {
           ? result
           : result.setErrorCode(KafkaErrors.ofRead(code).code());
     }
-    FetchedData.Result read = fetched.results().get(index);
-    if (read.failure() != null) {
-      result.setErrorCode(KafkaErrors.ofRead(read.failure().error().code()).code());
+    var read = fetched.results().get(index);
+    if (read.error() != null) {
+      result.setErrorCode(KafkaErrors.ofRead(read.error().code()).code());
     } else if (read.slice() != null) {
       result.setRecords(new ZeroCopyFetchResponse.Batches(read.slice()));
-    } else if (!read.aborted().isEmpty()) {
-      result.setRecords(markerAt(read.aborted().get(0).getEnd() - 1));
+    } else if (!read.skipped().isEmpty()) {
+      result.setRecords(markerAt(read.skipped().get(0).getEnd() - 1));
     }
     return result;
   }

@@ -8,6 +8,7 @@ import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.growth.BarrierHold;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BareResponse;
@@ -133,7 +134,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
     wake = thread.coalesce(() -> guarded(this::step));
     batcher =
         new ChangeBatcher(
-            (entry, done) -> partition.appendExtensionEntry(entry, term, done),
+            (entry, done) -> partition.appendExtensionEntry(ControlType.QUEUE, entry, term, done),
             queue.getId(),
             thread,
             this::replicated);

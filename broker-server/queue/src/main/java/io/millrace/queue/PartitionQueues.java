@@ -11,6 +11,7 @@ import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionExtension;
 import io.millrace.broker.partition.Status;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.queue.message.QueueEntry;
 import io.millrace.queue.message.QueuesImage;
@@ -220,7 +221,7 @@ final class PartitionQueues implements PartitionExtension {
   private void delete(long id, long metadataIndex, long term) {
     stopDispatcher(id, new PartitionError(ErrorCode.UNKNOWN_QUEUE, "the queue was deleted"));
     var entry = QueueEntry.newBuilder().setQueueId(id).setDeletedAsOf(metadataIndex).build();
-    partition.appendExtensionEntry(entry, term, result -> reconcileLater());
+    partition.appendExtensionEntry(ControlType.QUEUE, entry, term, result -> reconcileLater());
   }
 
   private void stopDispatcher(long id, PartitionError reason) {

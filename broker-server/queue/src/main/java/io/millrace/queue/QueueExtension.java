@@ -5,6 +5,7 @@ import io.millrace.broker.Extension;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.datadir.DataLayout;
+import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.QueueInfo;
 import java.util.List;
 
@@ -55,7 +56,7 @@ public final class QueueExtension implements Extension {
             broker.partitions(),
             broker.clock());
     broker.reportLimits(queues::reachedLimits);
-    broker.extendPartitions(queues::extend);
+    broker.extendPartitions(ControlType.QUEUE, partition -> new PartitionQueues(queues, partition));
     broker.metadataGroup().addListener(queues::metadataChanged);
     apis = new QueueApis(queues, broker.metadataApis(), broker::isCaughtUp, broker.events());
     apis.register(broker.routes());

@@ -9,11 +9,11 @@ import io.millrace.broker.common.Uuids;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.partition.Partition;
-import io.millrace.broker.partition.PartitionExtension;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchPermit;
+import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueuePartitionStats;
@@ -91,11 +91,6 @@ public final class QueueService implements AutoCloseable {
     return limit.reached("", Math.max(memory.used(), ledDeliveries.used()), memory.limit(), 0);
   }
 
-  /** Creates the queue state of a replica that is starting. */
-  public PartitionExtension extend(Partition partition) {
-    return new PartitionQueues(this, partition);
-  }
-
   /** Starts and stops queues to match the metadata. Does not block. */
   public void metadataChanged() {
     led().forEach(PartitionQueues::reconcileIfUsed);
@@ -109,7 +104,7 @@ public final class QueueService implements AutoCloseable {
   private Stream<PartitionQueues> led() {
     return partitions.all().stream()
         .filter(partition -> partition.leaderTerm() != 0)
-        .map(partition -> (PartitionQueues) partition.extension());
+        .map(partition -> (PartitionQueues) partition.extension(ControlType.QUEUE));
   }
 
   /** All partitions of a topic share a thread, so that one poll can wait for several of them. */
@@ -125,7 +120,7 @@ public final class QueueService implements AutoCloseable {
       ErrorInfo error = partitions.explainMissing(topicId, number);
       throw new RejectedException(ErrorCode.of(error.getCode()), error.getText());
     }
-    return ((PartitionQueues) partition.extension()).dispatcher(queue);
+    return ((PartitionQueues) partition.extension(ControlType.QUEUE)).dispatcher(queue);
   }
 
   @Override

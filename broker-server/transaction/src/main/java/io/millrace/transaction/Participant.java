@@ -14,6 +14,7 @@ import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
+import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.TransactionMarker;
 import io.millrace.protocol.message.TransactionRef;
@@ -245,7 +246,7 @@ final class Participant implements PartitionTransactions {
 
   private CompletableFuture<Status> append(TableEntry.Builder entry, long term) {
     CompletableFuture<Status> applied = new CompletableFuture<>();
-    partition.appendTransactionEntry(entry.build(), term, applied::complete);
+    partition.appendExtensionEntry(ControlType.TRANSACTION, entry.build(), term, applied::complete);
     return applied;
   }
 

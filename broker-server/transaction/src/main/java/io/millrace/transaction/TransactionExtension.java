@@ -4,6 +4,7 @@ import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Extension;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.limit.Limit;
+import io.millrace.protocol.batch.ControlType;
 import java.util.List;
 
 /** Wires the transactions' requests, their coordinator and their partition state into a broker. */
@@ -40,7 +41,9 @@ public final class TransactionExtension implements Extension {
   @Override
   public void install(BrokerServices broker) {
     service = new TransactionService(broker);
-    broker.installTransactions(service.registry, partition -> new Participant(service, partition));
+    broker.metadataGroup().setSidecar(service.registry);
+    broker.extendPartitions(
+        ControlType.TRANSACTION, partition -> new Participant(service, partition));
     broker.coordinators().add(service);
     new TransactionApis(service, broker.events()).register(broker.routes());
   }

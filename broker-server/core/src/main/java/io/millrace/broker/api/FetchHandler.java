@@ -1,12 +1,14 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.common.RejectedException;
-import io.millrace.broker.partition.FetchCoordinator;
-import io.millrace.broker.partition.FetchParams;
-import io.millrace.broker.partition.FetchedData;
+import io.millrace.broker.fetch.FetchCoordinator;
+import io.millrace.broker.fetch.FetchParams;
+import io.millrace.broker.fetch.FetchedData;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.partition.PartitionReader;
+import io.millrace.broker.partition.ReadResult;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.FetchPartition;
 import io.millrace.protocol.message.FetchRequest;
@@ -15,7 +17,6 @@ import io.millrace.protocol.message.FetchResult;
 import io.millrace.protocol.message.ResponseContext;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Validates FETCH requests and translates them for the {@link FetchCoordinator}. A waiting fetch is
@@ -83,13 +84,11 @@ public record FetchHandler(FetchCoordinator fetches, PartitionLookup partitions)
     long deadlineMillis = request.getContext().getDeadlineMillis();
     return new FetchParams(
         request.getPartitionsList().stream().map(partition -> toTarget(partition, group)).toList(),
-        group,
         request.getMinBytes(),
         maxBytes(request.getMaxBytes()),
         deadlineMillis > 0 ? Math.min(waitMillis, deadlineMillis) : waitMillis,
         window(request.getPrefetchRecords(), request.getInFlightRecords()),
-        window(request.getPrefetchBytes(), request.getInFlightBytes()),
-        false);
+        window(request.getPrefetchBytes(), request.getInFlightBytes()));
   }
 
   private FetchParams.Target toTarget(FetchPartition request, String group) {
@@ -100,12 +99,15 @@ public record FetchHandler(FetchCoordinator fetches, PartitionLookup partitions)
     }
     return new FetchParams.Target(
         PartitionMessages.find(partitions, request.getTopicId(), request.getPartition()),
-        request.getPosition(),
-        request.getLastFetchedTerm(),
+        new PartitionReader.Request(
+            request.getPosition(),
+            request.getLastFetchedTerm(),
+            group,
+            epoch,
+            false,
+            request.hasUnreadable() ? request.getUnreadable() : -1),
         maxBytes(request.getMaxBytes()),
-        window(request.getPrefetchRecords(), request.getInFlightRecords()),
-        epoch,
-        request.hasUnreadable() ? request.getUnreadable() : -1);
+        window(request.getPrefetchRecords(), request.getInFlightRecords()));
   }
 
   private static int maxBytes(int requested) {
@@ -128,43 +130,43 @@ public record FetchHandler(FetchCoordinator fetches, PartitionLookup partitions)
               .setThrottleMillis(data.error().code() == ErrorCode.THROTTLED ? THROTTLE_MILLIS : 0));
     }
     for (int i = 0; i < data.results().size(); i++) {
-      Partition partition = params.targets().get(i).partition();
+
       response.addResults(
-          toResult(request.getPartitions(i), partition, params.group(), data.results().get(i)));
+          toResult(request.getPartitions(i), params.targets().get(i), data.results().get(i)));
     }
     return response.build();
   }
 
   private FetchResult.Builder toResult(
-      FetchPartition request,
-      @Nullable Partition partition,
-      String group,
-      FetchedData.Result fetched) {
+      FetchPartition request, FetchParams.Target target, ReadResult fetched) {
+    Partition partition = target.partition();
     FetchResult.Builder result =
         FetchResult.newBuilder()
             .setTopicId(request.getTopicId())
             .setPartition(request.getPartition())
-            .setSize(fetched.slice() == null ? 0 : fetched.slice().bytes());
+            .setSize(fetched.bytes());
     if (partition == null) {
       return result.setError(
           PartitionMessages.notFound(partitions, request.getTopicId(), request.getPartition()));
     }
+    PartitionError error = fetched.error();
+    // Withheld records must not look like a backlog, or the client would fetch without waiting.
+    long end =
+        error == null ? partition.reader().endOffset(target.request()) : partition.readableEnd();
     long stable = partition.lastStableOffset();
-    long readableEnd = Math.min(stable, partition.readableEnd());
     result
-        .addAllAborted(fetched.aborted())
+        .addAllAborted(fetched.skipped())
         .setTerm(partition.leaderTerm())
         .setPartitionCount(partition.holds().barriers().newest())
-        .setReadableEnd(readableEnd)
+        .setReadableEnd(Math.min(end, stable))
         .setLastStableOffset(stable)
         .setHighWatermark(partition.highWatermark())
         .setLogStartOffset(partition.logStartOffset());
-    if (fetched.failure() == null) {
-      // Withheld records must not look like a backlog, or the client would fetch without waiting.
-      return result.setReadableEnd(partition.holds().fetchLimit(group, readableEnd));
+    if (error == null) {
+      return result;
     }
-    PartitionError error = fetched.failure().error();
-    long next = fetched.failure().nextValidOffset();
+    String group = target.request().group();
+    long next = fetched.nextOffset();
     if (error.code() == ErrorCode.LOG_TRUNCATED) {
       result.setTruncated(PartitionMessages.range(next, request.getPosition()));
     } else if (error.code() == ErrorCode.OFFSET_OUT_OF_RANGE && next >= 0) {

@@ -10,6 +10,7 @@ import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.BarrierProgressRequest;
@@ -68,7 +69,7 @@ public record BarrierProgress(PartitionLookup partitions, LeaderCaller leaders) 
     }
     return request.getQueueId() == 0
         ? partition.groups().firstUnprocessed(group)
-        : partition.extension().firstUnfinishedOffset(request.getQueueId());
+        : partition.extension(ControlType.QUEUE).firstUnfinishedOffset(request.getQueueId());
   }
 
   /** Asks all leaders of a topic. The result omits the partitions whose leader did not respond. */

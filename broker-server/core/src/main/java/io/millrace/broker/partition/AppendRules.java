@@ -55,8 +55,21 @@ public final class AppendRules {
     return BatchValidator.Limits.of(topic, Math.max(clock.localWallMillis(), clock.wallMillis()));
   }
 
-  /** Checks the format and every record of a batch. Reads the whole batch, so hold no lock. */
-  Status checkRecords(ByteBuffer batch) {
+  /**
+   * Checks the format and every record of a batch. Reads the whole batch, so hold no lock.
+   *
+   * @param then runs at once, unless the partition must first join the batch's transaction
+   */
+  void validate(ByteBuffer batch, AppendOptions options, Consumer<Status> then) {
+    Status valid = checkRecords(batch);
+    if (valid.isOk() && BatchHeader.isTransactional(batch, batch.position())) {
+      enlist(batch, options, then);
+    } else {
+      then.accept(valid);
+    }
+  }
+
+  private Status checkRecords(ByteBuffer batch) {
     try {
       BatchValidator.validate(
           batch, topic.getMaxRecordBytes() + BatchValidator.OVERHEAD_BYTES, limits());
@@ -67,7 +80,7 @@ public final class AppendRules {
   }
 
   /** Adds the partition to the transaction of a valid transactional batch. */
-  void enlist(ByteBuffer batch, AppendOptions options, Consumer<Status> then) {
+  private void enlist(ByteBuffer batch, AppendOptions options, Consumer<Status> then) {
     if (options.transaction().getId().isEmpty()) {
       String message = "a transactional batch needs a request with a transactional id";
       then.accept(id.error(ErrorCode.INVALID_TRANSACTION_STATE, message));
@@ -79,9 +92,11 @@ public final class AppendRules {
     transactions.enlist(transaction.build(), batch.remaining(), then);
   }
 
-  Status checkTransaction(ByteBuffer batch, @Nullable BatchId batchId) {
-    return batchId == null
-        ? Status.OK
+  /** Checks the conditions that depend on earlier entries, just before the batch is proposed. */
+  Status admit(ByteBuffer batch, @Nullable BatchId batchId, AppendOptions options) {
+    Status routed = checkRouting(options);
+    return batchId == null || !routed.isOk()
+        ? routed
         : transactions.checkBatch(batchId, BatchHeader.isTransactional(batch, batch.position()));
   }
 
@@ -100,7 +115,7 @@ public final class AppendRules {
    * attempt has stored the batch or ever will. That takes a committed barrier, and a sequence check
    * under the same lock as this call.
    */
-  Status checkRouting(AppendOptions options) {
+  private Status checkRouting(AppendOptions options) {
     int count = options.partitionCount();
     if (count == 0) {
       return Status.OK;

@@ -7,7 +7,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Collects callbacks under a lock, so that they can run after it is released. Not thread-safe. */
-final class Callbacks {
+public final class Callbacks {
 
   private static final Logger LOG = LoggerFactory.getLogger(Callbacks.class);
 
@@ -22,7 +22,7 @@ final class Callbacks {
   }
 
   /** Runs one callback. Its exception must not affect other requests or stop the replica. */
-  static <T> void run(Consumer<T> callback, T result) {
+  public static <T> void run(Consumer<T> callback, T result) {
     try {
       callback.accept(result);
     } catch (RuntimeException e) {

@@ -1,7 +1,7 @@
 package io.millrace.broker.partition;
 
 /** Listens for changes to a partition. Called on Raft's threads, so it must not block. */
-interface FetchWaiter {
+public interface FetchWaiter {
 
   /** The high watermark has advanced. */
   void dataArrived();

@@ -20,7 +20,6 @@ import io.millrace.broker.state.PartitionState;
 import io.millrace.broker.state.ProducerMemory;
 import io.millrace.broker.state.ProducerTable;
 import io.millrace.broker.state.message.GroupCommand;
-import io.millrace.broker.state.message.PartitionImage;
 import io.millrace.broker.state.message.ProducerImage;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
@@ -28,6 +27,7 @@ import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import java.nio.ByteBuffer;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -40,7 +40,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A produce goes {@link #append} → Raft → {@link #apply} → {@code Sequencer.acknowledge}. The
  * Raft log is the partition log, so applying a batch writes nothing. It only computes the batch's
- * offsets for the ack and advances the high watermark.
+ * offsets for the ack and advances the high watermark. A fetch goes through the {@link #reader}.
  *
  * <p>Every replica applies the same entries, and so reaches the same state:
  *
@@ -54,7 +54,7 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  *
  * <p>A first reader can skip the parts around that path: {@link #rules}, {@link #holds}, {@link
- * #maintenance}, {@link #transactions} and {@link #offsets}.
+ * #maintenance}, {@link #extension}, {@link #transactions} and {@link #offsets}.
  *
  * <p>Raft calls the {@link ReplicaStateMachine} methods on its apply thread. All other methods are
  * thread-safe and do not block unless documented. Callbacks run exactly once, on any thread,
@@ -72,7 +72,7 @@ public final class Partition implements ReplicaStateMachine {
   private final AppendRules rules;
   private final BarrierHolds holds;
   private final PartitionMaintenance maintenance;
-  private final PartitionExtension extension;
+  private final Map<ControlType, PartitionExtension> extensions;
   private final PartitionTransactions transactions;
   private final Set<FetchWaiter> waiters = ConcurrentHashMap.newKeySet();
   private volatile @Nullable PartitionError stopReason;
@@ -107,7 +107,9 @@ public final class Partition implements ReplicaStateMachine {
                     environment.producerOwners().get(),
                     id.topicName())),
             new ConsumerGroupTable(environment.offsetMemory()));
-    this.transactions = environment.transactions().apply(this);
+    this.extensions = environment.extensions().apply(this);
+    this.transactions =
+        (PartitionTransactions) requireNonNull(extensions.get(ControlType.TRANSACTION));
     this.rules =
         new AppendRules(
             id, environment.clock(), settings.maxRecordBytes(), state::barriers, transactions);
@@ -117,7 +119,6 @@ public final class Partition implements ReplicaStateMachine {
             id, settings, environment, raft, rules, state.producers(), log.prefix()::recordBytes);
     this.groups = new GroupOffsetManager(this, state.groups(), sequencer, environment);
     this.maintenance = new PartitionMaintenance(this, sequencer, raft, environment);
-    this.extension = environment.extensions().apply(this);
     log.onAppend(this::logAppended);
   }
 
@@ -151,13 +152,9 @@ public final class Partition implements ReplicaStateMachine {
    *
    * @param done receives OK after the entry is applied, or else the error
    */
-  public void appendExtensionEntry(MessageLite entry, long term, Consumer<Status> done) {
-    sequencer.appendInTerm(ControlBatch.encode(ControlType.QUEUE, entry), term, done);
-  }
-
-  /** Like {@link #appendExtensionEntry}, for {@link PartitionTransactions#apply}. */
-  public void appendTransactionEntry(MessageLite entry, long term, Consumer<Status> done) {
-    sequencer.appendInTerm(ControlBatch.encode(ControlType.TRANSACTION, entry), term, done);
+  public void appendExtensionEntry(
+      ControlType type, MessageLite entry, long term, Consumer<Status> done) {
+    sequencer.appendInTerm(ControlBatch.encode(type, entry), term, done);
   }
 
   /** Sets the size in bytes above which appends are rejected. 0 means unlimited. */
@@ -167,46 +164,8 @@ public final class Partition implements ReplicaStateMachine {
 
   // Reads
 
-  /**
-   * Checks a fetch position. The term of the client's last batch reveals truncation, as the leader
-   * epoch does in KIP-320. That needs no quorum, because a leader has every entry committed in
-   * earlier terms (Raft section 5.4).
-   *
-   * @param confirmed whether {@link #confirmLeader} has succeeded since the fetch arrived. If not,
-   *     a position above the high watermark may be valid on a newer leader. The error is then
-   *     retriable, because {@code OFFSET_OUT_OF_RANGE} would make a consumer reset its position.
-   */
-  ReadCheck checkRead(long position, long lastFetchedTerm, boolean confirmed) {
-    if (checkLeader() instanceof PartitionError error) {
-      return new ReadCheck.Failed(error);
-    }
-    long term = leaderTerm;
-    long start = logStartOffset();
-    long end = highWatermark;
-    if (position < start) {
-      String message = "offset %s is below the log start offset %s";
-      return new ReadCheck.Failed(
-          id.error(ErrorCode.OFFSET_OUT_OF_RANGE, message, position, start),
-          position < 0 ? -1 : start);
-    }
-    if (lastFetchedTerm > term) {
-      String message = "the client has seen term %s, but this leader is in term %s";
-      return new ReadCheck.Failed(id.error(ErrorCode.NOT_LEADER, message, lastFetchedTerm, term));
-    }
-    if (lastFetchedTerm > 0 && lastFetchedTerm < term) {
-      long endOfTerm = Math.min(end, log.endOffsetOfTerm(lastFetchedTerm));
-      if (endOfTerm < position) {
-        long first = Math.max(endOfTerm, start);
-        String message = "records %s to %s were truncated after the client read them; seek to %s";
-        return new ReadCheck.Failed(
-            id.error(ErrorCode.LOG_TRUNCATED, message, first, position - 1, first), first);
-      }
-    }
-    if (position > end) {
-      return new ReadCheck.Failed(confirmed ? aboveHighWatermark(position, end) : unconfirmed());
-    }
-    long readableEnd = Math.min(end, log.logEndOffset());
-    return position < readableEnd ? new ReadCheck.Ready(readableEnd) : new ReadCheck.Wait();
+  public PartitionReader reader() {
+    return new PartitionReader(this);
   }
 
   PartitionError aboveHighWatermark(long offset, long end) {
@@ -265,7 +224,7 @@ public final class Partition implements ReplicaStateMachine {
         .thenApply(confirmed -> confirmed != 0 && confirmed == term ? Status.OK : unconfirmed());
   }
 
-  private PartitionError unconfirmed() {
+  PartitionError unconfirmed() {
     if (checkLeader() instanceof PartitionError error) {
       return error;
     }
@@ -274,11 +233,11 @@ public final class Partition implements ReplicaStateMachine {
         "the leader has no contact with a majority, so its offsets may be stale");
   }
 
-  void addWaiter(FetchWaiter waiter) {
+  public void addWaiter(FetchWaiter waiter) {
     waiters.add(waiter);
   }
 
-  void removeWaiter(FetchWaiter waiter) {
+  public void removeWaiter(FetchWaiter waiter) {
     waiters.remove(waiter);
   }
 
@@ -327,9 +286,7 @@ public final class Partition implements ReplicaStateMachine {
         wakeFetches();
       }
     } else if (entry instanceof ControlEntry.Extension opaque) {
-      extension.apply(opaque.value());
-    } else if (entry instanceof ControlEntry.Transaction opaque) {
-      transactions.apply(opaque.value());
+      extension(opaque.type()).apply(opaque.value());
     } else if (entry instanceof ControlEntry.LogStart moved) {
       state.advanceLogStart(moved.logStartOffset());
       environment.metrics().recordsRemoved.increment(state.logStartOffset() - logStartOffset);
@@ -364,7 +321,7 @@ public final class Partition implements ReplicaStateMachine {
     if (highWatermark != notifiedHighWatermark) {
       notifiedHighWatermark = highWatermark;
       waiters.forEach(FetchWaiter::dataArrived);
-      extension.recordsArrived();
+      extensions.values().forEach(PartitionExtension::recordsArrived);
     }
   }
 
@@ -394,7 +351,7 @@ public final class Partition implements ReplicaStateMachine {
 
   /** Tells fetches and queues that records below the high watermark have become readable. */
   public void wakeReaders() {
-    extension.recordsArrived();
+    extensions.values().forEach(PartitionExtension::recordsArrived);
     wakeFetches();
   }
 
@@ -407,7 +364,7 @@ public final class Partition implements ReplicaStateMachine {
   public void leaderStarted(long term) {
     sequencer.leaderStarted(term);
     leaderTerm = term;
-    extension.leadershipChanged();
+    extensions.values().forEach(PartitionExtension::leadershipChanged);
     wakeFetches();
   }
 
@@ -415,7 +372,7 @@ public final class Partition implements ReplicaStateMachine {
   public void leaderStopped(boolean sameTermMayResume) {
     leaderTerm = 0;
     sequencer.leaderStopped(sameTermMayResume);
-    extension.leadershipChanged();
+    extensions.values().forEach(PartitionExtension::leadershipChanged);
     wakeFetches();
   }
 
@@ -426,7 +383,7 @@ public final class Partition implements ReplicaStateMachine {
 
   @Override
   public ByteString checkpoint() {
-    return state.toImage(extension.checkpoint(), transactions.checkpoint());
+    return state.toImage(type -> extension(type).checkpoint());
   }
 
   @Override
@@ -434,10 +391,10 @@ public final class Partition implements ReplicaStateMachine {
     if (highWatermark != 0 || state.logTime() != 0) {
       throw new IllegalStateException(id + ": cannot restore after entries were applied");
     }
-    PartitionImage restored = state.restore(image);
-    extension.restore(restored.getExtension());
-    if (!restored.getTransactions().isEmpty()) {
-      transactions.restore(restored.getTransactions());
+    for (var stored : state.restore(image).entrySet()) {
+      if (!stored.getValue().isEmpty()) {
+        extension(stored.getKey()).restore(stored.getValue());
+      }
     }
     maintenance.cleanPointApplied(state.cleanPoint(), index, term);
     appliedTerm = term;
@@ -489,8 +446,7 @@ public final class Partition implements ReplicaStateMachine {
     }
     sequencer.stop(reason);
     groups.stop();
-    extension.stop();
-    transactions.stop();
+    extensions.values().forEach(PartitionExtension::stop);
     wakeFetches();
   }
 
@@ -516,8 +472,9 @@ public final class Partition implements ReplicaStateMachine {
     return maintenance;
   }
 
-  public PartitionExtension extension() {
-    return extension;
+  /** Returns the state of the module that owns a type of entry. */
+  public PartitionExtension extension(ControlType type) {
+    return requireNonNull(extensions.get(type));
   }
 
   public PartitionTransactions transactions() {
@@ -600,7 +557,7 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   /** Returns the total size of the record batches applied since this replica started. */
-  long appliedBytes() {
+  public long appliedBytes() {
     return appliedBytes;
   }
 }

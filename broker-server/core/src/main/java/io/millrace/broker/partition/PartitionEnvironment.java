@@ -9,6 +9,8 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.ProducerOwners;
 import io.millrace.broker.time.ClusterClock;
+import io.millrace.protocol.batch.ControlType;
+import java.util.Map;
 import java.util.function.Function;
 import java.util.function.Supplier;
 
@@ -20,6 +22,7 @@ import java.util.function.Supplier;
  * @param commandBudget heap for claims and commits that wait for replication, shared among users
  * @param offsetMemory heap for the offsets of consumer groups, shared among users
  * @param producerMemory heap for the state of producers, shared among their owners
+ * @param extensions creates the state of each module for a replica, by the type of its entries
  */
 public record PartitionEnvironment(
     ClusterClock clock,
@@ -33,5 +36,4 @@ public record PartitionEnvironment(
     PartitionMetrics metrics,
     EventLog events,
     FatalErrorHandler fatalErrorHandler,
-    Function<Partition, PartitionExtension> extensions,
-    Function<Partition, PartitionTransactions> transactions) {}
+    Function<Partition, Map<ControlType, PartitionExtension>> extensions) {}

@@ -102,7 +102,7 @@ public final class PartitionMaintenance {
     long newestTime = partition.logTime();
     long from = partition.logStartOffset();
     long now = environment.clock().elapsedMillis();
-    long limit = Math.min(end, partition.extension().retainFrom());
+    long limit = Math.min(end, partition.extension(ControlType.QUEUE).retainFrom());
     long to = policy.logStartOffset(segments, from, limit, newestTime, now);
     if (to > from && retentionInFlight.compareAndSet(false, true)) {
       moveLogStart(

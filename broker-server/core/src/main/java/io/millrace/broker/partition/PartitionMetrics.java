@@ -29,9 +29,9 @@ public final class PartitionMetrics {
   final Counter recordsRemoved;
   final Counter offsetCommits;
   final Counter fenced;
-  final Counter fetchesParked;
-  final Counter fetchesExpired;
-  final Counter fetchesCancelled;
+  public final Counter fetchesParked;
+  public final Counter fetchesExpired;
+  public final Counter fetchesCancelled;
 
   private final MeterRegistry registry;
   private final Map<String, TopicTraffic> topics = new ConcurrentHashMap<>();
@@ -95,11 +95,11 @@ public final class PartitionMetrics {
     return counter("millrace.produce.errors", "Batches not acknowledged", "error", code.name());
   }
 
-  Counter fetchErrors(ErrorCode code) {
+  public Counter fetchErrors(ErrorCode code) {
     return counter("millrace.fetch.errors", "Failed fetches of partitions", "error", code.name());
   }
 
-  void countIfFenced(PartitionError error) {
+  public void countIfFenced(PartitionError error) {
     if (error.code() == ErrorCode.CLAIM_FENCED || error.code() == ErrorCode.NOT_CLAIMED) {
       fenced.increment();
     }

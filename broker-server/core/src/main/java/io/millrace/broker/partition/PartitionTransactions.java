@@ -1,6 +1,5 @@
 package io.millrace.broker.partition;
 
-import com.google.protobuf.ByteString;
 import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.message.GroupCommand;
@@ -9,14 +8,14 @@ import io.millrace.protocol.message.TransactionRef;
 import java.util.function.Consumer;
 
 /**
- * The hook through which the transaction module takes part in a partition. The core knows only its
- * effect on readers: they stop at the first record of an open transaction, and skip the records of
- * aborted ones. See {@code docs/inside/transactions.md}.
+ * The extension of the transaction module, which also sees writes. The core knows only its effect
+ * on readers: they stop at the first record of an open transaction, and skip the records of aborted
+ * ones. See {@code docs/inside/transactions.md}.
  *
  * <p>The default methods describe a partition without transactions. Implementations are thread-safe
  * and do not block.
  */
-public interface PartitionTransactions {
+public interface PartitionTransactions extends PartitionExtension {
 
   // On the leader
 
@@ -48,9 +47,6 @@ public interface PartitionTransactions {
 
   // On the apply thread
 
-  /** Applies an entry from {@link Partition#appendTransactionEntry}. */
-  void apply(ByteString entry);
-
   /** Applies a transactional batch, before the high watermark passes it. */
   default void applyBatch(BatchId batch, long baseOffset, long nextOffset) {}
 
@@ -61,17 +57,6 @@ public interface PartitionTransactions {
 
   /** Forgets the aborted records below a new log start offset. */
   default void applyLogStart(long offset) {}
-
-  /** Serializes the state. The result is empty if transactions were never used. */
-  default ByteString checkpoint() {
-    return ByteString.EMPTY;
-  }
-
-  /** Restores a checkpoint that is not empty. */
-  void restore(ByteString image);
-
-  /** Called at least once when the replica stops, on any thread. */
-  default void stop() {}
 
   // For readers
 
@@ -92,26 +77,5 @@ public interface PartitionTransactions {
   /** Explains which transaction keeps readers at this offset, or returns an empty string. */
   default String describeHold(long offset) {
     return "";
-  }
-
-  /**
-   * Returns the hook of a broker without the module. It must not ignore the module's state, because
-   * it would then deliver aborted records.
-   *
-   * @param onState stops the broker
-   */
-  static PartitionTransactions missing(Runnable onState) {
-    return new PartitionTransactions() {
-      @Override
-      public void apply(ByteString entry) {
-        restore(entry);
-      }
-
-      @Override
-      public void restore(ByteString image) {
-        onState.run();
-        throw new IllegalStateException("the partition has state of a module that is missing");
-      }
-    };
   }
 }

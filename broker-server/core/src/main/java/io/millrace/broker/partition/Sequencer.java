@@ -115,20 +115,20 @@ final class Sequencer {
   void append(ByteBuffer batch, AppendOptions options, Consumer<AppendResult> done) {
     // Validation reads the whole batch, so it runs outside the locks and only on the leader.
     Status leading = state == State.TRANSFERRING ? Status.OK : checkState(ANY_TERM);
-    Status valid = leading.andThen(() -> rules.checkRecords(batch));
-    Consumer<Status> proceed =
-        status -> {
-          if (status instanceof PartitionError error) {
+    if (leading instanceof PartitionError error) {
+      Callbacks.run(done, rejected(error));
+      return;
+    }
+    rules.validate(
+        batch,
+        options,
+        valid -> {
+          if (valid instanceof PartitionError error) {
             Callbacks.run(done, rejected(error));
           } else {
             appendValid(batch, options, done);
           }
-        };
-    if (valid.isOk() && BatchHeader.isTransactional(batch, batch.position())) {
-      rules.enlist(batch, options, proceed);
-    } else {
-      proceed.accept(valid);
-    }
+        });
   }
 
   /** Like {@link #append}, for a batch whose records are known to be valid. */
@@ -258,8 +258,7 @@ final class Sequencer {
     }
     Status fits =
         rules
-            .checkRouting(options)
-            .andThen(() -> rules.checkTransaction(batch, batchId))
+            .admit(batch, batchId, options)
             .andThen(() -> checkSize(batch))
             .andThen(() -> inFlight.admit(batch.remaining()));
     if (fits instanceof PartitionError error) {

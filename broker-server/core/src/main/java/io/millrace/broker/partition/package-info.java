@@ -1,5 +1,5 @@
 /**
- * One replica of a partition: appending, acknowledging, fetching and committing offsets.
+ * One replica of a partition: appending, acknowledging, reading and committing offsets.
  *
  * <p>Start at {@link io.millrace.broker.partition.Partition}, the Raft state machine and the entry
  * point for all operations. They take plain Java types; listeners translate their wire protocol.
@@ -7,8 +7,7 @@
  * <ul>
  *   <li><b>Produce:</b> {@code Sequencer} validates, deduplicates and proposes batches. Its method
  *       {@code acknowledge} sends the ack once Raft has committed the batch.
- *   <li><b>Fetch:</b> {@code FetchCoordinator} serves long polls. Each {@code PendingFetch} makes a
- *       {@code FetchAttempt} when it is woken, and {@code FetchCredit} limits what is sent.
+ *   <li><b>Read:</b> {@code PartitionReader} returns the records that a consumer may see.
  *   <li><b>Consumer groups:</b> {@code GroupOffsetManager} replicates claims and offset commits.
  *   <li><b>Retention:</b> {@code RetentionPolicy} chooses the log start offset.
  * </ul>

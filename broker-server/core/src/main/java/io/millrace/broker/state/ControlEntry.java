@@ -37,11 +37,8 @@ public sealed interface ControlEntry {
   /** Consumer-group commands, to be applied in order. */
   record Groups(List<GroupCommand> commands) implements ControlEntry {}
 
-  /** An entry that the partition passes to its extension. */
-  record Extension(ByteString value) implements ControlEntry {}
-
-  /** An entry that the partition passes to the transaction module. */
-  record Transaction(ByteString value) implements ControlEntry {}
+  /** An entry of the module that owns the type. */
+  record Extension(ControlType type, ByteString value) implements ControlEntry {}
 
   /** A Raft entry that does not affect the partition's state. */
   record Neutral(ControlType type) implements ControlEntry {}
@@ -66,8 +63,7 @@ public sealed interface ControlEntry {
                 ProducerExpireEntry.parseFrom(record.value()).getIdleSinceBeforeMillis());
         case CLAIM, COMMIT, GROUP_DELETE ->
             new Groups(GroupCommandsEntry.parseFrom(record.value()).getCommandsList());
-        case QUEUE -> new Extension(record.value());
-        case TRANSACTION -> new Transaction(record.value());
+        case QUEUE, TRANSACTION -> new Extension(record.type(), record.value());
         case CLEAN_POINT -> new Clean(CleanPoint.parseFrom(record.value()));
         case CONF, NO_OP -> new Neutral(record.type());
         // These types belong to segment files, the metadata log or a future version.

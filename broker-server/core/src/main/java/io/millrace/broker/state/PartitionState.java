@@ -5,6 +5,9 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.broker.state.message.PartitionImage;
+import io.millrace.protocol.batch.ControlType;
+import java.util.Map;
+import java.util.function.Function;
 
 /**
  * The replicated state of a partition: offsets, log time, producers and consumer groups. It is
@@ -104,7 +107,7 @@ public final class PartitionState<H> {
   }
 
   /** Serializes the state for a checkpoint. Equal states produce equal bytes. */
-  public ByteString toImage(ByteString extension, ByteString transactions) {
+  public ByteString toImage(Function<ControlType, ByteString> extensions) {
     PartitionImage.Builder image = PartitionImage.newBuilder();
     if (cleanPoint.getEndOffset() > 0) {
       image.setCleanPoint(cleanPoint);
@@ -117,15 +120,15 @@ public final class PartitionState<H> {
         .setLogTimeMillis(logTime)
         .addAllProducers(producers.toImage())
         .setProducersExpiredBeforeMillis(producers.expiredBefore())
-        .setExtension(extension)
-        .setTransactions(transactions)
+        .setQueues(extensions.apply(ControlType.QUEUE))
+        .setTransactions(extensions.apply(ControlType.TRANSACTION))
         .addAllGroups(groups.toImage())
         .build()
         .toByteString();
   }
 
-  /** Restores a checkpoint, and returns it for the state that modules have stored with it. */
-  public PartitionImage restore(ByteString bytes) {
+  /** Restores a checkpoint, and returns the state that modules have stored with it. */
+  public Map<ControlType, ByteString> restore(ByteString bytes) {
     PartitionImage image;
     try {
       image = PartitionImage.parseFrom(bytes);
@@ -144,6 +147,7 @@ public final class PartitionState<H> {
     cleanPoint = image.getCleanPoint();
     producers.restore(image.getProducersList(), image.getProducersExpiredBeforeMillis());
     groups.restore(image.getGroupsList());
-    return image;
+    return Map.of(
+        ControlType.QUEUE, image.getQueues(), ControlType.TRANSACTION, image.getTransactions());
   }
 }

@@ -59,7 +59,7 @@ final class CountingMachine implements ReplicaStateMachine {
 
   @Override
   public ByteString checkpoint() {
-    return state.toImage(ByteString.EMPTY, ByteString.EMPTY);
+    return state.toImage(type -> ByteString.EMPTY);
   }
 
   @Override

@@ -4,8 +4,10 @@ import com.google.protobuf.ByteString;
 import io.millrace.protocol.message.TransactionRef;
 import java.util.function.Consumer;
 
-/** Lets a partition join every transaction, and keeps no state. */
+/** Lets a partition join every transaction, and remembers only its last entry. */
 final class FakeTransactions implements PartitionTransactions {
+
+  private ByteString state = ByteString.EMPTY;
 
   /** Runs after a fetch has checked its position, and before it learns what is aborted. */
   Runnable beforeRead = () -> {};
@@ -22,8 +24,17 @@ final class FakeTransactions implements PartitionTransactions {
   }
 
   @Override
-  public void apply(ByteString entry) {}
+  public void apply(ByteString entry) {
+    state = entry;
+  }
 
   @Override
-  public void restore(ByteString image) {}
+  public void restore(ByteString image) {
+    state = image;
+  }
+
+  @Override
+  public ByteString checkpoint() {
+    return state;
+  }
 }

@@ -3,6 +3,8 @@ package io.millrace.broker.partition;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.FetchHandler;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.fetch.FetchCoordinator;
+import io.millrace.broker.fetch.FetchedData;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.FileRange;
 import io.millrace.broker.io.LocalDisk;

@@ -75,8 +75,8 @@ class LogStartOffsetTest {
     return result.offset();
   }
 
-  private ReadCheck.Failed readAt(long position) {
-    return (ReadCheck.Failed) fixture.partition.checkRead(position, 0, true);
+  private ReadResult readAt(long position) {
+    return fixture.check(position, 0);
   }
 
   @Test
@@ -92,9 +92,9 @@ class LogStartOffsetTest {
     assertThat(deletion.join().getLogStartOffset()).isEqualTo(7);
     assertThat(offset(OffsetKind.OFFSET_EARLIEST)).isEqualTo(7);
     assertThat(offset(OffsetKind.OFFSET_LATEST)).isEqualTo(10);
-    assertThat(readAt(2).nextValidOffset()).isEqualTo(7);
-    assertThat(readAt(6).nextValidOffset()).isEqualTo(7);
-    assertThat(fixture.partition.checkRead(7, 0, true)).isInstanceOf(ReadCheck.Ready.class);
+    assertThat(readAt(2).nextOffset()).isEqualTo(7);
+    assertThat(readAt(6).nextOffset()).isEqualTo(7);
+    assertThat(readAt(7)).isEqualTo(ReadResult.empty(7, true));
     assertThat(fixture.metrics.recordsRemoved.count()).isEqualTo(7);
   }
 
@@ -119,9 +119,9 @@ class LogStartOffsetTest {
     fixture.raft.commitAll();
     assertThat(offset(OffsetKind.OFFSET_EARLIEST)).isEqualTo(10);
     assertThat(offset(OffsetKind.OFFSET_LATEST)).isEqualTo(10);
-    assertThat(fixture.partition.checkRead(10, 0, true)).isInstanceOf(ReadCheck.Wait.class);
+    assertThat(readAt(10)).isEqualTo(ReadResult.empty(10, false));
     assertThat(fixture.store(1)).isEqualTo(10);
-    assertThat(fixture.partition.checkRead(10, 0, true)).isInstanceOf(ReadCheck.Ready.class);
+    assertThat(readAt(10)).isEqualTo(ReadResult.empty(10, true));
   }
 
   @Test

@@ -8,6 +8,8 @@ import io.millrace.broker.api.FetchHandler;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.TestExecutors;
 import io.millrace.broker.common.ThreadScheduler;
+import io.millrace.broker.fetch.FetchCoordinator;
+import io.millrace.broker.fetch.FetchedData;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.protocol.message.FetchRequest;
 import java.nio.file.Path;
@@ -96,7 +98,7 @@ class LongPollRaceTest {
         assertThat(response.error()).isNull();
         var slices = response.slices().iterator();
         for (int i = 0; i < PARTITIONS; i++) {
-          assertThat(response.results().get(i).failure()).isNull();
+          assertThat(response.results().get(i).error()).isNull();
           if (response.results().get(i).slice() != null) {
             var slice = slices.next();
             assertThat(FetchFixture.baseOffsets(slice)).startsWith(positions[i]);

@@ -95,6 +95,12 @@ final class PartitionFixture implements AutoCloseable {
     return store(records, 20);
   }
 
+  /** Checks a position without reading any record. */
+  ReadResult check(long position, long lastFetchedTerm) {
+    var request = new PartitionReader.Request(position, lastFetchedTerm, "", 0, false, -1);
+    return partition.reader().read(request, true, 0, 0);
+  }
+
   FetchPartition.Builder from(long position) {
     return FetchPartition.newBuilder()
         .setTopicId(id.topicIdBytes())

@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import com.google.protobuf.StringValue;
+import com.google.protobuf.UnknownFieldSet;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.state.Barriers;
 import io.millrace.broker.state.BatchId;
@@ -328,8 +330,30 @@ class PartitionTest {
     fixture.raft.lead(1);
     fixture.store(4);
     fixture.raft.deposed(2);
-    assertThat(fixture.partition.checkRead(4, 1, true)).isInstanceOf(ReadCheck.Failed.class);
+    assertThat(fixture.check(4, 1).error()).isNotNull();
     assertThat(code(fixture.partition.offsets().earliest())).isEqualTo(ErrorCode.NOT_LEADER);
+  }
+
+  @Test
+  void extensionStateGoesFromItsEntriesThroughItsFieldOfTheCheckpoint() throws Exception {
+    fixture.raft.lead(1);
+    var entry = StringValue.of("state");
+    fixture.raft.commitForeign(ControlBatch.encode(ControlType.TRANSACTION, entry));
+    ByteString image = fixture.partition.checkpoint();
+    assertThat(UnknownFieldSet.parseFrom(image).getField(17).getLengthDelimitedList())
+        .containsExactly(entry.toByteString());
+
+    // The queue module is missing here, which matters only if its field has state.
+    Partition restored = fixture.newPartition();
+    restored.restore(image, 1, 1);
+    assertThat(restored.extension(ControlType.TRANSACTION).checkpoint())
+        .isEqualTo(entry.toByteString());
+
+    var leases = UnknownFieldSet.Field.newBuilder().addLengthDelimited(entry.toByteString());
+    ByteString queues =
+        UnknownFieldSet.newBuilder().addField(15, leases.build()).build().toByteString();
+    assertThatThrownBy(() -> fixture.newPartition().restore(image.concat(queues), 1, 1))
+        .hasMessageContaining("a module that is missing");
   }
 
   @Test

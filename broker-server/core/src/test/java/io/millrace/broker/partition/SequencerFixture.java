@@ -67,7 +67,7 @@ final class SequencerFixture {
                 clock.cluster,
                 settings.maxRecordBytes(),
                 state::barriers,
-                PartitionTransactions.missing(() -> {})),
+                new NoExtension(() -> {})),
             state.producers(),
             () -> heldBytes);
     raft.attach(new CountingMachine(state, sequencer));

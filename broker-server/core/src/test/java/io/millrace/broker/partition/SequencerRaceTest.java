@@ -129,7 +129,7 @@ class SequencerRaceTest {
               new TestClock().cluster,
               1 << 20,
               state::barriers,
-              PartitionTransactions.missing(() -> {})),
+              new NoExtension(() -> {})),
           state.producers(),
           () -> 0);
 

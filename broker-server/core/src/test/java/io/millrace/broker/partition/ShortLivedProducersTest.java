@@ -80,7 +80,7 @@ class ShortLivedProducersTest {
   void retryAfterExpiryHasUnknownOutcome(int monotonicHours, int wallClockHours, boolean resume) {
     append(LIVE_PRODUCER, 0, false, null);
     runShortLivedProducers(8 * HOUR);
-    fixture.state.restore(fixture.state.toImage(ByteString.EMPTY, ByteString.EMPTY));
+    fixture.state.restore(fixture.state.toImage(type -> ByteString.EMPTY));
     int stored = fixture.stored().size();
 
     var retry =

@@ -11,7 +11,9 @@ import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.ProducerOwners;
 import io.millrace.broker.time.ClusterClock;
+import io.millrace.protocol.batch.ControlType;
 import java.nio.file.Path;
+import java.util.Map;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 
@@ -62,7 +64,11 @@ public final class TestEnvironments {
         metrics,
         new EventLog(System::currentTimeMillis),
         new FatalErrorHandler(onFatal),
-        partition -> new NoExtension(() -> {}),
-        partition -> new FakeTransactions());
+        partition ->
+            Map.of(
+                ControlType.QUEUE,
+                new NoExtension(() -> {}),
+                ControlType.TRANSACTION,
+                new FakeTransactions()));
   }
 }

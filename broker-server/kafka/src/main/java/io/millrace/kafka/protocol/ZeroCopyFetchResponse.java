@@ -1,7 +1,7 @@
 package io.millrace.kafka.protocol;
 
+import io.millrace.broker.fetch.FetchedData;
 import io.millrace.broker.log.FetchSlice;
-import io.millrace.broker.partition.FetchedData;
 import org.apache.kafka.common.message.FetchResponseData;
 import org.apache.kafka.common.record.internal.BaseRecords;
 import org.apache.kafka.common.record.internal.RecordsSend;

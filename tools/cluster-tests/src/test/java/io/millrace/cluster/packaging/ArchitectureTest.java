@@ -31,7 +31,7 @@ class ArchitectureTest {
   private static final List<String> LAYERS =
       Stream.of(
               ("net admin api monitor growth replica.. cluster.controller group cluster cluster.metadata"
-                      + " partition partition.growth state raft.. peer time credentials datadir log.. io limit config common")
+                      + " fetch partition partition.growth state raft.. peer time credentials datadir log.. io limit config common")
                   .split(" "))
           .map(name -> "io.millrace.broker." + name)
           .toList();

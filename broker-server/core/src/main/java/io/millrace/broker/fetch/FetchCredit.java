@@ -1,4 +1,4 @@
-package io.millrace.broker.partition;
+package io.millrace.broker.fetch;
 
 /**
  * Computes how much a fetch may return: credit = limit - in flight.

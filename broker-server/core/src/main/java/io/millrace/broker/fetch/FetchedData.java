@@ -1,8 +1,9 @@
-package io.millrace.broker.partition;
+package io.millrace.broker.fetch;
 
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.log.FetchSlice;
-import io.millrace.protocol.message.OffsetRange;
+import io.millrace.broker.partition.PartitionError;
+import io.millrace.broker.partition.ReadResult;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -14,22 +15,12 @@ import org.jspecify.annotations.Nullable;
  */
 public final class FetchedData {
 
-  /**
-   * The result for one partition.
-   *
-   * @param failure null if the partition is readable
-   * @param slice the batches, or null if there are none
-   * @param aborted the records of aborted transactions that were left out
-   */
-  public record Result(
-      ReadCheck.@Nullable Failed failure, @Nullable FetchSlice slice, List<OffsetRange> aborted) {}
-
   private final @Nullable PartitionError error;
-  private final List<Result> results;
+  private final List<ReadResult> results;
   private final ByteBudget budget;
   private final AtomicBoolean released = new AtomicBoolean();
 
-  FetchedData(@Nullable PartitionError error, List<Result> results, ByteBudget budget) {
+  FetchedData(@Nullable PartitionError error, List<ReadResult> results, ByteBudget budget) {
     this.error = error;
     this.results = results;
     this.budget = budget;
@@ -41,13 +32,13 @@ public final class FetchedData {
   }
 
   /** Returns one result per target in request order, or none if the whole fetch failed. */
-  public List<Result> results() {
+  public List<ReadResult> results() {
     return results;
   }
 
   /** Returns the batches of all results, in request order. */
   public List<FetchSlice> slices() {
-    return results.stream().map(Result::slice).filter(Objects::nonNull).toList();
+    return results.stream().map(ReadResult::slice).filter(Objects::nonNull).toList();
   }
 
   /** Releases the segment files and this response's part of the budget. */

@@ -1,7 +1,11 @@
-package io.millrace.broker.partition;
+package io.millrace.broker.fetch;
 
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.partition.Callbacks;
+import io.millrace.broker.partition.FetchWaiter;
+import io.millrace.broker.partition.Partition;
+import io.millrace.broker.partition.PartitionError;
 import io.millrace.common.ErrorCode;
 import java.util.ArrayList;
 import java.util.List;
@@ -77,8 +81,9 @@ final class PendingFetch implements FetchWaiter {
   void start() {
     List<Partition> behindClient = new ArrayList<>();
     for (FetchParams.Target target : params.targets()) {
-      if (target.partition() != null && target.position() > target.partition().highWatermark()) {
-        behindClient.add(target.partition());
+      Partition partition = target.partition();
+      if (partition != null && target.request().position() > partition.highWatermark()) {
+        behindClient.add(partition);
       }
     }
     if (behindClient.isEmpty()) {
@@ -154,7 +159,7 @@ final class PendingFetch implements FetchWaiter {
     // Read before the attempt, so that bytes arriving during it count as new.
     long bytesBefore = appliedBytes();
     FetchAttempt attempt = new FetchAttempt(coordinator, params, confirmed);
-    Optional<FetchedData> data = attempt.read(waitIsOver);
+    Optional<FetchedData> data = attempt.run(waitIsOver);
     if (data.isPresent()) {
       if (waitIsOver && parked) {
         coordinator.metrics.fetchesExpired.increment();

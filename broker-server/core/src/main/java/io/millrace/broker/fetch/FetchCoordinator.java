@@ -1,7 +1,10 @@
-package io.millrace.broker.partition;
+package io.millrace.broker.fetch;
 
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.partition.PartitionError;
+import io.millrace.broker.partition.PartitionMetrics;
+import io.millrace.broker.partition.Status;
 import io.millrace.common.ErrorCode;
 import java.util.HashSet;
 import java.util.List;
