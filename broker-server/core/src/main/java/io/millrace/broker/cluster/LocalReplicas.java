@@ -30,7 +30,8 @@ public interface LocalReplicas {
   /**
    * A replica to start.
    *
-   * @param initialVoters brokers in the first configuration of the Raft group
+   * @param initialVoters brokers in the first configuration of the Raft group, preferred leader
+   *     first
    */
   record Start(ReplicaId id, String topic, TopicSettings settings, List<Integer> initialVoters) {
     public Start {

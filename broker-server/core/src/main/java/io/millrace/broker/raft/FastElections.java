@@ -1,5 +1,6 @@
 package io.millrace.broker.raft;
 
+import io.millrace.broker.raft.transport.PeerIds;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
@@ -161,15 +162,27 @@ public final class FastElections implements AutoCloseable {
     }
   }
 
-  /** Ranks vary by group, to spread the failed broker's leaderships over the survivors. */
   private static int rank(Replica replica, int deadBroker) {
     List<Integer> survivors = new ArrayList<>(replica.memberBrokers());
     survivors.remove(Integer.valueOf(deadBroker));
+    return rank(replica.spec(), survivors, replica.log().lastIndex() == 0);
+  }
+
+  /**
+   * In a new partition, the preferred leader has rank 0. If another replica won, the balancer would
+   * only move the leadership again. Later, ranks vary by group, to spread a failed broker's
+   * leaderships over the survivors.
+   */
+  static int rank(ReplicaSpec spec, List<Integer> survivors, boolean isNew) {
     if (survivors.isEmpty()) {
       return 0; // The failed broker is the only voter.
     }
-    int first = Math.floorMod(replica.name().hashCode(), survivors.size());
-    return Math.floorMod(survivors.indexOf(replica.brokerId()) - first, survivors.size());
+    int first =
+        isNew && survivors.contains(spec.firstLeader())
+            ? survivors.indexOf(spec.firstLeader())
+            : Math.floorMod(spec.displayName().hashCode(), survivors.size());
+    int own = survivors.indexOf(PeerIds.brokerOf(spec.self()));
+    return Math.floorMod(own - first, survivors.size());
   }
 
   private void check() {

@@ -268,7 +268,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
         new LogIdentity(clusterId, id.topicId(), id.partition()),
         config,
         PeerIds.of(brokerId, id.idx()),
-        voters.stream().map(voter -> PeerIds.of(voter, 0)).toList());
+        voters.stream().map(voter -> PeerIds.of(voter, 0)).toList(),
+        voters.isEmpty() ? 0 : voters.get(0));
   }
 
   static LogConfig logConfig(TopicSettings settings) {

@@ -92,7 +92,8 @@ public final class MetadataReplica {
         new LogIdentity(clusterId, RaftGroupId.METADATA.topicId(), 0),
         new LogConfig(FsyncPolicy.ALWAYS, 0, SEGMENT_BYTES),
         PeerIds.of(directory.identity().id(), replicaIdx),
-        directory.bootstrapVoters().stream().map(voter -> PeerIds.of(voter, 0)).toList());
+        directory.bootstrapVoters().stream().map(voter -> PeerIds.of(voter, 0)).toList(),
+        0);
   }
 
   /** Reuses one state machine across restarts, because many components listen to it. */

@@ -72,7 +72,8 @@ class ReplicaMembersTest {
             new LogIdentity("cluster-1", new UUID(7, 8), 0),
             new LogConfig(FsyncPolicy.ALWAYS, 0, 1 << 20),
             SELF,
-            List.of(members));
+            List.of(members),
+            0);
     return new ReplicaMembers(spec, node, () -> TERM, new ConfigurationHistory(), null, 30_000);
   }
 

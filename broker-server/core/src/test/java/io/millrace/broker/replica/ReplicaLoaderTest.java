@@ -43,7 +43,8 @@ class ReplicaLoaderTest {
           new LogIdentity("cluster-1", new UUID(7, 8), 0),
           new LogConfig(FsyncPolicy.ALWAYS, 0, 1500),
           SELF,
-          List.of(SELF));
+          List.of(SELF),
+          0);
 
   private SimulatedDisk disk;
   private HardStateStore hardState;

@@ -76,7 +76,8 @@ final class ReplicaScenario implements KillPoints.Scenario {
           new LogIdentity("cluster-1", new UUID(7, 8), 0),
           new LogConfig(FsyncPolicy.ALWAYS, 0, SEGMENT_BYTES),
           SELF,
-          List.of(SELF));
+          List.of(SELF),
+          0);
 
   private HardStateStore hardState;
   private ReplicaFiles files;

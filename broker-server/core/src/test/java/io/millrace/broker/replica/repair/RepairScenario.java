@@ -83,7 +83,8 @@ final class RepairScenario implements KillPoints.Scenario {
           IDENTITY,
           CONFIG,
           SELF,
-          List.of(SELF, PeerIds.of(LEADER, 0), PeerIds.of(3, 0)));
+          List.of(SELF, PeerIds.of(LEADER, 0), PeerIds.of(3, 0)),
+          0);
 
   private final Kind kind;
   private final long seed;

@@ -40,7 +40,8 @@ class ScrubberTest {
           new LogIdentity("cluster-1", new UUID(7, 8), 0),
           new LogConfig(FsyncPolicy.ALWAYS, 0, 2000),
           PeerIds.of(1, 0),
-          List.of());
+          List.of(),
+          0);
 
   private final SimulatedDisk disk = new SimulatedDisk(1);
   private final List<Exception> failures = new ArrayList<>();
