@@ -158,7 +158,7 @@ record ReplicaApis(BrokerServices broker) {
     int timeoutMillis = request.timeoutMs();
     MetadataState state = broker.metadata().state();
     RaftGroupId id = requirePartition(state, topic, item.partitionIndex());
-    PartitionEntry partition = state.existingGroup(id);
+    PartitionEntry partition = state.existingRaftGroup(id);
     if (item.replicas() == null) {
       if (!partition.isChanging()) {
         throw Errors.NO_REASSIGNMENT_IN_PROGRESS.exception();
@@ -279,7 +279,7 @@ record ReplicaApis(BrokerServices broker) {
       MetadataState state, RaftGroupId id, ElectLeadersRequestData request) {
     IntSupplier leader = () -> broker.leaders().leader(id.topicId(), id.partition()).broker();
     int current = leader.getAsInt();
-    int preferred = state.existingGroup(id).voterBrokers().get(0);
+    int preferred = state.existingRaftGroup(id).voterBrokers().get(0);
     boolean unclean = request.electionType() == ElectionType.UNCLEAN.value;
     if (current == 0 || !broker.liveness().isReachable(current)) {
       throw (unclean

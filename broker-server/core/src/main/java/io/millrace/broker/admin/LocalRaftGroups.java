@@ -68,7 +68,7 @@ public final class LocalRaftGroups implements LedRaftGroups {
     if (key.isMetadata() && metadataMembersFrozen) {
       return null;
     }
-    Replica replica = replicas.running(key.groupName());
+    Replica replica = replicas.running(key.raftGroupName());
     RaftGroupMembers members = replica == null ? null : replica.groupMembers();
     // A leader without quorum contact may have been deposed.
     if (replica == null || members == null || members.settled() && !replica.hasQuorumContact()) {
@@ -108,7 +108,7 @@ public final class LocalRaftGroups implements LedRaftGroups {
   /** Returns the state of each reachable replica, in a mutable map ordered by broker id. */
   public CompletableFuture<Map<Integer, ReplicaStateResponse>> queryReplicas(
       RaftGroupId key, Collection<Integer> brokers) {
-    return NetworkRepairPeers.queryStates(client, key.groupName(), brokers)
+    return NetworkRepairPeers.queryStates(client, key.raftGroupName(), brokers)
         .thenApply(
             states -> {
               states.values().removeIf(state -> !state.getPresent());
@@ -129,7 +129,7 @@ public final class LocalRaftGroups implements LedRaftGroups {
   public CompletableFuture<String> change(
       RaftGroupId key, Collection<RaftMember> voters, Collection<RaftMember> learners) {
     CompletableFuture<String> outcome = new CompletableFuture<>();
-    Replica replica = replicas.running(key.groupName());
+    Replica replica = replicas.running(key.raftGroupName());
     if (replica == null) {
       outcome.complete("the replica has stopped");
     } else {
@@ -153,7 +153,7 @@ public final class LocalRaftGroups implements LedRaftGroups {
 
   @Override
   public boolean couldLead(RaftGroupId key, int broker) {
-    Replica replica = replicas.running(key.groupName());
+    Replica replica = replicas.running(key.raftGroupName());
     return replica != null && canLead.test(broker) && replica.canTransferTo(broker);
   }
 
@@ -170,7 +170,7 @@ public final class LocalRaftGroups implements LedRaftGroups {
                       ? String.valueOf(failure)
                       : response.started() ? "" : response.reason());
     }
-    Replica replica = replicas.running(key.groupName());
+    Replica replica = replicas.running(key.raftGroupName());
     return CompletableFuture.completedFuture(
         replica != null && replica.transferLeadership(toBroker)
             ? ""
@@ -179,9 +179,9 @@ public final class LocalRaftGroups implements LedRaftGroups {
 
   @Override
   public void forceSingleVoter(RaftGroupId key, RaftMember self) {
-    Replica replica = replicas.running(key.groupName());
+    Replica replica = replicas.running(key.raftGroupName());
     if (replica == null) {
-      replicas.forceStart(key.groupName());
+      replicas.forceStart(key.raftGroupName());
     } else if (nameOf(replica.spec().self()).equals(self)) {
       replica.becomeOnlyMember();
     }
@@ -191,11 +191,11 @@ public final class LocalRaftGroups implements LedRaftGroups {
   public void reportProgress(Map<RaftGroupId, String> newProgress) {
     progress =
         newProgress.entrySet().stream()
-            .collect(Collectors.toMap(e -> e.getKey().groupName(), Map.Entry::getValue));
+            .collect(Collectors.toMap(e -> e.getKey().raftGroupName(), Map.Entry::getValue));
   }
 
   /** Returns the status of a group's membership change, or an empty string if there is none. */
-  public String progress(String group) {
-    return progress.getOrDefault(group, "");
+  public String progress(String raftGroup) {
+    return progress.getOrDefault(raftGroup, "");
   }
 }

@@ -135,7 +135,9 @@ public record ReassignmentApis(MetadataService metadata) {
               .setTopic(before.existingTopic(key.topicId()).name())
               .setPartition(key.partition())
               .addAllFrom(
-                  before.existingGroup(key).voters().stream().map(ReplicaEntry::broker).toList())
+                  before.existingRaftGroup(key).voters().stream()
+                      .map(ReplicaEntry::broker)
+                      .toList())
               .addAllTo(moves.get(key)));
     }
     return response.build();

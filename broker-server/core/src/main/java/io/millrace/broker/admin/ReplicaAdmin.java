@@ -60,7 +60,7 @@ public final class ReplicaAdmin {
   private final MetadataRaftGroup metadataGroup;
   private final MetadataService metadata;
   private final ReplicaManager replicas;
-  private final LocalRaftGroups groups;
+  private final LocalRaftGroups raftGroups;
   private final ReplicaSource source;
   private final EventLog events;
   private final ClusterClock clock;
@@ -70,7 +70,7 @@ public final class ReplicaAdmin {
       MetadataRaftGroup metadataGroup,
       MetadataService metadata,
       ReplicaManager replicas,
-      LocalRaftGroups groups,
+      LocalRaftGroups raftGroups,
       ReplicaSource source,
       EventLog events,
       ClusterClock clock) {
@@ -79,7 +79,7 @@ public final class ReplicaAdmin {
     this.metadataGroup = metadataGroup;
     this.metadata = metadata;
     this.replicas = replicas;
-    this.groups = groups;
+    this.raftGroups = raftGroups;
     this.source = source;
     this.events = events;
     this.clock = clock;
@@ -88,15 +88,15 @@ public final class ReplicaAdmin {
   /** Quarantines the local replica and starts a resync, if the other replicas form a majority. */
   public RebuildReplicaResponse rebuild(RebuildReplicaRequest request) throws IOException {
     RaftGroupId id = resolve(request.getTopic(), request.getPartition());
-    PartitionEntry assignment = metadata.state().group(id);
+    PartitionEntry assignment = metadata.state().raftGroup(id);
     if (assignment == null
         || assignment.onBroker(brokerId) == null
-        || !replicas.has(id.groupName())) {
+        || !replicas.has(id.raftGroupName())) {
       throw rejected("broker %d has no replica of %s", brokerId, nameOf(id));
     }
     transferIfLeader(id, awaitInSyncMajority(id, assignment));
     awaitInSyncMajority(id, assignment); // A replica may have failed during the transfer.
-    replicas.rebuild(id.groupName());
+    replicas.rebuild(id.raftGroupName());
     events.add(EventLog.Kind.ADMIN, "Rebuilding %s on broker %s", nameOf(id), brokerId);
     return RebuildReplicaResponse.getDefaultInstance();
   }
@@ -147,7 +147,7 @@ public final class ReplicaAdmin {
 
   /** Returns the local applied index or, if the replica is stopped, the leader's last index. */
   private OptionalLong requiredIndex(RaftGroupId id, PartitionEntry assignment) {
-    Replica local = replicas.running(id.groupName());
+    Replica local = replicas.running(id.raftGroupName());
     if (local != null) {
       return OptionalLong.of(local.appliedIndex());
     }
@@ -158,11 +158,11 @@ public final class ReplicaAdmin {
   }
 
   private void transferIfLeader(RaftGroupId id, int successor) {
-    Replica replica = replicas.running(id.groupName());
+    Replica replica = replicas.running(id.raftGroupName());
     if (replica == null || !replica.isLeader()) {
       return;
     }
-    groups.moveLeader(id, successor).join();
+    raftGroups.moveLeader(id, successor).join();
     long startNanos = System.nanoTime();
     while (replica.isLeader() || replica.leader() == 0) {
       if (!pause(startNanos, TRANSFER_TIMEOUT_MILLIS)) {
@@ -208,12 +208,12 @@ public final class ReplicaAdmin {
       submit(MetadataCommands.clearLoss(id));
       return RecoverGroupResponse.getDefaultInstance();
     }
-    PartitionEntry assignment = metadata.state().group(id);
+    PartitionEntry assignment = metadata.state().raftGroup(id);
     if (assignment == null) {
       throw rejected("broker %d does not know the members of the metadata group", brokerId);
     }
     Map<Integer, ReplicaStateResponse> states = queryPeers(id, assignment);
-    ReplicaStateResponse local = source.state(id.groupName());
+    ReplicaStateResponse local = source.state(id.raftGroupName());
     if (local != null) {
       states.put(brokerId, local);
     }
@@ -254,7 +254,7 @@ public final class ReplicaAdmin {
     if (survivor != brokerId) {
       throw rejected("broker %d has the newest metadata; use --broker %d", survivor, survivor);
     }
-    groups.freezeMetadataMembers(true);
+    raftGroups.freezeMetadataMembers(true);
     try {
       long startNanos = System.nanoTime();
       while (!(leadsMetadataAlone() && metadataGroup.isReady())) {
@@ -273,7 +273,7 @@ public final class ReplicaAdmin {
       submit(MetadataCommands.allocateProducerIds(brokerId, Integer.MAX_VALUE));
       submit(command);
     } finally {
-      groups.freezeMetadataMembers(false);
+      raftGroups.freezeMetadataMembers(false);
     }
   }
 
@@ -295,7 +295,7 @@ public final class ReplicaAdmin {
     Set<Integer> brokers = new TreeSet<>();
     assignment.replicas().forEach(replica -> brokers.add(replica.broker()));
     brokers.remove(brokerId);
-    return groups.queryReplicas(id, brokers).join();
+    return raftGroups.queryReplicas(id, brokers).join();
   }
 
   /** Resolves a partition, or the metadata group if the topic name is empty. */

@@ -45,16 +45,16 @@ public record ReplicaApis(
   }
 
   private void state(RequestContext request, Responder responder) {
-    String group = request.header(ReplicaStateRequest.parser()).getGroup();
+    String raftGroup = request.header(ReplicaStateRequest.parser()).getGroup();
     confirm
-        .apply(group)
-        .thenAccept(term -> read(responder, () -> responder.respond(state(group, term))));
+        .apply(raftGroup)
+        .thenAccept(term -> read(responder, () -> responder.respond(state(raftGroup, term))));
   }
 
   /** A resync trusts a leader to have all committed entries, so only a confirmed one counts. */
-  private ReplicaStateResponse state(String group, long confirmedTerm) throws IOException {
-    ReplicaStateResponse state = source.state(group);
-    if (state == null && !hasReplica.test(group)) {
+  private ReplicaStateResponse state(String raftGroup, long confirmedTerm) throws IOException {
+    ReplicaStateResponse state = source.state(raftGroup);
+    if (state == null && !hasReplica.test(raftGroup)) {
       return ReplicaStateResponse.getDefaultInstance();
     }
     ReplicaStateResponse open = requireOpen(state);

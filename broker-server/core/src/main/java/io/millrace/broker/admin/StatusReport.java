@@ -115,7 +115,7 @@ public record StatusReport(
       if (!request.getHistoryOf().isEmpty()) {
         addTerms(log.epochs(), status.addAllElections(running.elections().steps()));
       }
-      Partition partition = partitions.byGroup(view.spec().name());
+      Partition partition = partitions.byRaftGroup(view.spec().name());
       if (partition != null) {
         status
             .setLogStartOffset(partition.logStartOffset())

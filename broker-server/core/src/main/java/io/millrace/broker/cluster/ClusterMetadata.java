@@ -45,7 +45,7 @@ public final class ClusterMetadata implements MetadataService {
 
   private static final String NOT_APPLIED = "this broker has not applied the change yet";
 
-  private final MetadataRaftGroup group;
+  private final MetadataRaftGroup metadataGroup;
   private final LeaderDirectory leaders;
   private final Scheduler scheduler;
   private final Supplier<UUID> topicIds;
@@ -61,19 +61,20 @@ public final class ClusterMetadata implements MetadataService {
    */
   public ClusterMetadata(
       LocalBroker self,
-      MetadataRaftGroup group,
+      MetadataRaftGroup metadataGroup,
       LeaderDirectory leaders,
       BrokerLiveness liveness,
       MetadataForwarder forwarder,
       Scheduler scheduler,
       Supplier<UUID> topicIds) {
-    this.group = group;
+    this.metadataGroup = metadataGroup;
     this.leaders = leaders;
     this.scheduler = scheduler;
     this.topicIds = topicIds;
-    describer = new MetadataDescriber(self, group, leaders, liveness);
-    submitter = new CommandSubmitter(group, self.id(), liveness, leaders, forwarder, scheduler);
-    group.addListener(this::checkWaiters);
+    describer = new MetadataDescriber(self, metadataGroup, leaders, liveness);
+    submitter =
+        new CommandSubmitter(metadataGroup, self.id(), liveness, leaders, forwarder, scheduler);
+    metadataGroup.addListener(this::checkWaiters);
     leaders.addListener(this::checkWaiters);
     scheduler.schedule(SWEEP_MILLIS, this::sweep);
   }
@@ -85,7 +86,7 @@ public final class ClusterMetadata implements MetadataService {
 
   @Override
   public MetadataState state() {
-    return group.state();
+    return metadataGroup.state();
   }
 
   /** Returns whether this broker is in contact with the metadata leader, or leads a majority. */

@@ -89,24 +89,24 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
    *
    * @param id the local replica, or null if the group is not a known partition
    */
-  public Collection<Integer> holdersOf(String groupName, @Nullable ReplicaId id) {
+  public Collection<Integer> holdersOf(String raftGroupName, @Nullable ReplicaId id) {
     RaftGroupId key =
-        groupName.equals(MetadataRaftGroup.NAME)
+        raftGroupName.equals(MetadataRaftGroup.NAME)
             ? RaftGroupId.METADATA
             : id == null ? null : new RaftGroupId(id.topicId(), id.partition());
-    PartitionEntry group = key == null ? null : metadataGroup.state().group(key);
-    if (group == null && key != null && key.isMetadata()) {
+    PartitionEntry raftGroup = key == null ? null : metadataGroup.state().raftGroup(key);
+    if (raftGroup == null && key != null && key.isMetadata()) {
       return network.connectedPeers(); // A joining broker has no metadata yet.
     }
-    return group == null
+    return raftGroup == null
         ? List.of()
-        : group.replicas().stream().map(ReplicaEntry::broker).distinct().toList();
+        : raftGroup.replicas().stream().map(ReplicaEntry::broker).distinct().toList();
   }
 
   /** Returns the idx of a broker's metadata replica, or 0 if unknown. */
   public int metadataIdxOf(int brokerId) {
-    PartitionEntry group = metadataGroup.state().metadataGroup();
-    ReplicaEntry replica = group == null ? null : group.onBroker(brokerId);
+    PartitionEntry raftGroup = metadataGroup.state().metadataGroup();
+    ReplicaEntry replica = raftGroup == null ? null : raftGroup.onBroker(brokerId);
     return replica == null ? 0 : replica.idx();
   }
 

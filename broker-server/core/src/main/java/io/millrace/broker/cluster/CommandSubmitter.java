@@ -38,7 +38,7 @@ final class CommandSubmitter {
   /** Time without a leader after which all peers are tried. A removed replica never sees one. */
   static final long TRY_ALL_PEERS_AFTER_MILLIS = 2000;
 
-  private final MetadataRaftGroup group;
+  private final MetadataRaftGroup metadataGroup;
   private final int self;
   private final BrokerLiveness liveness;
   private final CommandPreparer preparer;
@@ -46,16 +46,16 @@ final class CommandSubmitter {
   private final Scheduler scheduler;
 
   CommandSubmitter(
-      MetadataRaftGroup group,
+      MetadataRaftGroup metadataGroup,
       int self,
       BrokerLiveness liveness,
       LeaderDirectory leaders,
       MetadataForwarder forwarder,
       Scheduler scheduler) {
-    this.group = group;
+    this.metadataGroup = metadataGroup;
     this.self = self;
     this.liveness = liveness;
-    this.preparer = new CommandPreparer(group, liveness, leaders);
+    this.preparer = new CommandPreparer(metadataGroup, liveness, leaders);
     this.forwarder = forwarder;
     this.scheduler = scheduler;
   }
@@ -74,21 +74,21 @@ final class CommandSubmitter {
 
   /** Makes a single attempt to commit a command on this broker. */
   CompletableFuture<MetadataResult> proposeLocally(MetadataCommand command, long timeoutMillis) {
-    if (!group.isReady()) {
+    if (!metadataGroup.isReady()) {
       return CompletableFuture.completedFuture(notLeader());
     }
-    long term = group.readyTerm();
+    long term = metadataGroup.readyTerm();
     MetadataCommand prepared;
     try {
       prepared = preparer.prepare(command);
     } catch (MillraceException e) {
       // A rejection bypasses the log, so a deposed leader could base it on stale state.
-      return group
+      return metadataGroup
           .confirmLeader(term)
           .thenApply(confirmed -> confirmed ? error(e.code(), e.text()) : notLeader());
     }
     CompletableFuture<MetadataResult> result =
-        group
+        metadataGroup
             .propose(prepared)
             .whenComplete((outcome, failure) -> preparer.release(prepared))
             .thenApply(this::toResult);
@@ -150,7 +150,7 @@ final class CommandSubmitter {
   }
 
   private MetadataResult notLeader() {
-    int leader = group.leader();
+    int leader = metadataGroup.leader();
     String hint = leader == 0 || leader == self ? "" : "; try broker " + leader;
     return error(ErrorCode.NOT_LEADER, "broker " + self + " is not the metadata leader" + hint);
   }
@@ -180,16 +180,16 @@ final class CommandSubmitter {
         return; // Cancelled by the caller.
       }
       long remaining = Math.max(1, deadline - scheduler.nowMillis());
-      if (group.isReady()) {
+      if (metadataGroup.isReady()) {
         FatalErrorHandler.watch(
             proposeLocally(command, remaining).thenAccept(this::completeOrRetry));
         return;
       }
       long leaderlessMillis = scheduler.nowMillis() - leaderSeenMillis;
       boolean tryAnyPeer =
-          group.isWithoutReplica() || leaderlessMillis >= TRY_ALL_PEERS_AFTER_MILLIS;
+          metadataGroup.isWithoutReplica() || leaderlessMillis >= TRY_ALL_PEERS_AFTER_MILLIS;
       int peer = tryAnyPeer ? liveness.nextConnected() : 0;
-      int leader = peer != 0 ? peer : group.leader();
+      int leader = peer != 0 ? peer : metadataGroup.leader();
       if (leader != 0 && leader != self && !liveness.isSuspected(leader)) {
         FatalErrorHandler.watch(
             forward(leader, command, remaining).thenAccept(this::completeOrRetry));
@@ -201,8 +201,8 @@ final class CommandSubmitter {
     }
 
     private String noLeaderReason(int leader) {
-      if (group.failure() != null) {
-        return "the metadata replica stopped: " + group.failure();
+      if (metadataGroup.failure() != null) {
+        return "the metadata replica stopped: " + metadataGroup.failure();
       }
       return leader == 0 || leader == self
           ? "no metadata leader is ready"

@@ -25,15 +25,18 @@ import java.util.LinkedHashSet;
 
 /** Serves metadata requests from the local state. Thread-safe. */
 record MetadataDescriber(
-    LocalBroker self, MetadataRaftGroup group, LeaderDirectory leaders, BrokerLiveness liveness) {
+    LocalBroker self,
+    MetadataRaftGroup metadataGroup,
+    LeaderDirectory leaders,
+    BrokerLiveness liveness) {
 
   /**
    * Returns whether this broker is receiving metadata updates. An isolated broker must not tell
    * clients that a topic does not exist.
    */
   boolean hasLeaderContact() {
-    int leader = group.leader();
-    return group.isFresh()
+    int leader = metadataGroup.leader();
+    return metadataGroup.isFresh()
         || leader != 0
             && leader != self.id()
             && liveness.isReachable(leader)
@@ -41,12 +44,12 @@ record MetadataDescriber(
   }
 
   MetadataResponse describe(MetadataRequest request) {
-    MetadataState state = group.state();
+    MetadataState state = metadataGroup.state();
     MetadataResponse.Builder response =
         MetadataResponse.newBuilder()
             .setClusterId(self.clusterId())
             .setRespondingBroker(self.id())
-            .setMetadataLeader(group.isReady() ? self.id() : group.leader());
+            .setMetadataLeader(metadataGroup.isReady() ? self.id() : metadataGroup.leader());
     ResponseContext.Builder context = ResponseContext.newBuilder().setMetadataIndex(state.index());
     long seen = request.getContext().getMetadataIndex();
     if (seen > state.index()) {
@@ -80,9 +83,9 @@ record MetadataDescriber(
   private BrokerInfo describe(MetadataState state, BrokerEntry broker) {
     int replicas = 0;
     // The Raft configuration may still contain a voter that the target has dropped.
-    boolean voter = group.memberBrokers().contains(broker.id());
-    for (RaftGroupId key : state.groupKeys()) {
-      for (ReplicaEntry replica : state.existingGroup(key).replicas()) {
+    boolean voter = metadataGroup.memberBrokers().contains(broker.id());
+    for (RaftGroupId key : state.raftGroupIds()) {
+      for (ReplicaEntry replica : state.existingRaftGroup(key).replicas()) {
         boolean here = replica.broker() == broker.id();
         if (here && key.isMetadata()) {
           voter |= replica.role() != ReplicaEntry.Role.LEARNER;
@@ -106,8 +109,8 @@ record MetadataDescriber(
   private static PossibleLoss describe(MetadataState state, AcceptedLoss loss) {
     PossibleLoss.Builder described =
         PossibleLoss.newBuilder().setGroup(loss.group()).setText(loss.text());
-    for (RaftGroupId key : state.groupKeys()) {
-      if (!key.isMetadata() && key.groupName().equals(loss.group())) {
+    for (RaftGroupId key : state.raftGroupIds()) {
+      if (!key.isMetadata() && key.raftGroupName().equals(loss.group())) {
         described.setTopic(state.existingTopic(key.topicId()).name()).setPartition(key.partition());
       }
     }

@@ -469,7 +469,7 @@ public final class Reconciler {
 
   /** Returns whether the replica was dropped by an unsafe recovery or by forgetting its broker. */
   private boolean isAbandoned(MetadataState state, ReplicaId id) {
-    PartitionEntry partition = state.group(id.group());
+    PartitionEntry partition = state.raftGroup(id.raftGroup());
     return partition != null
         && partition.isRetired(self.id(), id.idx())
         && partition.removed().stream()
@@ -485,7 +485,8 @@ public final class Reconciler {
     notStarted.keySet().removeAll(unassigned);
     for (ReplicaId id : unassigned) {
       // A successor shares the status entry of its partition.
-      if (notStarted.keySet().stream().noneMatch(other -> other.group().equals(id.group()))) {
+      if (notStarted.keySet().stream()
+          .noneMatch(other -> other.raftGroup().equals(id.raftGroup()))) {
         local.forgetNotStarted(id);
       }
     }
@@ -511,7 +512,7 @@ public final class Reconciler {
   }
 
   private String nameOf(ReplicaId id) {
-    return metadata.state().nameOf(id.group());
+    return metadata.state().nameOf(id.raftGroup());
   }
 
   /** Returns the replicas that do not match the metadata, with the reasons. Thread-safe. */

@@ -227,9 +227,9 @@ public final class ClusterEvents implements MetadataRaftGroup.Listener, LeaderDi
   }
 
   private void reassigned(MetadataState before, MetadataState after) {
-    for (RaftGroupId key : before.groupKeys()) {
-      List<Integer> from = before.existingGroup(key).voterBrokers();
-      List<Integer> to = after.existingGroup(key).voterBrokers();
+    for (RaftGroupId key : before.raftGroupIds()) {
+      List<Integer> from = before.existingRaftGroup(key).voterBrokers();
+      List<Integer> to = after.existingRaftGroup(key).voterBrokers();
       if (!from.equals(to)) {
         admin("Reassigning %s from brokers %s to %s", after.nameOf(key), from, to);
       }

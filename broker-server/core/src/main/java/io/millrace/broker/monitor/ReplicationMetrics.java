@@ -61,7 +61,7 @@ public final class ReplicationMetrics {
 
   private void sample(TopicEntry topic, int partition, List<Integer> livePeers) {
     Tags tags = Tags.of("topic", topic.name());
-    Replica replica = replicas.running(new RaftGroupId(topic.id(), partition).groupName());
+    Replica replica = replicas.running(new RaftGroupId(topic.id(), partition).raftGroupName());
     if (replica != null) {
       size.add(tags.and("partition", String.valueOf(partition)), replica.log().sizeBytes());
     }

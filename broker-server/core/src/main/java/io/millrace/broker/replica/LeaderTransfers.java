@@ -116,7 +116,7 @@ public final class LeaderTransfers implements AutoCloseable {
   public CompletableFuture<LeaderMover.Result> move(LeaderBalancePlanner.Move move) {
     RaftGroupId key = move.key();
     Partition partition = partitions.find(key.topicId(), key.partition());
-    Replica replica = replicas.running(ReplicaId.groupName(key.topicId(), key.partition()));
+    Replica replica = replicas.running(ReplicaId.raftGroupName(key.topicId(), key.partition()));
     if (partition == null || replica == null || partition.leaderTerm() == 0) {
       return rejected("broker " + brokerId + " is not the leader");
     }
@@ -183,7 +183,7 @@ public final class LeaderTransfers implements AutoCloseable {
     for (Partition partition : partitions.all()) {
       Replica replica =
           replicas.running(
-              ReplicaId.groupName(partition.id().topicId(), partition.id().partition()));
+              ReplicaId.raftGroupName(partition.id().topicId(), partition.id().partition()));
       Integer to = replica == null || !replica.isLeader() ? null : successor(replica, canVote);
       if (replica != null && to != null) {
         transfer(partition, replica, to);

@@ -66,7 +66,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   private final Map<RaftGroupId, Partition> serving = new ConcurrentHashMap<>();
   private final Map<String, ReplicaId> started = new ConcurrentHashMap<>();
   private final Map<String, String> topicNames = new ConcurrentHashMap<>();
-  private volatile Consumer<String> changed = group -> {};
+  private volatile Consumer<String> changed = raftGroup -> {};
 
   /**
    * @param caughtUp whether a state includes everything committed before this broker started
@@ -139,8 +139,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   }
 
   /** Returns the topic name of a Raft group, or null if the group is not a local partition. */
-  public @Nullable String topicOf(String groupName) {
-    return topicNames.get(groupName);
+  public @Nullable String topicOf(String raftGroupName) {
+    return topicNames.get(raftGroupName);
   }
 
   @Override
@@ -149,8 +149,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   }
 
   /** Returns the partition of a Raft group, or null if its replica is not running. */
-  public @Nullable Partition byGroup(String groupName) {
-    ReplicaId id = idOf(groupName);
+  public @Nullable Partition byRaftGroup(String raftGroupName) {
+    ReplicaId id = idOf(raftGroupName);
     return id == null ? null : find(id.topicId(), id.partition());
   }
 
@@ -181,7 +181,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     if (id.idx() > 0) {
       // Persist this first. Otherwise the empty directory would look like an initial voter's.
       hardState.saveHealth(
-          id.groupName(),
+          id.raftGroupName(),
           StoredHealth.STORED_JOINING,
           "joining the partition; the log has not been copied yet");
     }
@@ -214,8 +214,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   @Override
   public void start(Start replica) {
     ReplicaId id = replica.id();
-    started.put(id.groupName(), id);
-    topicNames.put(id.groupName(), replica.topic());
+    started.put(id.raftGroupName(), id);
+    topicNames.put(id.raftGroupName(), replica.topic());
     TopicSettings topic = replica.settings();
     var partitionId = new PartitionId(id.topicId(), id.partition(), replica.topic());
     var settings = PartitionSettings.of(topic.getMaxRecordBytes(), topic.getMaxPartitionBytes());
@@ -223,8 +223,8 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
         specOf(id, replica.topic(), logConfig(topic), replica.initialVoters()),
         new PartitionFactory(
             new RaftGroupId(id.topicId(), id.partition()),
-            (group, log) -> {
-              var partition = new Partition(partitionId, settings, environment, group, log);
+            (raftGroup, log) -> {
+              var partition = new Partition(partitionId, settings, environment, raftGroup, log);
               MetadataState state = metadata.state();
               TopicEntry current = state.topic(id.topicId());
               TopicSettings latest = current == null ? topic : current.settings();
@@ -237,7 +237,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
             },
             leaders,
             serving,
-            () -> changed.accept(id.groupName())));
+            () -> changed.accept(id.raftGroupName())));
   }
 
   /** Applies the settings that decide which records a partition accepts. */
@@ -255,14 +255,14 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   }
 
   /** Returns the local replica of a Raft group, or null if none was started. */
-  public @Nullable ReplicaId idOf(String groupName) {
-    return started.get(groupName);
+  public @Nullable ReplicaId idOf(String raftGroupName) {
+    return started.get(raftGroupName);
   }
 
   private ReplicaSpec specOf(ReplicaId id, String topic, LogConfig config, List<Integer> voters) {
     return new ReplicaSpec(
-        id.groupName(),
-        id.groupName(),
+        id.raftGroupName(),
+        id.raftGroupName(),
         topic + "-" + id.partition(),
         directories.of(id),
         new LogIdentity(clusterId, id.topicId(), id.partition()),
@@ -307,7 +307,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
     } else if (partition != null) {
       partition.shutDown(); // The topic still exists, so redirect clients to other replicas.
     }
-    replicas.stop(id.groupName());
+    replicas.stop(id.raftGroupName());
   }
 
   /**
@@ -315,9 +315,9 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
    * after the log files are deleted.
    */
   private void forget(ReplicaId id) throws IOException {
-    hardState.remove(id.groupName());
-    started.remove(id.groupName());
-    topicNames.remove(id.groupName());
+    hardState.remove(id.raftGroupName());
+    started.remove(id.raftGroupName());
+    topicNames.remove(id.raftGroupName());
   }
 
   @Override
@@ -335,12 +335,12 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
 
   @Override
   public boolean recreateLost(ReplicaId id) throws IOException {
-    if (!hardState.contains(id.groupName())) {
+    if (!hardState.contains(id.raftGroupName())) {
       return false;
     }
-    if (!hardState.state(id.groupName()).isJoining()) {
+    if (!hardState.state(id.raftGroupName()).isJoining()) {
       hardState.saveHealth(
-          id.groupName(),
+          id.raftGroupName(),
           StoredHealth.STORED_NO_VOTE,
           "the replica directory or its identity file was missing or corrupt");
     }
@@ -356,15 +356,15 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
 
   @Override
   public void markNotStarted(ReplicaId id, String topic, String reason) {
-    topicNames.put(id.groupName(), topic);
+    topicNames.put(id.raftGroupName(), topic);
     LogConfig config = new LogConfig(FsyncPolicy.ALWAYS, 0, LogConfig.DEFAULT_SEGMENT_BYTES);
     replicas.markNotStarted(specOf(id, topic, config, List.of()), reason);
   }
 
   @Override
   public void forgetNotStarted(ReplicaId id) {
-    if (replicas.forgetNotStarted(id.groupName())) {
-      topicNames.remove(id.groupName());
+    if (replicas.forgetNotStarted(id.raftGroupName())) {
+      topicNames.remove(id.raftGroupName());
     }
   }
 }

@@ -88,15 +88,15 @@ final class LogFlusher {
   void saveRecoveryPoints(List<Replica> replicas) {
     Map<String, PartitionLog> changed = new HashMap<>();
     for (Replica replica : replicas) {
-      String group = replica.spec().groupId();
+      String raftGroup = replica.spec().groupId();
       RecoveryPoint point = replica.log().recoveryPoint();
-      if (point.index() > 0 && !point.equals(hardState.state(group).recoveryPoint())) {
-        changed.put(group, replica.log());
+      if (point.index() > 0 && !point.equals(hardState.state(raftGroup).recoveryPoint())) {
+        changed.put(raftGroup, replica.log());
       }
     }
     try {
       hardState.saveRecoveryPoints(
-          changed.keySet(), group -> requireNonNull(changed.get(group)).recoveryPoint());
+          changed.keySet(), raftGroup -> requireNonNull(changed.get(raftGroup)).recoveryPoint());
     } catch (IOException e) {
       LOG.error("Failed to save recovery points: {}", e.getMessage());
     }

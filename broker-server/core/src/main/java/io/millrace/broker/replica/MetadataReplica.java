@@ -42,7 +42,7 @@ public final class MetadataReplica {
 
   private final DataDirectory directory;
   private final ReplicaManager replicas;
-  private final MetadataRaftGroup group;
+  private final MetadataRaftGroup metadataGroup;
   private final Executor executor;
   private final MirroredProperties file;
   private volatile int idx; // -1 until assigned. Written under this.
@@ -51,12 +51,12 @@ public final class MetadataReplica {
       DataDirectory directory,
       Disk disk,
       ReplicaManager replicas,
-      MetadataRaftGroup group,
+      MetadataRaftGroup metadataGroup,
       Executor executor)
       throws IOException {
     this.directory = directory;
     this.replicas = replicas;
-    this.group = group;
+    this.metadataGroup = metadataGroup;
     this.executor = executor;
     file = new MirroredProperties(disk, directory.raft().resolve(DataLayout.METADATA_MEMBERSHIP));
     idx =
@@ -98,9 +98,9 @@ public final class MetadataReplica {
 
   /** Reuses one state machine across restarts, because many components listen to it. */
   private ReplicaStateMachine resetStateMachine(RaftGroup raft, PartitionLog log) {
-    group.replicaRestarts();
-    group.attach(raft);
-    return group;
+    metadataGroup.replicaRestarts();
+    metadataGroup.attach(raft);
+    return metadataGroup;
   }
 
   /** Adopts the idx that the metadata leader assigned at registration. */

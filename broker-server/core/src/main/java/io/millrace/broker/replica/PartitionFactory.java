@@ -42,8 +42,8 @@ final class PartitionFactory implements StateMachineFactory {
   }
 
   @Override
-  public ReplicaStateMachine create(RaftGroup group, PartitionLog log) {
-    partition = constructor.apply(group, log);
+  public ReplicaStateMachine create(RaftGroup raftGroup, PartitionLog log) {
+    partition = constructor.apply(raftGroup, log);
     serving.put(id, partition);
     return partition;
   }

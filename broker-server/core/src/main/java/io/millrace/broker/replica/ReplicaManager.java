@@ -169,17 +169,17 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   /** Removes a placeholder, and returns whether there was one. */
-  boolean forgetNotStarted(String group) {
-    ReplicaSlot slot = slots.get(group);
-    return slot != null && slot.isPlaceholder() && slots.remove(group, slot);
+  boolean forgetNotStarted(String raftGroup) {
+    ReplicaSlot slot = slots.get(raftGroup);
+    return slot != null && slot.isPlaceholder() && slots.remove(raftGroup, slot);
   }
 
   /** Stops and removes a replica. Blocks until its files are closed. */
-  void stop(String group) {
-    ReplicaSlot slot = slots.get(group);
+  void stop(String raftGroup) {
+    ReplicaSlot slot = slots.get(raftGroup);
     if (slot != null) {
       stopAsync(slot).join();
-      slots.remove(group, slot);
+      slots.remove(raftGroup, slot);
     }
   }
 
@@ -196,8 +196,8 @@ public final class ReplicaManager implements AutoCloseable {
    *
    * @throws IOException if the replica is starting or offline, or a disk operation fails
    */
-  public void rebuild(String group) throws IOException {
-    ReplicaSlot slot = slots.get(group);
+  public void rebuild(String raftGroup) throws IOException {
+    ReplicaSlot slot = slots.get(raftGroup);
     if (slot == null) {
       throw new IOException("the replica has been removed");
     }
@@ -239,11 +239,11 @@ public final class ReplicaManager implements AutoCloseable {
    */
   void setFsync(Replica replica, LogConfig wanted) throws IOException {
     PartitionLog log = replica.log();
-    String group = replica.spec().groupId();
+    String raftGroup = replica.spec().groupId();
     boolean acksBeforeFsync = wanted.fsync() != FsyncPolicy.ALWAYS;
     if (log.config().fsync() == wanted.fsync()
         && log.config().fsyncIntervalMillis() == wanted.fsyncIntervalMillis()
-        && hardState.state(group).acksBeforeFsync(acksBeforeFsync) == acksBeforeFsync) {
+        && hardState.state(raftGroup).acksBeforeFsync(acksBeforeFsync) == acksBeforeFsync) {
       return;
     }
     ReplicaSlot slot = slots.get(replica.spec().name());
@@ -255,13 +255,13 @@ public final class ReplicaManager implements AutoCloseable {
         return; // It has stopped. The next check switches its successor.
       }
       if (acksBeforeFsync) {
-        hardState.saveAcksBeforeFsync(group, true);
+        hardState.saveAcksBeforeFsync(raftGroup, true);
         log.setFsync(wanted.fsync(), wanted.fsyncIntervalMillis());
         flusher.started(replica);
       } else {
         log.setFsync(FsyncPolicy.ALWAYS, 0);
         syncOrFail(replica);
-        hardState.saveAcksBeforeFsync(group, false);
+        hardState.saveAcksBeforeFsync(raftGroup, false);
       }
     }
   }
@@ -276,8 +276,8 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   /** Ends a repair with the local log, for unsafe recovery. Repeat until the replica is running. */
-  public void forceStart(String group) {
-    ReplicaSlot slot = slots.get(group);
+  public void forceStart(String raftGroup) {
+    ReplicaSlot slot = slots.get(raftGroup);
     if (slot != null) {
       transition(slot, State.REPAIRING, 0, () -> abandonPeers(slot));
     }
@@ -514,35 +514,35 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   /** Returns whether this broker has a replica of the Raft group, in any state. */
-  public boolean has(String group) {
-    return slots.containsKey(group);
+  public boolean has(String raftGroup) {
+    return slots.containsKey(raftGroup);
   }
 
   /** Returns the running replica of a Raft group, or null. */
-  public @Nullable Replica running(String group) {
-    ReplicaSlot slot = slots.get(group);
+  public @Nullable Replica running(String raftGroup) {
+    ReplicaSlot slot = slots.get(raftGroup);
     return slot == null ? null : slot.replica;
   }
 
   /** Calls {@link Replica#confirmLeadership}, or returns 0 if the replica is not running. */
-  public CompletableFuture<Long> confirmLeadership(String group) {
-    Replica replica = running(group);
+  public CompletableFuture<Long> confirmLeadership(String raftGroup) {
+    Replica replica = running(raftGroup);
     return replica == null ? CompletableFuture.completedFuture(0L) : replica.confirmLeadership();
   }
 
   /** Returns the repair in progress for a Raft group, or null. */
-  public @Nullable RepairJob repair(String group) {
-    ReplicaSlot slot = slots.get(group);
+  public @Nullable RepairJob repair(String raftGroup) {
+    ReplicaSlot slot = slots.get(raftGroup);
     return slot == null ? null : slot.repair;
   }
 
   /** Returns the log that peers may copy from, or null if it is not open. */
-  public ReplicaSource.@Nullable Source source(String group) {
-    Replica replica = running(group);
+  public ReplicaSource.@Nullable Source source(String raftGroup) {
+    Replica replica = running(raftGroup);
     if (replica != null) {
       return ReplicaSource.Source.ofRunning(replica);
     }
-    RepairJob repair = repair(group);
+    RepairJob repair = repair(raftGroup);
     return repair == null ? null : repair.asSource();
   }
 

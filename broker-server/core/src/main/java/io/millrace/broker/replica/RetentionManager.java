@@ -144,7 +144,7 @@ public final class RetentionManager implements AutoCloseable {
       TopicEntry before = previous.topic(topic.id());
       if (before != null && !before.overrides().equals(topic.overrides())) {
         for (int partition = 0; partition < topic.partitions().size(); partition++) {
-          check(ReplicaId.groupName(topic.id(), partition));
+          check(ReplicaId.raftGroupName(topic.id(), partition));
         }
       }
     }
@@ -164,20 +164,20 @@ public final class RetentionManager implements AutoCloseable {
     replicas.views().forEach(view -> check(view.spec().name()));
   }
 
-  private void check(String group) {
-    Replica replica = replicas.running(group);
+  private void check(String raftGroup) {
+    Replica replica = replicas.running(raftGroup);
     if (replica == null) {
       return;
     }
     try {
-      if (group.equals(MetadataRaftGroup.NAME)) {
+      if (raftGroup.equals(MetadataRaftGroup.NAME)) {
         checkMetadata(replica);
       } else {
-        checkPartition(group, replica);
+        checkPartition(raftGroup, replica);
       }
-      failures.remove(group);
+      failures.remove(raftGroup);
     } catch (IOException | RuntimeException e) {
-      if (!e.toString().equals(failures.put(group, e.toString()))) {
+      if (!e.toString().equals(failures.put(raftGroup, e.toString()))) {
         LOG.warn("{}: retention check failed and will be retried", replica.name(), e);
       }
     }
@@ -195,32 +195,32 @@ public final class RetentionManager implements AutoCloseable {
   }
 
   /** Schedules an immediate check of one Raft group. */
-  void wake(String group) {
-    scheduleCheck(woken, group, 0);
+  void wake(String raftGroup) {
+    scheduleCheck(woken, raftGroup, 0);
   }
 
   /** Schedules a check unless the group is already in {@code waiting}. */
-  private void scheduleCheck(Set<String> waiting, String group, long delayMillis) {
-    if (waiting.add(group)) {
+  private void scheduleCheck(Set<String> waiting, String raftGroup, long delayMillis) {
+    if (waiting.add(raftGroup)) {
       thread.schedule(
           () -> {
-            waiting.remove(group);
-            check(group);
+            waiting.remove(raftGroup);
+            check(raftGroup);
           },
           delayMillis,
           TimeUnit.MILLISECONDS);
     }
   }
 
-  private void checkPartition(String group, Replica replica) throws IOException {
-    Partition partition = partitions.byGroup(group);
+  private void checkPartition(String raftGroup, Replica replica) throws IOException {
+    Partition partition = partitions.byRaftGroup(raftGroup);
     MetadataState state = metadata.state();
     TopicEntry topic = state.topic(replica.spec().identity().topicId());
     if (partition == null || topic == null) {
       return;
     }
     if (stalledLeaders.shouldStepDown(
-        group, partition.isBlockedByFullDisks(), replica.appliedIndex(), System.nanoTime())) {
+        raftGroup, partition.isBlockedByFullDisks(), replica.appliedIndex(), System.nanoTime())) {
       replica.stepDownAndRestart(
           "a majority of the replicas has no disk space for the uncommitted records");
       return;
@@ -246,9 +246,9 @@ public final class RetentionManager implements AutoCloseable {
             .deleteBelow(
                 Math.max(partition.logStartOffset(), compactedOffset),
                 delayFor(settings, deleteDelayMillis, diskLevel.get()),
-                () -> wake(group));
+                () -> wake(raftGroup));
     if (dueMillis < checkMillis) {
-      scheduleCheck(due, group, dueMillis);
+      scheduleCheck(due, raftGroup, dueMillis);
     }
     // This comes last, because it writes to the disk, which the deletions may have to free first.
     if (settingsAreCurrent) {

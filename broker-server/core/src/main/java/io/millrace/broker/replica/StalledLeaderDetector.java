@@ -31,24 +31,24 @@ final class StalledLeaderDetector {
    * @param blocked whether the replica is a leader with in-flight entries that no majority can
    *     store
    */
-  boolean shouldStepDown(String group, boolean blocked, long appliedIndex, long nowNanos) {
-    Stuck before = stuck.get(group);
+  boolean shouldStepDown(String raftGroup, boolean blocked, long appliedIndex, long nowNanos) {
+    Stuck before = stuck.get(raftGroup);
     if (before != null && before.appliedIndex() != appliedIndex) {
-      stuck.remove(group);
+      stuck.remove(raftGroup);
       before = null;
     }
     if (!blocked) {
       return false;
     }
     if (before == null) {
-      stuck.put(group, new Stuck(appliedIndex, nowNanos, TIMEOUT_NANOS));
+      stuck.put(raftGroup, new Stuck(appliedIndex, nowNanos, TIMEOUT_NANOS));
       return false;
     }
     if (nowNanos - before.sinceNanos() < before.timeoutNanos()) {
       return false;
     }
     long timeout = Math.min(MAX_TIMEOUT_NANOS, 2 * before.timeoutNanos());
-    stuck.put(group, new Stuck(appliedIndex, nowNanos, timeout));
+    stuck.put(raftGroup, new Stuck(appliedIndex, nowNanos, timeout));
     return true;
   }
 }

@@ -113,7 +113,10 @@ final class FakeReplicas implements LocalReplicas {
     if (directory == null) {
       // All replicas of a partition use the same path.
       return disk.entrySet().stream()
-              .anyMatch(e -> e.getKey().groupName().equals(id.groupName()) && e.getValue().identity)
+              .anyMatch(
+                  e ->
+                      e.getKey().raftGroupName().equals(id.raftGroupName())
+                          && e.getValue().identity)
           ? DirectoryState.FOREIGN
           : DirectoryState.MISSING;
     }

@@ -58,7 +58,7 @@ class MetadataLimitsTest {
   void rejectsAMoveToAFullBroker() {
     commit(create("a", 30, 1));
     var partition = new RaftGroupId(id("a"), 0);
-    int other = state().group(partition).voterBrokers().get(0) % 3 + 1;
+    int other = state().raftGroup(partition).voterBrokers().get(0) % 3 + 1;
 
     var move = MetadataCommands.setTargets(state(), Map.of(partition, List.of(other)));
 
@@ -101,7 +101,7 @@ class MetadataLimitsTest {
 
     assertThat(commit(create("last", 1, 3)).getErrorText()).contains("21000 replicas of deleted");
     var partition = new RaftGroupId(id("kept"), 0);
-    int other = state().group(partition).voterBrokers().get(0) % 3 + 1;
+    int other = state().raftGroup(partition).voterBrokers().get(0) % 3 + 1;
     var move = MetadataCommands.setTargets(state(), Map.of(partition, List.of(other)));
     assertThat(code(commit(move))).isEqualTo(ErrorCode.NONE);
   }

@@ -479,7 +479,7 @@ class ReconcilerTest {
   private void leaderReportsWhoLeft(long term) {
     RaftGroupId key = new RaftGroupId(ORDERS, 0);
     metadata.commit(MetadataCommands.claimChanges(1, Map.of(key, term)));
-    metadata.commit(Commands.reachedTarget(1, key, term, metadata.truth().group(key)));
+    metadata.commit(Commands.reachedTarget(1, key, term, metadata.truth().raftGroup(key)));
   }
 
   @Test

@@ -175,7 +175,7 @@ class DirectoryKillPointsTest {
     private void create() throws IOException {
       directories.create(id);
       known = Known.CREATED;
-      votes.saveVote(id.groupName(), 0, "");
+      votes.saveVote(id.raftGroupName(), 0, "");
       for (String name : List.of("a.log", "b.log", "aside-1/c.log")) {
         Path file = directories.of(id).resolve(name);
         disk.createDirectory(file.getParent());
@@ -189,7 +189,7 @@ class DirectoryKillPointsTest {
 
     private void delete() throws IOException {
       directories.quarantine(id);
-      votes.remove(id.groupName());
+      votes.remove(id.raftGroupName());
       known = Known.DELETED;
       directories.deleteAll(id);
     }
@@ -228,7 +228,7 @@ class DirectoryKillPointsTest {
 
     @Override
     public void check() throws IOException {
-      assertThat(votes.contains(id.groupName())).isFalse();
+      assertThat(votes.contains(id.raftGroupName())).isFalse();
       assertThat(disk.list(TOPICS)).containsExactly(directories.of(other));
       assertThat(directories.state(other)).isEqualTo(DirectoryState.PRESENT);
       assertThat(disk.allContent().keySet())

@@ -95,7 +95,7 @@ class MembershipIT {
                   .containsExactlyInAnyOrder(at);
               assertThat(entry.isChanging()).as(entry.toString()).isFalse();
               assertThat(entry.removed()).isEmpty();
-              String group = new RaftGroupId(state(cluster).topic(topic).id(), p).groupName();
+              String group = new RaftGroupId(state(cluster).topic(topic).id(), p).raftGroupName();
               TreeSet<String> names = new TreeSet<>();
               entry.voters().forEach(r -> names.add(RaftMember.of(r).toString()));
               for (int broker : at) {
@@ -427,7 +427,7 @@ class MembershipIT {
     try (ClusterFixture cluster = start(3)) {
       create(cluster, "single", 1, 1);
       int at = partition(cluster, "single", 0).voters().get(0).broker();
-      String group = new RaftGroupId(state(cluster).topic("single").id(), 0).groupName();
+      String group = new RaftGroupId(state(cluster).topic("single").id(), 0).raftGroupName();
       cluster.kill(at);
       cluster.wipe(at);
       cluster.start(at);

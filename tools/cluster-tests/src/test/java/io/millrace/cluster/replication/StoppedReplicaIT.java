@@ -19,7 +19,8 @@ class StoppedReplicaIT {
     RaftGroup replica;
     try (var cluster = ClusterFixture.builder().brokers(1).start()) {
       var metadata = cluster.broker(1).metadata();
-      replica = FieldSupport.extraction().fieldValue("group.raft", RaftGroup.class, metadata);
+      replica =
+          FieldSupport.extraction().fieldValue("metadataGroup.raft", RaftGroup.class, metadata);
     }
 
     List<ProposalFailure> failures = new ArrayList<>();

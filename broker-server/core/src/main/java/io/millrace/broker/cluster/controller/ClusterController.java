@@ -24,7 +24,7 @@ public final class ClusterController implements AutoCloseable {
   private static final long UPGRADE_RETRY_MILLIS = 250;
   private static final long COMMAND_MILLIS = 5000;
 
-  private final MetadataRaftGroup group;
+  private final MetadataRaftGroup metadataGroup;
   private final MetadataService metadata;
   private final ControlLoop membershipLoop;
   private final ControlLoop leaderLoop;
@@ -36,20 +36,20 @@ public final class ClusterController implements AutoCloseable {
    */
   public ClusterController(
       BrokerExecutors executors,
-      MetadataRaftGroup group,
+      MetadataRaftGroup metadataGroup,
       LeaderDirectory leaders,
       MetadataService metadata,
       MembershipDriver membership,
       IntPredicate up) {
-    this.group = group;
+    this.metadataGroup = metadataGroup;
     this.metadata = metadata;
-    DecommissionDriver decommission = new DecommissionDriver(group, metadata, leaders, up);
+    DecommissionDriver decommission = new DecommissionDriver(metadataGroup, metadata, leaders, up);
     membershipLoop = new ControlLoop(executors, "membership", membership::pass);
     leaderLoop =
         new ControlLoop(
             executors, "controller", () -> Math.min(upgradeFeatureLevel(), decommission.pass()));
-    group.addListener(membershipLoop::wake);
-    group.addListener(leaderLoop::wake);
+    metadataGroup.addListener(membershipLoop::wake);
+    metadataGroup.addListener(leaderLoop::wake);
     leaders.addListener(membershipLoop::wake);
   }
 
@@ -65,14 +65,14 @@ public final class ClusterController implements AutoCloseable {
    * @return the delay until the next check, in milliseconds
    */
   private long upgradeFeatureLevel() throws InterruptedException {
-    MetadataState state = group.state();
+    MetadataState state = metadataGroup.state();
     int supported = state.brokers().stream().mapToInt(BrokerEntry::maxFeatureLevel).min().orElse(0);
     // This broker may not have registered its own level yet.
     int level = Math.min(supported, MetadataState.MAX_FEATURE_LEVEL);
     if (level <= state.featureLevel()) {
       return Long.MAX_VALUE;
     }
-    if (group.isFresh()
+    if (metadataGroup.isFresh()
         && metadata
             .submitAndWait(MetadataCommands.setFeatureLevel(level), COMMAND_MILLIS)
             .isEmpty()) {

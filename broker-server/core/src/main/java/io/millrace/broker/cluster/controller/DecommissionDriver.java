@@ -36,14 +36,17 @@ public final class DecommissionDriver {
 
   private static final Logger LOG = LoggerFactory.getLogger(DecommissionDriver.class);
 
-  private final MetadataRaftGroup group;
+  private final MetadataRaftGroup metadataGroup;
   private final MetadataService metadata;
   private final LeaderDirectory leaders;
   private final IntPredicate up;
 
   public DecommissionDriver(
-      MetadataRaftGroup group, MetadataService metadata, LeaderDirectory leaders, IntPredicate up) {
-    this.group = group;
+      MetadataRaftGroup metadataGroup,
+      MetadataService metadata,
+      LeaderDirectory leaders,
+      IntPredicate up) {
+    this.metadataGroup = metadataGroup;
     this.metadata = metadata;
     this.leaders = leaders;
     this.up = up;
@@ -51,10 +54,10 @@ public final class DecommissionDriver {
 
   /** Submits the next reassignments, and returns the delay until the next pass in milliseconds. */
   public long pass() throws InterruptedException {
-    if (!group.isFresh()) {
+    if (!metadataGroup.isFresh()) {
       return IDLE_MILLIS;
     }
-    MetadataState state = group.state();
+    MetadataState state = metadataGroup.state();
     Map<RaftGroupId, List<Integer>> targets = targets(state);
     if (targets.isEmpty()) {
       return IDLE_MILLIS; // Metadata changes trigger a pass earlier.
@@ -82,7 +85,8 @@ public final class DecommissionDriver {
   Map<RaftGroupId, List<Integer>> targets(MetadataState state) {
     Map<RaftGroupId, List<Integer>> targets = new TreeMap<>();
     if (state.brokers().stream().anyMatch(BrokerEntry::draining)) {
-      long changing = state.groupKeys().stream().filter(key -> isProgressing(state, key)).count();
+      long changing =
+          state.raftGroupIds().stream().filter(key -> isProgressing(state, key)).count();
       targets.putAll(ReassignmentPlanner.drain(state, MAX_CONCURRENT_MOVES - changing, up));
     }
     ReassignmentPlanner.metadataVoters(state, up)
@@ -92,10 +96,10 @@ public final class DecommissionDriver {
 
   /** Returns whether a partition is being reassigned and its leader and target voters are up. */
   private boolean isProgressing(MetadataState state, RaftGroupId key) {
-    PartitionEntry group = state.existingGroup(key);
+    PartitionEntry entry = state.existingRaftGroup(key);
     return !key.isMetadata()
-        && group.isChanging()
+        && entry.isChanging()
         && up.test(leaders.leader(key.topicId(), key.partition()).broker())
-        && group.voters().stream().allMatch(replica -> up.test(replica.broker()));
+        && entry.voters().stream().allMatch(replica -> up.test(replica.broker()));
   }
 }

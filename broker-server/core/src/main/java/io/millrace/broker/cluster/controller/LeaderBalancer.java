@@ -39,7 +39,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
 
   private static final Logger LOG = LoggerFactory.getLogger(LeaderBalancer.class);
 
-  private final MetadataRaftGroup group;
+  private final MetadataRaftGroup metadataGroup;
   private final LeaderDirectory leaders;
   private final IntPredicate reachable;
   private final BooleanSupplier active;
@@ -61,13 +61,13 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
    * @param active whether this broker is the current metadata leader
    */
   public LeaderBalancer(
-      MetadataRaftGroup group,
+      MetadataRaftGroup metadataGroup,
       LeaderDirectory leaders,
       IntPredicate reachable,
       BooleanSupplier active,
       LeaderMover mover,
       Scheduler scheduler) {
-    this.group = group;
+    this.metadataGroup = metadataGroup;
     this.leaders = leaders;
     this.reachable = reachable;
     this.active = active;
@@ -117,7 +117,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
     }
     LOG.info(
         "Transferring leadership of {} from broker {} to broker {}",
-        group.state().nameOf(next.key()),
+        metadataGroup.state().nameOf(next.key()),
         next.from(),
         next.to());
     mover.move(next).whenComplete((result, failure) -> handleResult(next, result, failure));
@@ -149,7 +149,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
     // Test each broker only once, because the test of the local one visits all of its replicas.
     Map<Integer, Boolean> tested = new HashMap<>();
     IntPredicate canLead = broker -> tested.computeIfAbsent(broker, reachable::test);
-    for (TopicEntry topic : group.state().topics()) {
+    for (TopicEntry topic : metadataGroup.state().topics()) {
       for (int p = 0; p < topic.partitions().size(); p++) {
         PartitionEntry partition = topic.partitions().get(p);
         List<ReplicaEntry> replicas = partition.voters();
@@ -185,7 +185,10 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   }
 
   private void abandonTransfer(LeaderBalancePlanner.Move move, String reason) {
-    LOG.info("Failed to transfer leadership of {}: {}", group.state().nameOf(move.key()), reason);
+    LOG.info(
+        "Failed to transfer leadership of {}: {}",
+        metadataGroup.state().nameOf(move.key()),
+        reason);
     pausedUntil.put(move.key(), scheduler.nowMillis() + FAILED_PAUSE_MILLIS);
     moving = null;
   }

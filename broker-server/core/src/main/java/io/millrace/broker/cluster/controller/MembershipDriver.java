@@ -53,7 +53,7 @@ public final class MembershipDriver {
 
   private final int self;
   private final MetadataService metadata;
-  private final LedRaftGroups groups;
+  private final LedRaftGroups raftGroups;
   private final Predicate<MetadataState> caughtUp;
   private final LongSupplier nowMillis;
   private final Map<RaftGroupId, Started> inFlight = new HashMap<>();
@@ -69,12 +69,12 @@ public final class MembershipDriver {
   public MembershipDriver(
       int localBrokerId,
       MetadataService metadata,
-      LedRaftGroups groups,
+      LedRaftGroups raftGroups,
       Predicate<MetadataState> caughtUp,
       LongSupplier nowMillis) {
     self = localBrokerId;
     this.metadata = metadata;
-    this.groups = groups;
+    this.raftGroups = raftGroups;
     this.caughtUp = caughtUp;
     this.nowMillis = nowMillis;
   }
@@ -102,7 +102,7 @@ public final class MembershipDriver {
         new LinkedHashMap<>();
     for (Work work : claimed) {
       if (isDue(work)) {
-        queries.put(work.key(), groups.queryMembers(work.key(), brokersOf(work)));
+        queries.put(work.key(), raftGroups.queryMembers(work.key(), brokersOf(work)));
       }
     }
     long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(QUERY_TIMEOUT_MILLIS);
@@ -112,7 +112,7 @@ public final class MembershipDriver {
         step(work, await(members, deadline - System.nanoTime(), List.of()));
       }
     }
-    groups.reportProgress(new TreeMap<>(progress));
+    raftGroups.reportProgress(new TreeMap<>(progress));
     return pending.isEmpty() && !recovering ? IDLE_MILLIS : BUSY_MILLIS;
   }
 
@@ -122,10 +122,10 @@ public final class MembershipDriver {
       return false; // Stale metadata may show a recovery that has already finished.
     }
     boolean any = false;
-    for (RaftGroupId key : state.groupKeys()) {
-      RaftMember survivor = state.existingGroup(key).soleSurvivor();
-      if (survivor != null && survivor.broker() == self && groups.leaderState(key) == null) {
-        groups.forceSingleVoter(key, survivor);
+    for (RaftGroupId key : state.raftGroupIds()) {
+      RaftMember survivor = state.existingRaftGroup(key).soleSurvivor();
+      if (survivor != null && survivor.broker() == self && raftGroups.leaderState(key) == null) {
+        raftGroups.forceSingleVoter(key, survivor);
         any = true;
       }
     }
@@ -134,9 +134,9 @@ public final class MembershipDriver {
 
   private List<Work> pendingWork(MetadataState state) {
     List<Work> pending = new ArrayList<>();
-    for (RaftGroupId key : state.groupKeys()) {
-      PartitionEntry target = state.existingGroup(key);
-      LedRaftGroups.LeaderState leader = groups.leaderState(key);
+    for (RaftGroupId key : state.raftGroupIds()) {
+      PartitionEntry target = state.existingRaftGroup(key);
+      LedRaftGroups.LeaderState leader = raftGroups.leaderState(key);
       if (leader != null
           && target.changeTerm() <= leader.term()
           && (target.soleSurvivor() != null
@@ -218,7 +218,7 @@ public final class MembershipDriver {
       // Repeating the claim serves as a no-op in the metadata log.
       submit(MetadataCommands.claimChanges(self, Map.of(work.key(), work.leader().term())));
     } else {
-      groups.appendNoOp(work.key());
+      raftGroups.appendNoOp(work.key());
     }
   }
 
@@ -259,7 +259,7 @@ public final class MembershipDriver {
     } else if (next instanceof MembershipPlan.Change change) {
       progress.put(key, "changing the voters to " + change.voters());
       inFlight.put(
-          key, started(leader.term(), groups.change(key, change.voters(), change.learners())));
+          key, started(leader.term(), raftGroups.change(key, change.voters(), change.learners())));
     } else if (next instanceof MembershipPlan.MoveLeader move) {
       transferLeadership(work, move.brokers());
     } else if (next instanceof MembershipPlan.Report report) {
@@ -282,7 +282,7 @@ public final class MembershipDriver {
   private void transferLeadership(Work work, List<Integer> brokers) {
     RaftGroupId key = work.key();
     Optional<Integer> successor =
-        brokers.stream().filter(b -> groups.couldLead(key, b)).findFirst();
+        brokers.stream().filter(b -> raftGroups.couldLead(key, b)).findFirst();
     if (successor.isEmpty()) {
       progress.put(key, "waiting for one of brokers " + brokers + " to be able to lead");
       return;
@@ -293,7 +293,7 @@ public final class MembershipDriver {
         "Transferring leadership of {} to broker {} before removing the local replica",
         metadata.state().nameOf(key),
         to);
-    inFlight.put(key, started(work.leader().term(), groups.moveLeader(key, to)));
+    inFlight.put(key, started(work.leader().term(), raftGroups.moveLeader(key, to)));
     pausedUntil.put(key, nowMillis.getAsLong() + FAILED_PAUSE_MILLIS);
   }
 

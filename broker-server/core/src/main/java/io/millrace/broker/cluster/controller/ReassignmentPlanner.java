@@ -81,17 +81,17 @@ public final class ReassignmentPlanner {
    * @param up brokers to prefer as voters
    */
   static Optional<List<Integer>> metadataVoters(MetadataState state, IntPredicate up) {
-    PartitionEntry group = state.metadataGroup();
-    if (group == null) {
+    PartitionEntry raftGroup = state.metadataGroup();
+    if (raftGroup == null) {
       return Optional.empty();
     }
-    List<Integer> present = group.voterBrokers();
+    List<Integer> present = raftGroup.voterBrokers();
     List<Integer> voters = new ArrayList<>(present);
     voters.removeIf(id -> state.broker(id) != null && state.existingBroker(id).draining());
     if (voters.size() < present.size()) {
       // A target cannot name an initial voter that never registered.
       voters.removeIf(id -> state.broker(id) == null);
-    } else if (group.isChanging()) {
+    } else if (raftGroup.isChanging()) {
       return Optional.empty();
     }
     state.brokers().stream()
@@ -114,7 +114,7 @@ public final class ReassignmentPlanner {
   private void moveOffDrainingBrokers(long maxNewMoves) {
     long started = 0;
     for (Map.Entry<RaftGroupId, List<Integer>> target : targets.entrySet()) {
-      boolean changes = state.existingGroup(target.getKey()).isChanging();
+      boolean changes = state.existingRaftGroup(target.getKey()).isChanging();
       if ((changes || started < maxNewMoves)
           && moveOffDrainingBrokers(target.getValue())
           && !changes) {
@@ -167,7 +167,7 @@ public final class ReassignmentPlanner {
           // Skip partitions that are already being reassigned.
           if (position >= 0
               && !brokers.contains(to)
-              && !state.existingGroup(target.getKey()).isChanging()) {
+              && !state.existingRaftGroup(target.getKey()).isChanging()) {
             replace(brokers, position, to);
             return true;
           }
@@ -197,7 +197,8 @@ public final class ReassignmentPlanner {
     Map<RaftGroupId, List<Integer>> plan = new TreeMap<>(targets);
     // Reordering the same brokers is not a move.
     plan.entrySet()
-        .removeIf(e -> state.existingGroup(e.getKey()).voterBrokers().containsAll(e.getValue()));
+        .removeIf(
+            e -> state.existingRaftGroup(e.getKey()).voterBrokers().containsAll(e.getValue()));
     return plan;
   }
 }

@@ -68,8 +68,9 @@ final class BrokerTransitions {
             command.getMaxPartitions());
     requireFeatureLevel(broker, state.featureLevel(), ErrorCode.UNSUPPORTED_VERSION);
     if (replaced != null) {
-      for (RaftGroupId group : state.groupKeys()) {
-        draft.putGroup(group, replaceReplicas(state.existingGroup(group), replaced, broker));
+      for (RaftGroupId raftGroup : state.raftGroupIds()) {
+        draft.putRaftGroup(
+            raftGroup, replaceReplicas(state.existingRaftGroup(raftGroup), replaced, broker));
       }
       removeFromTombstones(state, draft, replaced);
     }
@@ -104,11 +105,11 @@ final class BrokerTransitions {
 
   /** Gives each replica in a lost data directory a successor with a new idx. */
   private static PartitionEntry replaceReplicas(
-      PartitionEntry group, BrokerEntry lost, BrokerEntry broker) {
+      PartitionEntry raftGroup, BrokerEntry lost, BrokerEntry broker) {
     List<ReplicaEntry> replicas = new ArrayList<>();
     List<ReplicaEntry> leaving = new ArrayList<>();
-    int lastIdx = group.lastIdx();
-    for (ReplicaEntry replica : group.replicas()) {
+    int lastIdx = raftGroup.lastIdx();
+    for (ReplicaEntry replica : raftGroup.replicas()) {
       if (replica.isLeaving()) {
         leaving.add(replica);
       } else if (replica.isOn(lost.id(), lost.incarnation())) {
@@ -120,7 +121,7 @@ final class BrokerTransitions {
       }
     }
     replicas.addAll(leaving);
-    return group
+    return raftGroup
         .withReplicas(replicas)
         .withLastIdx(lastIdx)
         .withoutRemoved(r -> r.isOn(lost.id(), lost.incarnation()));
@@ -138,14 +139,14 @@ final class BrokerTransitions {
 
   /** Every broker has a metadata replica. Brokers that join later start as learners. */
   private static PartitionEntry addMetadataReplica(
-      PartitionEntry group, BrokerEntry broker, boolean joins) {
-    ReplicaEntry own = group.onBroker(broker.id());
-    List<ReplicaEntry> replicas = new ArrayList<>(group.replicas());
+      PartitionEntry raftGroup, BrokerEntry broker, boolean joins) {
+    ReplicaEntry own = raftGroup.onBroker(broker.id());
+    List<ReplicaEntry> replicas = new ArrayList<>(raftGroup.replicas());
     Role role = Role.LEARNER;
     if (own != null && own.incarnation().equals(ReplicaEntry.NO_DIRECTORY)) {
       // An initial voter registers for the first time.
       if (!joins) {
-        return group.with(
+        return raftGroup.with(
             new ReplicaEntry(own.broker(), broker.incarnation(), own.idx(), true, own.role()));
       }
       // The original directory was lost before it registered, but it may have voted.
@@ -153,12 +154,12 @@ final class BrokerTransitions {
       replicas.add(own.withRole(Role.LEAVING));
       role = Role.VOTER;
     } else if (own != null && own.isOn(broker.id(), broker.incarnation()) && !own.isLeaving()) {
-      return group;
+      return raftGroup;
     }
-    int idx = group.lastIdx() + 1;
+    int idx = raftGroup.lastIdx() + 1;
     replicas.add(0, new ReplicaEntry(broker.id(), broker.incarnation(), idx, false, role));
     replicas.sort(BY_ROLE);
-    return group.withReplicas(replicas).withLastIdx(idx);
+    return raftGroup.withReplicas(replicas).withLastIdx(idx);
   }
 
   static void setDraining(MetadataState state, Draft draft, SetDraining command) {
@@ -203,15 +204,16 @@ final class BrokerTransitions {
       throw new RejectedException(
           "broker %d is still in service; run `broker decommission %d` first", id, id);
     }
-    for (RaftGroupId groupId : state.groupKeys()) {
-      PartitionEntry group = state.existingGroup(groupId);
-      List<ReplicaEntry> replicas = new ArrayList<>(group.replicas());
+    for (RaftGroupId groupId : state.raftGroupIds()) {
+      PartitionEntry raftGroup = state.existingRaftGroup(groupId);
+      List<ReplicaEntry> replicas = new ArrayList<>(raftGroup.replicas());
       // Only the broker's metadata learner may be left at this point.
       if (replicas.stream().anyMatch(r -> r.broker() == id && r.role() != Role.LEARNER)) {
         throw new RejectedException("broker %d still has replicas; see `broker decommission`", id);
       }
       replicas.replaceAll(r -> r.broker() == id ? r.withRole(Role.LEAVING) : r);
-      draft.putGroup(groupId, group.withReplicas(replicas).withoutRemoved(r -> r.broker() == id));
+      draft.putRaftGroup(
+          groupId, raftGroup.withReplicas(replicas).withoutRemoved(r -> r.broker() == id));
     }
     draft.brokers.remove(id);
     removeFromTombstones(state, draft, broker);

@@ -96,8 +96,8 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
   }
 
   /** Sets the Raft group used for proposals. */
-  public void attach(RaftGroup group) {
-    raft = group;
+  public void attach(RaftGroup raftGroup) {
+    raft = raftGroup;
   }
 
   /** Adds a module's initial part to the metadata. Call this before the replica starts. */
@@ -169,8 +169,8 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
 
   /** Returns whether this broker is ready and a majority appears to be up. This is only a hint. */
   public boolean isFresh() {
-    RaftGroup group = raft;
-    return isReady() && group != null && group.hasQuorumContact();
+    RaftGroup raftGroup = raft;
+    return isReady() && raftGroup != null && raftGroup.hasQuorumContact();
   }
 
   /**
@@ -178,10 +178,10 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
    * RaftGroup#confirmLeadership}.
    */
   public CompletableFuture<Boolean> confirmLeader(long term) {
-    RaftGroup group = raft;
-    return group == null || term == 0
+    RaftGroup raftGroup = raft;
+    return raftGroup == null || term == 0
         ? CompletableFuture.completedFuture(false)
-        : group.confirmLeadership().thenApply(confirmed -> confirmed == term);
+        : raftGroup.confirmLeadership().thenApply(confirmed -> confirmed == term);
   }
 
   /** Returns the leader that this replica follows, or 0 if it knows none or is the leader. */
@@ -191,8 +191,8 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
 
   /** Returns the voters in the local Raft configuration, which may be empty. */
   public List<Integer> memberBrokers() {
-    RaftGroup group = raft;
-    return group == null ? List.of() : group.memberBrokers();
+    RaftGroup raftGroup = raft;
+    return raftGroup == null ? List.of() : raftGroup.memberBrokers();
   }
 
   /** Returns whether the local replica has yet to start. */
@@ -232,11 +232,11 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
   private CompletableFuture<ProposalOutcome> propose(ByteBuffer batch, long term) {
     Pending pending = new Pending();
     synchronized (proposeLock) {
-      RaftGroup group = raft;
-      if (term == 0 || term != startedTerm || group == null) {
+      RaftGroup raftGroup = raft;
+      if (term == 0 || term != startedTerm || raftGroup == null) {
         pending.failed(new ProposalFailure(true, "this broker is not the metadata leader"));
       } else {
-        group.propose(batch, term, pending);
+        raftGroup.propose(batch, term, pending);
       }
     }
     return pending.outcome;

@@ -101,11 +101,11 @@ public record MetadataState(
       namesById.remove(topic.id());
     }
 
-    void putGroup(RaftGroupId key, PartitionEntry group) {
+    void putRaftGroup(RaftGroupId key, PartitionEntry raftGroup) {
       if (key.isMetadata()) {
-        metadataGroup = group;
+        metadataGroup = raftGroup;
       } else {
-        putTopic(requireNonNull(topic(key.topicId())).with(key.partition(), group));
+        putTopic(requireNonNull(topic(key.topicId())).with(key.partition(), raftGroup));
       }
     }
 
@@ -244,7 +244,7 @@ public record MetadataState(
   }
 
   /** Returns the target membership of a Raft group, or null if it does not exist. */
-  public @Nullable PartitionEntry group(RaftGroupId key) {
+  public @Nullable PartitionEntry raftGroup(RaftGroupId key) {
     if (key.isMetadata()) {
       return metadataGroup;
     }
@@ -253,12 +253,12 @@ public record MetadataState(
   }
 
   /** Returns the target membership of a Raft group that the caller knows to exist. */
-  public PartitionEntry existingGroup(RaftGroupId key) {
-    return requireNonNull(group(key));
+  public PartitionEntry existingRaftGroup(RaftGroupId key) {
+    return requireNonNull(raftGroup(key));
   }
 
   /** Lists all Raft groups: the metadata group, then the partitions by topic name and number. */
-  public List<RaftGroupId> groupKeys() {
+  public List<RaftGroupId> raftGroupIds() {
     List<RaftGroupId> keys = new ArrayList<>();
     if (metadataGroup != null) {
       keys.add(RaftGroupId.METADATA);
@@ -285,7 +285,7 @@ public record MetadataState(
   /** Returns a name for messages, such as {@code orders-2}. Falls back to the Raft group name. */
   public String nameOf(RaftGroupId id) {
     String topic = topicName(id.topicId());
-    return topic == null ? id.groupName() : topic + "-" + id.partition();
+    return topic == null ? id.raftGroupName() : topic + "-" + id.partition();
   }
 
   /** Returns whether the broker is registered with the given data directory. */
@@ -300,9 +300,9 @@ public record MetadataState(
   }
 
   /** Decodes the id of a Raft group, rejecting the command if the group does not exist. */
-  RaftGroupId requireGroup(ByteString topicId, int partition) {
+  RaftGroupId requireRaftGroup(ByteString topicId, int partition) {
     RaftGroupId id = RaftGroupId.of(topicId, partition);
-    if (id == null || group(id) == null) {
+    if (id == null || raftGroup(id) == null) {
       throw new RejectedException(
           ErrorCode.UNKNOWN_PARTITION, "partition %d of that topic does not exist", partition);
     }

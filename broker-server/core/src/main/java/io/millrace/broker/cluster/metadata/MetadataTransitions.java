@@ -212,7 +212,7 @@ final class MetadataTransitions {
       for (ReplicaEntry replica : topic.existingPartition(p).removed()) {
         remaining.add(new DeletedTopic.Remaining(p, replica));
       }
-      String group = ReplicaId.groupName(topic.id(), p);
+      String group = ReplicaId.raftGroupName(topic.id(), p);
       draft.losses.removeIf(loss -> loss.group().equals(group));
     }
     draft.removeTopic(topic);

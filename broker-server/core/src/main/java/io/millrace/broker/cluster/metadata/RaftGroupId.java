@@ -25,8 +25,8 @@ public record RaftGroupId(UUID topicId, int partition) implements Comparable<Raf
   }
 
   /** Returns the name used in Raft messages and on disk. */
-  public String groupName() {
-    return isMetadata() ? MetadataRaftGroup.NAME : ReplicaId.groupName(topicId, partition);
+  public String raftGroupName() {
+    return isMetadata() ? MetadataRaftGroup.NAME : ReplicaId.raftGroupName(topicId, partition);
   }
 
   ByteString topicBytes() {
@@ -41,6 +41,6 @@ public record RaftGroupId(UUID topicId, int partition) implements Comparable<Raf
 
   @Override
   public String toString() {
-    return groupName();
+    return raftGroupName();
   }
 }

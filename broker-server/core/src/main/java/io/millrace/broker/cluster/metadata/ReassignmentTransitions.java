@@ -33,10 +33,10 @@ final class ReassignmentTransitions {
 
   static void setTargets(MetadataState state, Draft draft, SetTargets command) {
     if (command.getCancel() && command.getTargetsCount() == 0) {
-      state.groupKeys().forEach(id -> cancel(state, draft, id));
+      state.raftGroupIds().forEach(id -> cancel(state, draft, id));
     }
     for (PartitionTarget target : command.getTargetsList()) {
-      RaftGroupId id = state.requireGroup(target.getTopicId(), target.getPartition());
+      RaftGroupId id = state.requireRaftGroup(target.getTopicId(), target.getPartition());
       if (command.getCancel()) {
         cancel(state, draft, id);
       } else {
@@ -48,7 +48,7 @@ final class ReassignmentTransitions {
   /** Also updates the topic's replication factor, which is that of its smallest partition. */
   private static void setTarget(
       MetadataState state, Draft draft, RaftGroupId id, List<BrokerEntry> brokers) {
-    draft.putGroup(id, reassign(state, id, brokers));
+    draft.putRaftGroup(id, reassign(state, id, brokers));
     if (!id.isMetadata()) {
       TopicEntry topic = requireNonNull(draft.topic(id.topicId()));
       int replicas = topic.replicaCounts().min().orElseThrow();
@@ -63,13 +63,13 @@ final class ReassignmentTransitions {
     List<BrokerEntry> brokers =
         MetadataTransitions.resolve(state, target.getReplicasList(), ErrorCode.REJECTED);
     for (BrokerEntry broker : brokers) {
-      if (broker.draining() && !isAssigned(state.existingGroup(id), broker)) {
+      if (broker.draining() && !isAssigned(state.existingRaftGroup(id), broker)) {
         throw new RejectedException(
             "broker %d is being decommissioned and takes no new replicas", broker.id());
       }
     }
     int odd = brokers.size() | 1;
-    int required = id.isMetadata() || resize ? odd : state.existingGroup(id).voters().size();
+    int required = id.isMetadata() || resize ? odd : state.existingRaftGroup(id).voters().size();
     if (brokers.size() != required) {
       throw new RejectedException(
           "%s: %d brokers are named for %d replicas", state.nameOf(id), brokers.size(), required);
@@ -77,14 +77,14 @@ final class ReassignmentTransitions {
     return brokers;
   }
 
-  private static boolean isAssigned(PartitionEntry group, BrokerEntry broker) {
-    return group.replicas().stream()
+  private static boolean isAssigned(PartitionEntry raftGroup, BrokerEntry broker) {
+    return raftGroup.replicas().stream()
         .anyMatch(r -> r.isOn(broker.id(), broker.incarnation()) && !r.isLeaving());
   }
 
   /** Restores the previous assignment, unless one of its brokers has been forgotten since. */
   private static void cancel(MetadataState state, Draft draft, RaftGroupId id) {
-    List<Integer> previous = state.existingGroup(id).previousBrokers();
+    List<Integer> previous = state.existingRaftGroup(id).previousBrokers();
     if (!previous.isEmpty() && previous.stream().allMatch(b -> state.broker(b) != null)) {
       setTarget(state, draft, id, previous.stream().map(state::existingBroker).toList());
     }
@@ -93,12 +93,12 @@ final class ReassignmentTransitions {
   /** Makes the brokers the target voters. Existing replicas keep their idx. */
   private static PartitionEntry reassign(
       MetadataState state, RaftGroupId id, List<BrokerEntry> brokers) {
-    PartitionEntry group = state.existingGroup(id);
+    PartitionEntry raftGroup = state.existingRaftGroup(id);
     List<ReplicaEntry> replicas = new ArrayList<>();
-    List<ReplicaEntry> others = new ArrayList<>(group.replicas());
-    int lastIdx = group.lastIdx();
+    List<ReplicaEntry> others = new ArrayList<>(raftGroup.replicas());
+    int lastIdx = raftGroup.lastIdx();
     for (BrokerEntry broker : brokers) {
-      ReplicaEntry existing = group.onBroker(broker.id());
+      ReplicaEntry existing = raftGroup.onBroker(broker.id());
       if (existing != null && state.isRegistered(existing)) {
         others.remove(existing);
         replicas.add(existing.withRole(Role.VOTER));
@@ -110,42 +110,42 @@ final class ReassignmentTransitions {
       boolean learner = id.isMetadata() && !other.isLeaving();
       replicas.add(other.withRole(learner ? Role.LEARNER : Role.LEAVING));
     }
-    PartitionEntry changed = group.withReplicas(replicas).withLastIdx(lastIdx);
-    if (id.isMetadata() || group.isReassigning()) {
+    PartitionEntry changed = raftGroup.withReplicas(replicas).withLastIdx(lastIdx);
+    if (id.isMetadata() || raftGroup.isReassigning()) {
       return changed;
     }
-    boolean resized = brokers.size() != group.voters().size();
-    boolean moved = changed.isChanging() && !group.isChanging();
-    return resized || moved ? changed.withPreviousBrokers(group.voterBrokers()) : changed;
+    boolean resized = brokers.size() != raftGroup.voters().size();
+    boolean moved = changed.isChanging() && !raftGroup.isChanging();
+    return resized || moved ? changed.withPreviousBrokers(raftGroup.voterBrokers()) : changed;
   }
 
   static void claimChanges(MetadataState state, Draft draft, ClaimChanges command) {
     for (GroupTerm claim : command.getGroupsList()) {
       RaftGroupId id = RaftGroupId.of(claim.getTopicId(), claim.getPartition());
-      PartitionEntry group = id == null ? null : state.group(id);
-      if (id != null && group != null && claim.getTerm() > group.changeTerm()) {
+      PartitionEntry raftGroup = id == null ? null : state.raftGroup(id);
+      if (id != null && raftGroup != null && claim.getTerm() > raftGroup.changeTerm()) {
         // The group has a leader again, which completes any unsafe recovery.
-        draft.putGroup(id, group.withChangeTerm(claim.getTerm()).withSoleSurvivor(null));
+        draft.putRaftGroup(id, raftGroup.withChangeTerm(claim.getTerm()).withSoleSurvivor(null));
       }
     }
   }
 
   static void replicasLeft(MetadataState state, Draft draft, ReplicasLeft command) {
     GroupTerm leader = command.getGroup();
-    RaftGroupId id = state.requireGroup(leader.getTopicId(), leader.getPartition());
-    PartitionEntry group = state.existingGroup(id);
-    if (leader.getTerm() != group.changeTerm()) {
+    RaftGroupId id = state.requireRaftGroup(leader.getTopicId(), leader.getPartition());
+    PartitionEntry raftGroup = state.existingRaftGroup(id);
+    if (leader.getTerm() != raftGroup.changeTerm()) {
       throw new RejectedException(
           ErrorCode.STALE_TERM,
           "%s: the report is from term %d, but term %d has claimed membership changes",
           state.nameOf(id),
           leader.getTerm(),
-          group.changeTerm());
+          raftGroup.changeTerm());
     }
-    List<ReplicaEntry> replicas = new ArrayList<>(group.replicas());
-    List<ReplicaEntry> removed = new ArrayList<>(group.removed());
+    List<ReplicaEntry> replicas = new ArrayList<>(raftGroup.replicas());
+    List<ReplicaEntry> removed = new ArrayList<>(raftGroup.removed());
     for (ReplicaName name : command.getReplicasList()) {
-      ReplicaEntry left = group.replica(name.getBroker(), name.getIdx());
+      ReplicaEntry left = raftGroup.replica(name.getBroker(), name.getIdx());
       if (left != null && left.isLeaving() && replicas.size() > 1) {
         replicas.remove(left);
         if (state.isRegistered(left)) { // Otherwise there is no directory left to delete.
@@ -153,8 +153,8 @@ final class ReassignmentTransitions {
         }
       }
     }
-    PartitionEntry changed = group.withReplicas(replicas).withRemoved(removed);
-    draft.putGroup(
+    PartitionEntry changed = raftGroup.withReplicas(replicas).withRemoved(removed);
+    draft.putRaftGroup(
         id, isAtTarget(changed, command) ? changed.withPreviousBrokers(List.of()) : changed);
   }
 
@@ -163,43 +163,43 @@ final class ReassignmentTransitions {
    * that only gains replicas has none leaving. A report without voters is replayed from the log of
    * an older version, in which every reassignment removed a replica.
    */
-  private static boolean isAtTarget(PartitionEntry group, ReplicasLeft report) {
+  private static boolean isAtTarget(PartitionEntry raftGroup, ReplicasLeft report) {
     List<ReplicaName> target =
-        group.voters().stream().map(RaftMember::of).map(MetadataCommands::nameOf).toList();
-    return group.leaving().isEmpty()
+        raftGroup.voters().stream().map(RaftMember::of).map(MetadataCommands::nameOf).toList();
+    return raftGroup.leaving().isEmpty()
         && (report.getVotersCount() == 0 || report.getVotersList().containsAll(target));
   }
 
   /** Starts an unsafe recovery from a single replica, or clears the warning about one. */
   static void lossAccepted(MetadataState state, Draft draft, LossAccepted command) {
-    RaftGroupId id = state.requireGroup(command.getTopicId(), command.getPartition());
+    RaftGroupId id = state.requireRaftGroup(command.getTopicId(), command.getPartition());
     if (command.getClear()) {
-      draft.losses.removeIf(loss -> loss.group().equals(id.groupName()));
+      draft.losses.removeIf(loss -> loss.group().equals(id.raftGroupName()));
       return;
     }
-    PartitionEntry group = state.existingGroup(id);
+    PartitionEntry raftGroup = state.existingRaftGroup(id);
     ReplicaName name = command.getSurvivor();
-    ReplicaEntry survivor = group.replica(name.getBroker(), name.getIdx());
+    ReplicaEntry survivor = raftGroup.replica(name.getBroker(), name.getIdx());
     if (survivor == null) {
       throw new RejectedException(
           "%s no longer has that replica on broker %d", state.nameOf(id), name.getBroker());
     }
     // Repeating a recovery would cut off the replicas added since the first one.
-    if (!id.isMetadata() && group.lastIdx() != command.getLastIdx()) {
+    if (!id.isMetadata() && raftGroup.lastIdx() != command.getLastIdx()) {
       throw new RejectedException(
           "the replicas of %s have changed; check its status again", state.nameOf(id));
     }
-    draft.losses.add(new AcceptedLoss(draft.index, id.groupName(), command.getText()));
+    draft.losses.add(new AcceptedLoss(draft.index, id.raftGroupName(), command.getText()));
     // Continue from the survivor's term, even if a lost leader had claimed a higher one.
     PartitionEntry recovered =
-        recoverFrom(state, group, survivor).withChangeTerm(command.getTerm());
+        recoverFrom(state, raftGroup, survivor).withChangeTerm(command.getTerm());
     if (id.isMetadata()) {
       // The survivor has already reset the configuration in order to commit this command.
-      draft.putGroup(id, recovered);
+      draft.putRaftGroup(id, recovered);
       draft.index += SKIPPED_BY_RECOVERY;
       draft.skipped += SKIPPED_BY_RECOVERY;
     } else {
-      draft.putGroup(id, recovered.withSoleSurvivor(RaftMember.of(survivor)));
+      draft.putRaftGroup(id, recovered.withSoleSurvivor(RaftMember.of(survivor)));
     }
   }
 
@@ -208,14 +208,14 @@ final class ReassignmentTransitions {
    * replica that returns is quarantined and cannot vote in the recovered group.
    */
   private static PartitionEntry recoverFrom(
-      MetadataState state, PartitionEntry group, ReplicaEntry survivor) {
+      MetadataState state, PartitionEntry raftGroup, ReplicaEntry survivor) {
     List<ReplicaEntry> replicas = new ArrayList<>();
     replicas.add(survivor.withRole(Role.VOTER));
     boolean demoteOneVoter = survivor.role() == Role.LEARNER;
-    int lastIdx = group.lastIdx();
-    for (ReplicaEntry other : group.replicas()) {
+    int lastIdx = raftGroup.lastIdx();
+    for (ReplicaEntry other : raftGroup.replicas()) {
       BrokerEntry broker = state.broker(other.broker());
-      boolean complete = survivor.isLeaving() && replicas.size() >= group.voters().size();
+      boolean complete = survivor.isLeaving() && replicas.size() >= raftGroup.voters().size();
       if (complete || broker == null || other.isLeaving() || other.broker() == survivor.broker()) {
         continue;
       }
@@ -227,6 +227,6 @@ final class ReassignmentTransitions {
       replicas.add(new ReplicaEntry(broker.id(), broker.incarnation(), ++lastIdx, false, role));
     }
     replicas.sort(BrokerTransitions.BY_ROLE);
-    return group.withReplicas(replicas).withLastIdx(lastIdx).withPreviousBrokers(List.of());
+    return raftGroup.withReplicas(replicas).withLastIdx(lastIdx).withPreviousBrokers(List.of());
   }
 }

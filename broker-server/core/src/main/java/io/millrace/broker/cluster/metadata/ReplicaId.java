@@ -13,16 +13,16 @@ public record ReplicaId(UUID topicId, int partition, int idx) implements Compara
           .thenComparingInt(ReplicaId::partition)
           .thenComparingInt(ReplicaId::idx);
 
-  public RaftGroupId group() {
+  public RaftGroupId raftGroup() {
     return new RaftGroupId(topicId, partition);
   }
 
   /** Returns the name of the partition's Raft group and directory. */
-  public String groupName() {
-    return groupName(topicId, partition);
+  public String raftGroupName() {
+    return raftGroupName(topicId, partition);
   }
 
-  public static String groupName(UUID topicId, int partition) {
+  public static String raftGroupName(UUID topicId, int partition) {
     return "t-" + topicId + "-" + partition;
   }
 
@@ -45,6 +45,6 @@ public record ReplicaId(UUID topicId, int partition, int idx) implements Compara
 
   @Override
   public String toString() {
-    return groupName() + (idx == 0 ? "" : "#" + idx);
+    return raftGroupName() + (idx == 0 ? "" : "#" + idx);
   }
 }

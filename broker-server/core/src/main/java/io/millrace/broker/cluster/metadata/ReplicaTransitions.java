@@ -38,7 +38,7 @@ final class ReplicaTransitions {
       if (partition != null) {
         ReplicaEntry replica = partition.replica(report.getBroker(), id.idx());
         if (replica != null && state.isRegistered(replica)) {
-          draft.putGroup(id.group(), change.apply(partition, replica));
+          draft.putRaftGroup(id.raftGroup(), change.apply(partition, replica));
         }
       }
     }
@@ -65,7 +65,7 @@ final class ReplicaTransitions {
           id.topicId(), r -> r.partition() == id.partition() && gone.test(r.replica()));
       PartitionEntry partition = partitionOf(draft, id);
       if (partition != null) {
-        draft.putGroup(id.group(), partition.withoutRemoved(gone));
+        draft.putRaftGroup(id.raftGroup(), partition.withoutRemoved(gone));
       }
     }
   }

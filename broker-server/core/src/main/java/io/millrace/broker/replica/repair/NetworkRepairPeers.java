@@ -55,8 +55,8 @@ public final class NetworkRepairPeers implements RepairPeers {
    * @return the responses by broker id, omitting brokers that time out or return an error
    */
   public static CompletableFuture<Map<Integer, ReplicaStateResponse>> queryStates(
-      PeerClient client, String group, Collection<Integer> brokers) {
-    ReplicaStateRequest request = ReplicaStateRequest.newBuilder().setGroup(group).build();
+      PeerClient client, String raftGroup, Collection<Integer> brokers) {
+    ReplicaStateRequest request = ReplicaStateRequest.newBuilder().setGroup(raftGroup).build();
     Map<Integer, ReplicaStateResponse> states = new ConcurrentSkipListMap<>();
     List<CompletableFuture<?>> calls = new ArrayList<>();
     for (int broker : brokers) {
@@ -86,9 +86,9 @@ public final class NetworkRepairPeers implements RepairPeers {
   }
 
   @Override
-  public List<PeerLog> states(String group, Collection<Integer> brokers)
+  public List<PeerLog> states(String raftGroup, Collection<Integer> brokers)
       throws IOException, InterruptedException {
-    return await(queryStates(client, group, brokers)).entrySet().stream()
+    return await(queryStates(client, raftGroup, brokers)).entrySet().stream()
         .map(state -> PeerLog.of(state.getKey(), state.getValue()))
         .toList();
   }
@@ -104,9 +104,9 @@ public final class NetworkRepairPeers implements RepairPeers {
   }
 
   @Override
-  public @Nullable Checkpoint checkpoint(int broker, String group, int partBytes)
+  public @Nullable Checkpoint checkpoint(int broker, String raftGroup, int partBytes)
       throws IOException, InterruptedException {
-    var request = ReplicaCheckpointRequest.newBuilder().setGroup(group).setMaxBytes(partBytes);
+    var request = ReplicaCheckpointRequest.newBuilder().setGroup(raftGroup).setMaxBytes(partBytes);
     ByteString received = ByteString.EMPTY;
     while (true) {
       var part =

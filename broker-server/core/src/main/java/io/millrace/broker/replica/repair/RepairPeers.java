@@ -23,13 +23,13 @@ interface RepairPeers {
   record Entries(boolean changed, int entries, ByteBuffer batches) {}
 
   /** Queries the brokers in parallel and returns the state of those that respond. */
-  List<PeerLog> states(String group, Collection<Integer> brokers)
+  List<PeerLog> states(String raftGroup, Collection<Integer> brokers)
       throws IOException, InterruptedException;
 
   Entries fetch(int broker, ReplicaFetchRequest request) throws IOException, InterruptedException;
 
   /** Fetches a broker's newest checkpoint, or returns null if it has none. */
-  @Nullable Checkpoint checkpoint(int broker, String group, int partBytes)
+  @Nullable Checkpoint checkpoint(int broker, String raftGroup, int partBytes)
       throws IOException, InterruptedException;
 
   /** Fails the current call and all later calls. */

@@ -139,8 +139,8 @@ public final class ReplicaSource {
   }
 
   /** Describes a Raft group's local log. */
-  public @Nullable ReplicaStateResponse state(String group) throws IOException {
-    Source source = sources.apply(group);
+  public @Nullable ReplicaStateResponse state(String raftGroup) throws IOException {
+    Source source = sources.apply(raftGroup);
     if (source == null) {
       return null;
     }
@@ -288,11 +288,11 @@ public final class ReplicaSource {
         : new CachedCheckpoint(newest.getIndex(), newest.getTerm(), newest.toByteArray());
   }
 
-  private void updateCache(boolean last, String group, CachedCheckpoint checkpoint) {
+  private void updateCache(boolean last, String raftGroup, CachedCheckpoint checkpoint) {
     synchronized (cache) {
-      cache.remove(group); // Reinsertion makes it the most recently used.
+      cache.remove(raftGroup); // Reinsertion makes it the most recently used.
       if (!last) {
-        cache.put(group, checkpoint);
+        cache.put(raftGroup, checkpoint);
         if (cache.size() > MAX_CACHED_CHECKPOINTS) {
           cache.remove(cache.keySet().iterator().next());
         }

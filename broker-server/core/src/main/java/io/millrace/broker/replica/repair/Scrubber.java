@@ -93,10 +93,10 @@ public final class Scrubber {
   }
 
   private void scrubIfDue(Target target, HardState state) throws IOException {
-    String group = target.spec().groupId();
+    String raftGroup = target.spec().groupId();
     long now = elapsedMillis.getAsLong();
     if (state.lastScrubMillis() == 0) {
-      hardState.saveScrubProgress(group, 0, now); // Start the first interval of a new replica.
+      hardState.saveScrubProgress(raftGroup, 0, now); // Start the first interval of a new replica.
       return;
     }
     // Use the absolute difference, so that a stored time in the future cannot suspend scrubbing.
@@ -117,10 +117,10 @@ public final class Scrubber {
         target.onFailure().accept(problem);
         return;
       }
-      hardState.saveScrubProgress(group, firstIndex, state.lastScrubMillis());
+      hardState.saveScrubProgress(raftGroup, firstIndex, state.lastScrubMillis());
     }
     if (verifyCompacted(target)) {
-      hardState.saveScrubProgress(group, 0, elapsedMillis.getAsLong());
+      hardState.saveScrubProgress(raftGroup, 0, elapsedMillis.getAsLong());
     }
   }
 

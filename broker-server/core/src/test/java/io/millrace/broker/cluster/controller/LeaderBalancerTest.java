@@ -95,7 +95,7 @@ class LeaderBalancerTest {
     assertThat(moves).hasSize(4);
     quiet();
     assertThat(moves).hasSize(4);
-    assertThat(cluster.node(1).group.state().groupKeys())
+    assertThat(cluster.node(1).group.state().raftGroupIds())
         .map(id -> cluster.node(1).leaders.leader(id.topicId(), id.partition()).broker())
         .containsExactlyInAnyOrder(1, 1, 2, 2, 3, 3);
     assertThat(moves).allSatisfy(m -> assertThat(m.from()).isEqualTo(1));

@@ -272,7 +272,7 @@ final class MembershipSimulation {
 
   /** Reconciles a broker's directories from current metadata. */
   private void reconcile(int broker) {
-    PartitionEntry target = truth.truth().group(KEY);
+    PartitionEntry target = truth.truth().raftGroup(KEY);
     for (ReplicaEntry removed : target.removed()) {
       if (removed.broker() == broker) {
         RaftMember name = RaftMember.of(removed);
@@ -282,7 +282,7 @@ final class MembershipSimulation {
         truth.commit(Commands.removed(broker, new ReplicaId(KEY.topicId(), 0, removed.idx())));
       }
     }
-    for (ReplicaEntry replica : truth.truth().group(KEY).replicas()) {
+    for (ReplicaEntry replica : truth.truth().raftGroup(KEY).replicas()) {
       if (replica.broker() == broker && !running.contains(RaftMember.of(replica))) {
         truth.commit(Commands.started(broker, new ReplicaId(KEY.topicId(), 0, replica.idx())));
         // A resync copies the leader's configurations.
@@ -333,12 +333,12 @@ final class MembershipSimulation {
       step(true);
     }
     assertThat(isAtTarget())
-        .as("voters %s, target %s, led by %s", voters, truth.truth().group(KEY), leader)
+        .as("voters %s, target %s, led by %s", voters, truth.truth().raftGroup(KEY), leader)
         .isTrue();
   }
 
   private boolean isAtTarget() {
-    PartitionEntry target = truth.truth().group(KEY);
+    PartitionEntry target = truth.truth().raftGroup(KEY);
     Set<RaftMember> wanted = new TreeSet<>();
     target.voters().forEach(r -> wanted.add(RaftMember.of(r)));
     return !target.isChanging() && voters.equals(wanted);

@@ -45,8 +45,8 @@ class ReassignmentPlannerProperties {
   private static Map<Integer, Integer> counts(MetadataState state) {
     Map<Integer, Integer> counts = new HashMap<>();
     state.brokers().stream().filter(b -> !b.draining()).forEach(b -> counts.put(b.id(), 0));
-    for (RaftGroupId key : state.groupKeys()) {
-      state.group(key).voters().forEach(r -> counts.merge(r.broker(), 1, Integer::sum));
+    for (RaftGroupId key : state.raftGroupIds()) {
+      state.raftGroup(key).voters().forEach(r -> counts.merge(r.broker(), 1, Integer::sum));
     }
     return counts;
   }
@@ -89,10 +89,10 @@ class ReassignmentPlannerProperties {
       plan.keySet().forEach(key -> finish(metadata, key));
     }
     MetadataState after = metadata.truth();
-    for (RaftGroupId key : after.groupKeys()) {
-      assertThat(after.group(key).onBroker(1)).isNull();
-      if (before.group(key).onBroker(1) == null) {
-        assertThat(after.group(key).voters()).isEqualTo(before.group(key).voters());
+    for (RaftGroupId key : after.raftGroupIds()) {
+      assertThat(after.raftGroup(key).onBroker(1)).isNull();
+      if (before.raftGroup(key).onBroker(1) == null) {
+        assertThat(after.raftGroup(key).voters()).isEqualTo(before.raftGroup(key).voters());
       }
     }
   }
@@ -100,6 +100,6 @@ class ReassignmentPlannerProperties {
   /** Completes a reassignment. */
   private static void finish(FakeMetadata metadata, RaftGroupId key) {
     metadata.commit(MetadataCommands.claimChanges(2, Map.of(key, 1L)));
-    metadata.commit(Commands.reachedTarget(2, key, 1, metadata.truth().group(key)));
+    metadata.commit(Commands.reachedTarget(2, key, 1, metadata.truth().raftGroup(key)));
   }
 }

@@ -60,7 +60,7 @@ class ReassignmentTransitionsTest {
   }
 
   private PartitionEntry orders() {
-    return metadata.truth().group(KEY);
+    return metadata.truth().raftGroup(KEY);
   }
 
   private static ReplicaEntry replica(int broker, int idx, boolean started, Role place) {
@@ -271,7 +271,8 @@ class ReassignmentTransitionsTest {
             replica(3, 2, false, Role.VOTER));
     assertThat(orders().isRetired(1, 0)).isTrue();
     assertThat(metadata.truth().losses())
-        .containsExactly(new AcceptedLoss(metadata.truth().index(), KEY.groupName(), "two disks"));
+        .containsExactly(
+            new AcceptedLoss(metadata.truth().index(), KEY.raftGroupName(), "two disks"));
     // A stale leader's claim does not end the recovery.
     commit(MetadataCommands.claimChanges(1, Map.of(KEY, 8L)));
     assertThat(orders().soleSurvivor()).isNotNull();
