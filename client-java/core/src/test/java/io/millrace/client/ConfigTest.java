@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.network.BrokerAddress;
@@ -69,6 +70,13 @@ class ConfigTest {
             () -> ProducerConfig.builder().deliveryTimeout(Duration.ofSeconds(86400)).build(),
             "deliveryTimeout is 86400000",
             "1 to 43200000"),
+        rejected(() -> ConsumerConfig.builder("g", "t").workers(0).build(), "workers is 0"),
+        rejected(
+            () -> ConsumerConfig.builder("g", "t").commitInterval(Duration.ofHours(1)).build(),
+            "commitInterval is 3600000 ms",
+            "0 to 60000"),
+        rejected(() -> FailurePolicy.builder().maxAttempts(0).build(), "maxAttempts is 0"),
+        rejected(() -> new ReaderConfig(null, null, null, 1, 1, null, 1, false), "start is null"),
         rejected(() -> Prefetch.of(0), "prefetch records is 0"),
         rejected(
             () -> Prefetch.of(1_000).withMaxPollRecords(2_000),
@@ -116,6 +124,12 @@ class ConfigTest {
     assertThat(producer.linger()).hasMillis(20);
     assertThat(producer.compression()).isEqualTo(Compression.GZIP);
     assertThat(producer.batchBytes()).isEqualTo(128 << 10);
+  }
+
+  @Test
+  void settingsPrintNoPassword() {
+    ClientConfig config = ClientConfig.builder("a:1").credentials("anna", "secret").build();
+    assertThat(config.settings().toString()).contains("anna").doesNotContain("secret");
   }
 
   @Test

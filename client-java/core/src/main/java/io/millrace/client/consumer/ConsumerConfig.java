@@ -22,7 +22,27 @@ import java.util.concurrent.Executor;
  *     ConsumerConfig.builder("billing", "orders").workers(16).start(OffsetSpec.latest()).build();
  * }</pre>
  */
-public final class ConsumerConfig {
+public record ConsumerConfig(
+    String group,
+    List<String> topics,
+    List<String> patterns,
+    String instanceId,
+    Assignor assignor,
+    AckMode ackMode,
+    Ordering ordering,
+    int workers,
+    Optional<Executor> executor,
+    Prefetch prefetch,
+    OffsetSpec start,
+    DataLossPolicy dataLossPolicy,
+    Duration sessionTimeout,
+    Duration releaseTimeout,
+    Optional<Duration> commitInterval,
+    Duration handlerTimeout,
+    boolean leaveOnHandlerTimeout,
+    FailurePolicy failurePolicy,
+    RebalanceListener rebalanceListener,
+    ErrorListener errorListener) {
 
   /** The limit on topic plus group name that keeps dead-letter topic names legal. */
   private static final int MAX_COMBINED_NAME_LENGTH = 244;
@@ -30,48 +50,41 @@ public final class ConsumerConfig {
   /** The number of topics and patterns that fit in a heartbeat. */
   private static final int MAX_SUBSCRIBED = 999;
 
-  private final String group;
-  private final List<String> topics;
-  private final List<String> patterns;
-  private final String instanceId;
-  private final Assignor assignor;
-  private final AckMode ackMode;
-  private final Ordering ordering;
-  private final int workers;
-  private final Executor executor;
-  private final Prefetch prefetch;
-  private final OffsetSpec start;
-  private final DataLossPolicy dataLossPolicy;
-  private final Duration sessionTimeout;
-  private final Duration releaseTimeout;
-  private final Duration commitInterval;
-  private final Duration handlerTimeout;
-  private final boolean leaveOnHandlerTimeout;
-  private final FailurePolicy failurePolicy;
-  private final RebalanceListener rebalanceListener;
-  private final ErrorListener errorListener;
+  /** Throws {@link IllegalArgumentException} if a setting is out of range. */
+  public ConsumerConfig {
+    Checks.groupName(group);
+    topics = List.copyOf(Checks.notNull("topics", topics));
+    patterns = List.copyOf(Checks.notNull("patterns", patterns));
+    topics.forEach(Checks::topicName);
+    int subscribed = topics.size() + patterns.size();
+    Checks.between("number of topics and patterns", subscribed, 1, MAX_SUBSCRIBED);
+    topics.forEach(topic -> checkNameLength(topic, group));
+    patterns.forEach(pattern -> checkNameLength(pattern, group));
+    Checks.notNull("instanceId", instanceId);
+    Checks.notNull("assignor", assignor);
+    Checks.notNull("ackMode", ackMode);
+    Checks.notNull("ordering", ordering);
+    Checks.between("workers", workers, 1, 10_000);
+    Checks.notNull("executor", executor);
+    Checks.notNull("prefetch", prefetch);
+    Checks.notNull("start", start);
+    Checks.notNull("dataLossPolicy", dataLossPolicy);
+    Checks.between("sessionTimeout", sessionTimeout, Duration.ofMillis(500), Duration.ofHours(1));
+    Checks.between("releaseTimeout", releaseTimeout, Duration.ZERO, Duration.ofDays(24));
+    Checks.notNull("commitInterval", commitInterval)
+        .ifPresent(interval -> Checks.millis("commitInterval", interval, 0, 60_000));
+    Checks.between("handlerTimeout", handlerTimeout, Duration.ZERO, Duration.ofDays(24));
+    Checks.notNull("failurePolicy", failurePolicy);
+    Checks.notNull("rebalanceListener", rebalanceListener);
+    Checks.notNull("errorListener", errorListener);
+  }
 
-  private ConsumerConfig(Builder builder) {
-    group = builder.group;
-    topics = builder.topics;
-    patterns = builder.patterns;
-    instanceId = builder.instanceId;
-    assignor = builder.assignor;
-    ackMode = builder.ackMode;
-    ordering = builder.ordering;
-    workers = builder.workers;
-    executor = builder.executor;
-    prefetch = builder.prefetch;
-    start = builder.start;
-    dataLossPolicy = builder.dataLossPolicy;
-    sessionTimeout = builder.sessionTimeout;
-    releaseTimeout = builder.releaseTimeout;
-    commitInterval = builder.commitInterval;
-    handlerTimeout = builder.handlerTimeout;
-    leaveOnHandlerTimeout = builder.leaveOnHandlerTimeout;
-    failurePolicy = builder.failurePolicy;
-    rebalanceListener = builder.rebalanceListener;
-    errorListener = builder.errorListener;
+  private static void checkNameLength(String topic, String group) {
+    if (topic.length() + group.length() > MAX_COMBINED_NAME_LENGTH) {
+      throw new IllegalArgumentException(
+          "The names of topic '%s' and group '%s' are too long together; use at most %d characters"
+              .formatted(topic, group, MAX_COMBINED_NAME_LENGTH));
+    }
   }
 
   /**
@@ -159,90 +172,13 @@ public final class ConsumerConfig {
     return DeadLetterNames.topic(topic, group);
   }
 
-  public String group() {
-    return group;
-  }
-
-  public List<String> topics() {
-    return topics;
-  }
-
-  public List<String> patterns() {
-    return patterns;
-  }
-
-  public String instanceId() {
-    return instanceId;
-  }
-
-  public Assignor assignor() {
-    return assignor;
-  }
-
-  public AckMode ackMode() {
-    return ackMode;
-  }
-
-  public Ordering ordering() {
-    return ordering;
-  }
-
-  public int workers() {
-    return workers;
-  }
-
-  public Optional<Executor> executor() {
-    return Optional.ofNullable(executor);
-  }
-
-  public Prefetch prefetch() {
-    return prefetch;
-  }
-
-  public OffsetSpec start() {
-    return start;
-  }
-
-  public DataLossPolicy dataLossPolicy() {
-    return dataLossPolicy;
-  }
-
-  public Duration sessionTimeout() {
-    return sessionTimeout;
-  }
-
-  public Duration releaseTimeout() {
-    return releaseTimeout;
-  }
-
   /** Returns the interval between the background commits of a member with so many partitions. */
   public Duration commitInterval(int assignedPartitions) {
-    return commitInterval != null
-        ? commitInterval
-        : Duration.ofMillis(Math.max(100, Math.min(5_000, 10L * assignedPartitions)));
+    return commitInterval.orElse(
+        Duration.ofMillis(Math.max(100, Math.min(5_000, 10L * assignedPartitions))));
   }
 
-  public Duration handlerTimeout() {
-    return handlerTimeout;
-  }
-
-  public boolean leaveOnHandlerTimeout() {
-    return leaveOnHandlerTimeout;
-  }
-
-  public FailurePolicy failurePolicy() {
-    return failurePolicy;
-  }
-
-  public RebalanceListener rebalanceListener() {
-    return rebalanceListener;
-  }
-
-  public ErrorListener errorListener() {
-    return errorListener;
-  }
-
-  /** Builds a {@link ConsumerConfig}. Invalid values throw {@link IllegalArgumentException}. */
+  /** Builds a {@link ConsumerConfig}. Not thread-safe. */
   public static final class Builder {
     private final String group;
     private final List<String> topics;
@@ -266,9 +202,8 @@ public final class ConsumerConfig {
     private ErrorListener errorListener = error -> {};
 
     private Builder(String group, List<String> topics) {
-      this.group = Checks.groupName(group);
+      this.group = group;
       this.topics = topics;
-      topics.forEach(Checks::topicName);
     }
 
     /**
@@ -285,25 +220,25 @@ public final class ConsumerConfig {
      * session timeout keeps its partitions. Default: none.
      */
     public Builder instanceId(String instanceId) {
-      this.instanceId = Checks.notNull("instanceId", instanceId);
+      this.instanceId = instanceId;
       return this;
     }
 
     /** Sets the partition assignment strategy. Default: {@link Assignor#STICKY}. */
     public Builder assignor(Assignor assignor) {
-      this.assignor = Checks.notNull("assignor", assignor);
+      this.assignor = assignor;
       return this;
     }
 
     /** Sets when records are acknowledged. Default: {@link AckMode#AT_LEAST_ONCE}. */
     public Builder ackMode(AckMode ackMode) {
-      this.ackMode = Checks.notNull("ackMode", ackMode);
+      this.ackMode = ackMode;
       return this;
     }
 
     /** Sets which records are processed in order. Default: {@link Ordering#KEY}. */
     public Builder ordering(Ordering ordering) {
-      this.ordering = Checks.notNull("ordering", ordering);
+      this.ordering = ordering;
       return this;
     }
 
@@ -313,7 +248,6 @@ public final class ConsumerConfig {
      * #prefetch} is a limit too. Default: 1.
      */
     public Builder workers(int workers) {
-      Checks.between("workers", workers, 1, 10_000);
       this.workers = workers;
       return this;
     }
@@ -333,7 +267,7 @@ public final class ConsumerConfig {
 
     /** Sets the limits on buffered and unacknowledged records. Default: 1,000 records. */
     public Builder prefetch(Prefetch prefetch) {
-      this.prefetch = Checks.notNull("prefetch", prefetch);
+      this.prefetch = prefetch;
       return this;
     }
 
@@ -347,7 +281,7 @@ public final class ConsumerConfig {
      * group always start at the beginning. Default: earliest.
      */
     public Builder start(OffsetSpec start) {
-      this.start = Checks.notNull("start", start);
+      this.start = start;
       return this;
     }
 
@@ -357,7 +291,7 @@ public final class ConsumerConfig {
      * {@link Reader} fails by default, because its caller asked for specific offsets.
      */
     public Builder dataLossPolicy(DataLossPolicy dataLossPolicy) {
-      this.dataLossPolicy = Checks.notNull("dataLossPolicy", dataLossPolicy);
+      this.dataLossPolicy = dataLossPolicy;
       return this;
     }
 
@@ -366,9 +300,7 @@ public final class ConsumerConfig {
      * partitions. Processing time does not count. Default: 10 s.
      */
     public Builder sessionTimeout(Duration sessionTimeout) {
-      this.sessionTimeout =
-          Checks.between(
-              "sessionTimeout", sessionTimeout, Duration.ofMillis(500), Duration.ofHours(1));
+      this.sessionTimeout = sessionTimeout;
       return this;
     }
 
@@ -377,8 +309,7 @@ public final class ConsumerConfig {
      * means no limit. Default: 60 s.
      */
     public Builder releaseTimeout(Duration releaseTimeout) {
-      this.releaseTimeout =
-          Checks.between("releaseTimeout", releaseTimeout, Duration.ZERO, Duration.ofDays(24));
+      this.releaseTimeout = releaseTimeout;
       return this;
     }
 
@@ -391,15 +322,13 @@ public final class ConsumerConfig {
      * partitions would cause 3,000 log entries per second, often more than its producers do.
      */
     public Builder commitInterval(Duration commitInterval) {
-      this.commitInterval =
-          Checks.between("commitInterval", commitInterval, Duration.ZERO, Duration.ofMinutes(1));
+      this.commitInterval = Checks.notNull("commitInterval", commitInterval);
       return this;
     }
 
     /** Sets how long a handler may run before a warning is logged. Default: zero (no limit). */
     public Builder handlerTimeout(Duration handlerTimeout) {
-      this.handlerTimeout =
-          Checks.between("handlerTimeout", handlerTimeout, Duration.ZERO, Duration.ofDays(24));
+      this.handlerTimeout = handlerTimeout;
       return this;
     }
 
@@ -415,13 +344,13 @@ public final class ConsumerConfig {
 
     /** Sets how failed records are handled. Default: retry in place, then write a dead letter. */
     public Builder failurePolicy(FailurePolicy failurePolicy) {
-      this.failurePolicy = Checks.notNull("failurePolicy", failurePolicy);
+      this.failurePolicy = failurePolicy;
       return this;
     }
 
     /** Sets the listener for assignment changes. */
     public Builder rebalanceListener(RebalanceListener rebalanceListener) {
-      this.rebalanceListener = Checks.notNull("rebalanceListener", rebalanceListener);
+      this.rebalanceListener = rebalanceListener;
       return this;
     }
 
@@ -431,24 +360,33 @@ public final class ConsumerConfig {
      * error that stops the member. These errors are also logged.
      */
     public Builder errorListener(ErrorListener errorListener) {
-      this.errorListener = Checks.notNull("errorListener", errorListener);
+      this.errorListener = errorListener;
       return this;
     }
 
+    /** Throws {@link IllegalArgumentException} if a setting is out of range. */
     public ConsumerConfig build() {
-      int subscribed = topics.size() + patterns.size();
-      Checks.between("number of topics and patterns", subscribed, 1, MAX_SUBSCRIBED);
-      topics.forEach(this::checkNameLength);
-      patterns.forEach(this::checkNameLength);
-      return new ConsumerConfig(this);
-    }
-
-    private void checkNameLength(String topic) {
-      if (topic.length() + group.length() > MAX_COMBINED_NAME_LENGTH) {
-        throw new IllegalArgumentException(
-            "The names of topic '%s' and group '%s' are too long together; use at most %d characters"
-                .formatted(topic, group, MAX_COMBINED_NAME_LENGTH));
-      }
+      return new ConsumerConfig(
+          group,
+          topics,
+          patterns,
+          instanceId,
+          assignor,
+          ackMode,
+          ordering,
+          workers,
+          Optional.ofNullable(executor),
+          prefetch,
+          start,
+          dataLossPolicy,
+          sessionTimeout,
+          releaseTimeout,
+          Optional.ofNullable(commitInterval),
+          handlerTimeout,
+          leaveOnHandlerTimeout,
+          failurePolicy,
+          rebalanceListener,
+          errorListener);
     }
   }
 }

@@ -24,9 +24,18 @@ import java.util.function.Function;
  *
  * <p>A dead-lettered record is committed only after its copy is acknowledged, so it can be
  * duplicated but not lost. The copy has the original key, value and headers, plus {@link
- * FailureHeaders}. Instances are immutable.
+ * FailureHeaders}. The {@link Builder} documents each setting.
  */
-public final class FailurePolicy {
+public record FailurePolicy(
+    Function<Throwable, FailureKind> classifier,
+    int maxRetryableAttempts,
+    int maxUnknownAttempts,
+    Duration initialBackoff,
+    Duration maxBackoff,
+    double retriesPerSuccess,
+    double retriesPerSecond,
+    Action finalAction,
+    CircuitBreaker circuitBreaker) {
 
   /** The action taken when a record has no attempts left. */
   public enum Action {
@@ -41,26 +50,16 @@ public final class FailurePolicy {
     DROP
   }
 
-  private final Function<Throwable, FailureKind> classifier;
-  private final int maxRetryableAttempts;
-  private final int maxUnknownAttempts;
-  private final Duration initialBackoff;
-  private final Duration maxBackoff;
-  private final double retriesPerSuccess;
-  private final double retriesPerSecond;
-  private final Action finalAction;
-  private final CircuitBreaker circuitBreaker;
-
-  private FailurePolicy(Builder builder) {
-    classifier = builder.classifier;
-    maxRetryableAttempts = builder.maxRetryableAttempts;
-    maxUnknownAttempts = builder.maxUnknownAttempts;
-    initialBackoff = builder.initialBackoff;
-    maxBackoff = builder.maxBackoff;
-    retriesPerSuccess = builder.retriesPerSuccess;
-    retriesPerSecond = builder.retriesPerSecond;
-    finalAction = builder.finalAction;
-    circuitBreaker = builder.circuitBreaker;
+  /** Throws {@link IllegalArgumentException} if a setting is out of range. */
+  public FailurePolicy {
+    Checks.notNull("classifier", classifier);
+    Checks.atLeast("maxAttempts", Math.min(maxRetryableAttempts, maxUnknownAttempts), 1);
+    Checks.between("initial backoff", initialBackoff, Duration.ZERO, Duration.ofHours(1));
+    Checks.between("max backoff", maxBackoff, initialBackoff, Duration.ofHours(1));
+    Checks.fraction("retriesPerSuccess", retriesPerSuccess);
+    Checks.notNegative("retriesPerSecond", retriesPerSecond);
+    Checks.notNull("finalAction", finalAction);
+    Checks.notNull("circuitBreaker", circuitBreaker);
   }
 
   /** Returns a builder whose defaults retry in place and then write a dead letter. */
@@ -68,43 +67,7 @@ public final class FailurePolicy {
     return new Builder();
   }
 
-  public Function<Throwable, FailureKind> classifier() {
-    return classifier;
-  }
-
-  public int maxRetryableAttempts() {
-    return maxRetryableAttempts;
-  }
-
-  public int maxUnknownAttempts() {
-    return maxUnknownAttempts;
-  }
-
-  public Duration initialBackoff() {
-    return initialBackoff;
-  }
-
-  public Duration maxBackoff() {
-    return maxBackoff;
-  }
-
-  public double retriesPerSuccess() {
-    return retriesPerSuccess;
-  }
-
-  public double retriesPerSecond() {
-    return retriesPerSecond;
-  }
-
-  public Action finalAction() {
-    return finalAction;
-  }
-
-  public CircuitBreaker circuitBreaker() {
-    return circuitBreaker;
-  }
-
-  /** Builds a {@link FailurePolicy}. Invalid values throw {@link IllegalArgumentException}. */
+  /** Builds a {@link FailurePolicy}. Not thread-safe. */
   public static final class Builder {
     private Function<Throwable, FailureKind> classifier = FailureKind::of;
     private int maxRetryableAttempts = 10;
@@ -123,7 +86,7 @@ public final class FailurePolicy {
      * {@link FailureKind#UNKNOWN}. Default: {@link FailureKind#of}.
      */
     public Builder classifier(Function<Throwable, FailureKind> classifier) {
-      this.classifier = Checks.notNull("classifier", classifier);
+      this.classifier = classifier;
       return this;
     }
 
@@ -132,7 +95,6 @@ public final class FailurePolicy {
      * FailureKind#RETRYABLE} failures and 3 for {@link FailureKind#UNKNOWN} ones.
      */
     public Builder maxAttempts(int maxAttempts) {
-      Checks.atLeast("maxAttempts", maxAttempts, 1);
       this.maxRetryableAttempts = maxAttempts;
       this.maxUnknownAttempts = maxAttempts;
       return this;
@@ -143,9 +105,8 @@ public final class FailurePolicy {
      * with 20% jitter. Default: 100 ms to 5 s.
      */
     public Builder backoff(Duration initial, Duration max) {
-      this.initialBackoff =
-          Checks.between("initial backoff", initial, Duration.ZERO, Duration.ofHours(1));
-      this.maxBackoff = Checks.between("max backoff", max, initial, Duration.ofHours(1));
+      this.initialBackoff = initial;
+      this.maxBackoff = max;
       return this;
     }
 
@@ -157,8 +118,6 @@ public final class FailurePolicy {
      * @param perSecond retries earned every second. Default: 10.
      */
     public Builder retryBudget(double perSuccess, double perSecond) {
-      Checks.fraction("perSuccess", perSuccess);
-      Checks.notNegative("perSecond", perSecond);
       this.retriesPerSuccess = perSuccess;
       this.retriesPerSecond = perSecond;
       return this;
@@ -166,18 +125,28 @@ public final class FailurePolicy {
 
     /** Sets the action taken after the last attempt. Default: {@link Action#DEAD_LETTER}. */
     public Builder finalAction(Action finalAction) {
-      this.finalAction = Checks.notNull("finalAction", finalAction);
+      this.finalAction = finalAction;
       return this;
     }
 
     /** Sets the circuit breaker. Default: {@link CircuitBreaker#DEFAULT}. */
     public Builder circuitBreaker(CircuitBreaker circuitBreaker) {
-      this.circuitBreaker = Checks.notNull("circuitBreaker", circuitBreaker);
+      this.circuitBreaker = circuitBreaker;
       return this;
     }
 
+    /** Throws {@link IllegalArgumentException} if a setting is out of range. */
     public FailurePolicy build() {
-      return new FailurePolicy(this);
+      return new FailurePolicy(
+          classifier,
+          maxRetryableAttempts,
+          maxUnknownAttempts,
+          initialBackoff,
+          maxBackoff,
+          retriesPerSuccess,
+          retriesPerSecond,
+          finalAction,
+          circuitBreaker);
     }
   }
 }

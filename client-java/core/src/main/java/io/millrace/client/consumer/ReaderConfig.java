@@ -13,31 +13,26 @@ import java.util.Properties;
  * ReaderConfig config = ReaderConfig.builder().start(OffsetSpec.latest()).prefetch(5_000).build();
  * }</pre>
  */
-public final class ReaderConfig {
+public record ReaderConfig(
+    OffsetSpec start,
+    DataLossPolicy dataLossPolicy,
+    Prefetch prefetch,
+    int minBytes,
+    int maxBytes,
+    Duration maxWait,
+    int maxDecompressedBytes,
+    boolean wholeBatches) {
 
   private enum Start {
     EARLIEST,
     LATEST
   }
 
-  private final OffsetSpec start;
-  private final DataLossPolicy dataLossPolicy;
-  private final Prefetch prefetch;
-  private final int minBytes;
-  private final int maxBytes;
-  private final Duration maxWait;
-  private final int maxDecompressedBytes;
-  private final boolean wholeBatches;
-
-  private ReaderConfig(Builder builder) {
-    start = Checks.notNull("start", builder.start);
-    dataLossPolicy = Checks.notNull("dataLossPolicy", builder.dataLossPolicy);
-    prefetch = Checks.notNull("prefetch", builder.prefetch);
-    minBytes = builder.minBytes;
-    maxBytes = builder.maxBytes;
-    maxWait = builder.maxWait;
-    maxDecompressedBytes = builder.maxDecompressedBytes;
-    wholeBatches = builder.wholeBatches;
+  /** Throws {@link IllegalArgumentException} if a setting is out of range. */
+  public ReaderConfig {
+    Checks.notNull("start", start);
+    Checks.notNull("dataLossPolicy", dataLossPolicy);
+    Checks.notNull("prefetch", prefetch);
     Checks.between("maxBytes", maxBytes, 1, 1 << 30);
     Checks.between("minBytes", minBytes, 0, maxBytes);
     Checks.millis("maxWait", maxWait, 0, 60_000);
@@ -69,38 +64,6 @@ public final class ReaderConfig {
         .millis("fetch.max.wait.ms", builder::maxWait)
         .integer("max.decompressed.bytes", builder::maxDecompressedBytes);
     return builder.build();
-  }
-
-  public OffsetSpec start() {
-    return start;
-  }
-
-  public DataLossPolicy dataLossPolicy() {
-    return dataLossPolicy;
-  }
-
-  public Prefetch prefetch() {
-    return prefetch;
-  }
-
-  public int minBytes() {
-    return minBytes;
-  }
-
-  public int maxBytes() {
-    return maxBytes;
-  }
-
-  public Duration maxWait() {
-    return maxWait;
-  }
-
-  public int maxDecompressedBytes() {
-    return maxDecompressedBytes;
-  }
-
-  public boolean wholeBatches() {
-    return wholeBatches;
   }
 
   /** Builds a {@link ReaderConfig}. Not thread-safe. */
@@ -200,7 +163,15 @@ public final class ReaderConfig {
      * @throws IllegalArgumentException if a value is out of range
      */
     public ReaderConfig build() {
-      return new ReaderConfig(this);
+      return new ReaderConfig(
+          start,
+          dataLossPolicy,
+          prefetch,
+          minBytes,
+          maxBytes,
+          maxWait,
+          maxDecompressedBytes,
+          wholeBatches);
     }
   }
 }

@@ -16,7 +16,17 @@ import java.util.Properties;
  *     ProducerConfig.builder().linger(Duration.ofMillis(20)).compression(Compression.GZIP).build();
  * }</pre>
  */
-public final class ProducerConfig {
+public record ProducerConfig(
+    Duration linger,
+    int batchBytes,
+    Compression compression,
+    long bufferBytes,
+    Duration deliveryTimeout,
+    Duration requestTimeout,
+    int maxInFlightPerPartition,
+    Duration retryBackoff,
+    Duration retryBackoffMax,
+    Duration transactionTimeout) {
 
   /** The longest delivery timeout. Brokers must remember a producer for longer than it retries. */
   public static final Duration MAX_DELIVERY_TIMEOUT = Duration.ofHours(12);
@@ -25,28 +35,8 @@ public final class ProducerConfig {
   private static final int MIN_BATCH_BYTES = 256;
   private static final int MAX_BATCH_BYTES = 16 << 20;
 
-  private final Duration linger;
-  private final int batchBytes;
-  private final Compression compression;
-  private final long bufferBytes;
-  private final Duration deliveryTimeout;
-  private final Duration requestTimeout;
-  private final int maxInFlightPerPartition;
-  private final Duration retryBackoff;
-  private final Duration retryBackoffMax;
-  private final Duration transactionTimeout;
-
-  private ProducerConfig(Builder builder) {
-    linger = builder.linger;
-    batchBytes = builder.batchBytes;
-    compression = builder.compression;
-    bufferBytes = builder.bufferBytes;
-    deliveryTimeout = builder.deliveryTimeout;
-    requestTimeout = builder.requestTimeout;
-    maxInFlightPerPartition = builder.maxInFlightPerPartition;
-    retryBackoff = builder.retryBackoff;
-    retryBackoffMax = builder.retryBackoffMax;
-    transactionTimeout = builder.transactionTimeout;
+  /** Throws {@link IllegalArgumentException} if a setting is out of range. */
+  public ProducerConfig {
     Checks.millis("linger", linger, 0, 60_000);
     Checks.between("batchBytes", batchBytes, MIN_BATCH_BYTES, MAX_BATCH_BYTES);
     Checks.notNull("compression", compression);
@@ -84,46 +74,6 @@ public final class ProducerConfig {
         .reject("transactional.id", "for transactions, pass the id to transactionalProducer")
         .rejectInterceptors();
     return builder.build();
-  }
-
-  public Duration linger() {
-    return linger;
-  }
-
-  public int batchBytes() {
-    return batchBytes;
-  }
-
-  public Compression compression() {
-    return compression;
-  }
-
-  public long bufferBytes() {
-    return bufferBytes;
-  }
-
-  public Duration deliveryTimeout() {
-    return deliveryTimeout;
-  }
-
-  public Duration requestTimeout() {
-    return requestTimeout;
-  }
-
-  public int maxInFlightPerPartition() {
-    return maxInFlightPerPartition;
-  }
-
-  public Duration retryBackoff() {
-    return retryBackoff;
-  }
-
-  public Duration retryBackoffMax() {
-    return retryBackoffMax;
-  }
-
-  public Duration transactionTimeout() {
-    return transactionTimeout;
   }
 
   /** Builds a {@link ProducerConfig}. Not thread-safe. */
@@ -240,7 +190,17 @@ public final class ProducerConfig {
      * @throws IllegalArgumentException if a setting is out of range
      */
     public ProducerConfig build() {
-      return new ProducerConfig(this);
+      return new ProducerConfig(
+          linger,
+          batchBytes,
+          compression,
+          bufferBytes,
+          deliveryTimeout,
+          requestTimeout,
+          maxInFlightPerPartition,
+          retryBackoff,
+          retryBackoffMax,
+          transactionTimeout);
     }
   }
 }
