@@ -10,11 +10,6 @@
   <artifactId>millrace-client-core</artifactId>
   <description>The Java client before relocation. Applications depend on millrace-client.</description>
 
-  <properties>
-    <!-- These tests mostly wait for timeouts. -->
-    <test.forks>6</test.forks>
-  </properties>
-
   <dependencies>
     <dependency>
       <groupId>io.millrace</groupId>
@@ -59,6 +54,23 @@
 
   <build>
     <plugins>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-surefire-plugin</artifactId>
+        <configuration>
+          <properties>
+            <!-- Each test has its own fake cluster and mostly waits for it. A class that uses the
+                 manual clock, the log or the list of threads is marked @Isolated. -->
+            <configurationParameters>
+              junit.jupiter.execution.parallel.enabled=true
+              junit.jupiter.execution.parallel.mode.default=concurrent
+              junit.jupiter.execution.parallel.config.strategy=fixed
+              junit.jupiter.execution.parallel.config.fixed.parallelism=12
+              junit.jupiter.execution.parallel.config.fixed.max-pool-size=12
+            </configurationParameters>
+          </properties>
+        </configuration>
+      </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-jar-plugin</artifactId>

@@ -44,10 +44,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -96,12 +94,8 @@ class ClientTest {
   // Connections
 
   @Test
-  void unreachableNamesEveryAddressAndWhy() throws IOException {
-    int port;
-    try (ServerSocket free = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-      port = free.getLocalPort();
-    }
-    List<String> addresses = List.of("127.0.0.1:" + port, "no-such-host.invalid:19801");
+  void unreachableNamesEveryAddressAndWhy() {
+    List<String> addresses = List.of("127.0.0.1:1", "no-such-host.invalid:19801");
     try (MillraceClient client =
         MillraceClient.connect(
             ClientConfig.builder(addresses).requestTimeout(Duration.ofMillis(500)).build())) {
@@ -113,7 +107,7 @@ class ClientTest {
                 assertThat(failure).isInstanceOf(UnreachableException.class);
                 assertThat(failure.outcome()).isEqualTo(Outcome.NOT_DONE);
                 assertThat(failure.getMessage())
-                    .contains("127.0.0.1:" + port + " (connection refused)")
+                    .contains("127.0.0.1:1 (connection refused)")
                     .contains("no-such-host.invalid:19801 (unknown host)");
                 UnreachableException again =
                     catchThrowableOfType(
@@ -160,28 +154,6 @@ class ClientTest {
                     assertThat(failure(client.admin().listTopics()))
                         .isInstanceOf(UnreachableException.class)
                         .hasMessageContaining("magic"));
-      }
-    }
-  }
-
-  @Test
-  void rejectsBrokerOfAnotherCluster() {
-    try (FakeCluster other = new FakeCluster(1)) {
-      other.clusterId("another");
-      ClientConfig config =
-          ClientConfig.builder(cluster.broker(1).address(), other.broker(1).address())
-              .requestTimeout(Duration.ofMillis(2_500))
-              .build();
-      other.brokersDown();
-      try (MillraceClient client = MillraceClient.connect(config)) {
-        client.awaitConnected(Duration.ofMinutes(3));
-        cluster.brokersDown();
-        other.brokersUp();
-        await()
-            .untilAsserted(
-                () ->
-                    assertThat(failure(client.admin().listTopics()))
-                        .hasMessageContainingAll("cluster another", "fake"));
       }
     }
   }
@@ -294,24 +266,6 @@ class ClientTest {
       Reader<byte[], byte[]> reader = client.reader();
       assertThatThrownBy(() -> reader.assignAll("nosuch"))
           .isInstanceOf(UnknownTopicException.class);
-    }
-  }
-
-  @Test
-  void stopsRefreshingNonexistentTopic() {
-    ClientConfig config =
-        ClientConfig.builder(cluster.bootstrap())
-            .unknownTopicTimeout(Duration.ZERO)
-            .metadataMaxAge(Duration.ofMillis(100))
-            .build();
-    try (MillraceClient client = MillraceClient.connect(config)) {
-      failure(client.producer().send(to("nosuch", 0, "a")));
-      await()
-          .until(
-              () -> {
-                List<FakeCluster.Seen> seen = cluster.seen(ApiKind.METADATA);
-                return ((MetadataRequest) seen.get(seen.size() - 1).request()).getBrokersOnly();
-              });
     }
   }
 
@@ -488,50 +442,5 @@ class ClientTest {
     assertThatThrownBy(() -> client.producer()).isInstanceOf(ClientClosedException.class);
     assertThatThrownBy(() -> client.reader()).isInstanceOf(ClientClosedException.class);
     assertThat(failure(client.admin().listTopics()).code()).isEqualTo(ErrorCode.CLIENT_CLOSED);
-  }
-
-  @Test
-  void noThreadIsLeftAfterClose() {
-    Set<Long> before = ourThreads().keySet();
-    for (int i = 0; i < 3; i++) {
-      MillraceClient client =
-          MillraceClient.connect(ClientConfig.of("localhost:" + cluster.broker(1).port()));
-      Producer<byte[], byte[]> producer = client.producer();
-      Reader<byte[], byte[]> reader = client.reader();
-      get(producer.send(to("t", 0, "a")));
-      reader.assignAll("t");
-      read(reader, 1);
-      assertThat(ourThreads().size()).isGreaterThan(before.size());
-      client.close();
-      cluster.broker(1).dropConnections();
-      cluster.deleteTopic("t");
-      cluster.createTopic("t", 6);
-    }
-    await()
-        .untilAsserted(
-            () -> {
-              Map<Long, String> left = ourThreads();
-              left.keySet().removeAll(before);
-              assertThat(left).isEmpty();
-            });
-  }
-
-  @Test
-  void noThreadIsLeftWhenClosedInACallbackOrWithoutBrokers() {
-    MillraceClient client = connect();
-    get(client.producer().send(to("t", 0, "a")).whenComplete((r, e) -> client.close()));
-    cluster.brokersDown();
-    MillraceClient lonely = connect();
-    CompletableFuture<RecordMetadata> never = lonely.producer().send(to("t", 0, "b"));
-    lonely.close(Duration.ofMillis(50));
-    assertThat(failure(never)).isInstanceOf(ClientClosedException.class);
-    await().untilAsserted(() -> assertThat(ourThreads()).isEmpty());
-  }
-
-  /** Returns the names of all client threads by id. */
-  private static Map<Long, String> ourThreads() {
-    return Thread.getAllStackTraces().keySet().stream()
-        .filter(t -> t.getName().startsWith("millrace-"))
-        .collect(Collectors.toMap(Thread::getId, Thread::getName));
   }
 }

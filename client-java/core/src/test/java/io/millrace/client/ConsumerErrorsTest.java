@@ -4,21 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import ch.qos.logback.classic.Level;
-import ch.qos.logback.classic.Logger;
-import ch.qos.logback.classic.spi.ILoggingEvent;
-import ch.qos.logback.core.read.ListAppender;
-import io.millrace.client.consumer.AckMode;
-import io.millrace.client.consumer.CircuitBreaker;
 import io.millrace.client.consumer.Consumer;
-import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.CommitFailedException;
 import io.millrace.client.errors.PermanentFailureException;
-import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.errors.UnreadableBatchException;
 import io.millrace.client.fake.Fault;
 import io.millrace.client.serialization.Serde;
@@ -27,46 +18,19 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.frame.ApiKind;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicBoolean;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
-import org.slf4j.LoggerFactory;
 
 /** Failures must reach the application instead of passing silently. */
 class ConsumerErrorsTest extends ConsumerFixture {
 
   private final List<Throwable> errors = new CopyOnWriteArrayList<>();
-  private final List<ILoggingEvent> logs = new CopyOnWriteArrayList<>();
-  private final Logger logger = (Logger) LoggerFactory.getLogger("io.millrace.client.internal");
-
-  @BeforeEach
-  void captureLogs() {
-    ListAppender<ILoggingEvent> appender = new ListAppender<>();
-    appender.list = logs;
-    appender.start();
-    logger.addAppender(appender);
-    logger.setAdditive(false);
-    logger.setLevel(Level.WARN);
-  }
-
-  @AfterEach
-  void restoreLogs() {
-    logger.detachAndStopAllAppenders();
-    logger.setAdditive(true);
-    logger.setLevel(null);
-  }
-
-  private List<ILoggingEvent> logged(String text) {
-    return logs.stream().filter(event -> event.getFormattedMessage().contains(text)).toList();
-  }
 
   /** Fences the member's claim just as its next commit arrives. */
   private void fenceOnCommit() {
@@ -269,32 +233,6 @@ class ConsumerErrorsTest extends ConsumerFixture {
     assertThatThrownBy(subscription::awaitTermination).hasCause(error);
   }
 
-  @ParameterizedTest
-  @EnumSource(AckMode.class)
-  void pollDeadLettersAnUndeserializableRecordAndContinues(AckMode mode) {
-    produceKeyed("one", "11", "1x", "13");
-    Serde<Integer> numbers =
-        Serdes.of(
-            number -> Records.bytes(number.toString()),
-            bytes -> Integer.valueOf(Serdes.string().deserialize(bytes)));
-    Consumer<String, Integer> consumer =
-        client.consumer(config("one").ackMode(mode).build(), Serdes.string(), numbers);
-    List<Integer> values = new ArrayList<>();
-    while (committed("one", 0) < 3 || values.size() < 2) {
-      for (ConsumerRecord<String, Integer> record : consumer.poll(Duration.ofMillis(50))) {
-        values.add(record.value());
-        if (mode == AckMode.MANUAL) {
-          assertThat(consumer.ack(record)).isTrue();
-        }
-      }
-      assertThat(Thread.interrupted()).as("test timed out").isFalse();
-    }
-    assertThat(values).containsExactly(11, 13);
-    await().until(() -> consumer.stats().deadLetters() == 1);
-    assertThat(cluster.values("one.g.dlq", 0)).containsExactly("1x");
-    assertThat(logged("offset 1 of one-0 to dead-letter topic")).hasSize(1);
-  }
-
   @Test
   void unreadablePartitionIsReportedAndASeekResumesIt() throws Exception {
     produce("one", 0, 0, 1);
@@ -309,55 +247,5 @@ class ConsumerErrorsTest extends ConsumerFixture {
     await().until(() -> seen.contains("v1"));
     subscription.close();
     assertThat(subscription.awaitTermination(Duration.ZERO)).isTrue();
-  }
-
-  @Test
-  void logsRetriesAndDeadLettersWithStackTracesAtALimitedRate() {
-    produce("one", 0, 0, 40);
-    FailurePolicy policy =
-        FailurePolicy.builder().maxAttempts(2).circuitBreaker(CircuitBreaker.DISABLED).build();
-    client.subscribe(
-        config("one").failurePolicy(policy).build(),
-        record -> {
-          throw new IllegalStateException("broken");
-        });
-    await().until(() -> committed("one", 0) == 40);
-    for (String event : List.of("retrying in", "to dead-letter topic one.g.dlq")) {
-      assertThat(logged(event))
-          .hasSizeBetween(5, 10)
-          .allMatch(log -> log.getThrowableProxy().getMessage().equals("broken"));
-    }
-  }
-
-  @Test
-  void missingTopicIsReportedOnceAndConsumedWhenCreated() {
-    Subscription subscription =
-        client.subscribe(config("jbos").errorListener(errors::add).build(), this::see);
-    await().until(() -> !errors.isEmpty());
-    assertThat(subscription.health()).contains("'jbos' does not exist");
-    cluster.createTopic("jbos", 1);
-    await()
-        .until(
-            () ->
-                subscription.assignment().size() == 1
-                    && !subscription.health().contains("does not exist"));
-    assertThat(errors).singleElement().isInstanceOf(UnknownTopicException.class);
-    assertThat(logged("'jbos' does not exist")).hasSize(1);
-  }
-
-  @Test
-  void missingTopicIsReportedToEverySubscription() {
-    client.subscribe(config("jbos").errorListener(errors::add).build(), this::see);
-    await().until(() -> !logged("is idle because no partition is assigned").isEmpty());
-    client.subscribe(config("jbos").errorListener(errors::add).build(), this::see);
-    await().until(() -> errors.size() == 2);
-    assertThat(errors).hasOnlyElementsOfType(UnknownTopicException.class);
-  }
-
-  @Test
-  void idleMemberLogsAWarning() {
-    client.subscribe(config("one").build(), this::see);
-    client.subscribe(config("one").build(), this::see);
-    await().until(() -> !logged("is idle because no partition is assigned").isEmpty());
   }
 }

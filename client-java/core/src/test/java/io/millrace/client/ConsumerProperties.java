@@ -14,6 +14,7 @@ import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.fake.FakeCluster;
+import io.millrace.client.internal.util.ManualClock;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import java.time.Duration;
@@ -97,6 +98,7 @@ class ConsumerProperties {
         await().until(() -> handled.values().stream().mapToInt(List::size).sum() >= until);
         cluster.moveLeader(topic, random.nextInt(PARTITIONS), 1 + random.nextInt(3));
         client.abandon();
+        new ManualClock(cluster, sender).advance(config.sessionTimeout());
       }
       assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(prefetch);
       assertThat(consumer.stats().dropped()).isZero();
@@ -146,6 +148,7 @@ class ConsumerProperties {
       if (!last) {
         cluster.moveLeader(topic, random.nextInt(PARTITIONS), 1 + random.nextInt(3));
         client.abandon();
+        new ManualClock(cluster, sender).advance(config.sessionTimeout());
       }
       assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(prefetch);
       assertThat(consumer.stats().dropped()).isZero();

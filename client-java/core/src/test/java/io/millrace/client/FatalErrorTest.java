@@ -84,28 +84,27 @@ class FatalErrorTest {
   @ValueSource(
       strings = {
         "com.google.protobuf.RuntimeVersion",
-        "io.netty.channel.MultiThreadIoEventLoopGroup",
+        "io.netty.channel.SingleThreadIoEventLoop",
         "io.netty.bootstrap.Bootstrap",
         "io.netty.channel.socket.nio.NioSocketChannel"
       })
   void missingLibraryClassIsReportedWithCauseAndRemedy(String missing) throws Exception {
-    try (URLClassLoader loader = loaderWithout(missing)) {
-      Class<?> type = loader.loadClass(MillraceClient.class.getName());
-      Method connect = type.getMethod("connect", String[].class);
-      Method awaitConnected = type.getMethod("awaitConnected", Duration.class);
-      Object addresses = new String[] {cluster.broker(1).address()};
+    URLClassLoader loader = loaderWithout(missing);
+    Class<?> type = loader.loadClass(MillraceClient.class.getName());
+    Method connect = type.getMethod("connect", String[].class);
+    Method awaitConnected = type.getMethod("awaitConnected", Duration.class);
+    Object addresses = new String[] {cluster.broker(1).address()};
 
-      assertThatThrownBy(
-              () -> {
-                try (AutoCloseable broken = (AutoCloseable) connect.invoke(null, addresses)) {
-                  awaitConnected.invoke(broken, Duration.ofMinutes(3));
-                }
-              })
-          .cause()
-          .hasCauseInstanceOf(LinkageError.class)
-          .hasMessageContaining(missing)
-          .hasMessageContaining("Check the class path");
-    }
+    assertThatThrownBy(
+            () -> {
+              try (AutoCloseable broken = (AutoCloseable) connect.invoke(null, addresses)) {
+                awaitConnected.invoke(broken, Duration.ofMinutes(3));
+              }
+            })
+        .cause()
+        .hasCauseInstanceOf(LinkageError.class)
+        .hasMessageContaining(missing)
+        .hasMessageContaining("Check the class path");
   }
 
   /** Runs inside a class loader that lacks the codec. */
@@ -120,14 +119,16 @@ class FatalErrorTest {
 
   @Test
   void missingCodecFailsProducerCreation() throws Exception {
-    try (URLClassLoader loader = loaderWithout("com.github.luben")) {
-      Class<?> type = loader.loadClass(CreateZstdProducer.class.getName());
-      Runnable create = (Runnable) type.getConstructor().newInstance();
-      assertThatThrownBy(create::run)
-          .hasMessageContainingAll("UNSUPPORTED_COMPRESSION", "zstd-jni");
-    }
+    URLClassLoader loader = loaderWithout("com.github.luben");
+    Class<?> type = loader.loadClass(CreateZstdProducer.class.getName());
+    Runnable create = (Runnable) type.getConstructor().newInstance();
+    assertThatThrownBy(create::run).hasMessageContainingAll("UNSUPPORTED_COMPRESSION", "zstd-jni");
   }
 
+  /**
+   * Leave the loader open. Netty's global thread loads classes after the client has closed, and its
+   * uncaught error would fail whichever test is waiting in Awaitility.
+   */
   private static URLClassLoader loaderWithout(String missing) throws IOException {
     List<URL> urls = new ArrayList<>();
     for (String entry : System.getProperty("java.class.path").split(File.pathSeparator)) {

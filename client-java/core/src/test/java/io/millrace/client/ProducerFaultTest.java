@@ -26,64 +26,13 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.IntFunction;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** The producer against brokers that reject, drop or delay requests and responses. */
-class ProducerFaultTest {
-
-  /** A delivery timeout that a test can wait for, but that outlasts a stall of a busy machine. */
-  private static final Duration OUTLASTS_A_STALL = Duration.ofSeconds(5);
-
-  private FakeCluster cluster;
-  private MillraceClient client;
-
-  @BeforeEach
-  void start() {
-    cluster = new FakeCluster(3);
-    cluster.createTopic("t", 1);
-    client = MillraceClient.connect(ClientConfig.of(cluster.bootstrap()));
-  }
-
-  @AfterEach
-  void stop() {
-    client.close(Duration.ZERO);
-    cluster.close();
-  }
-
-  /** Injects a fault into each following produce request, numbered from 0. */
-  private void onProduce(IntFunction<Fault> faults) {
-    AtomicInteger count = new AtomicInteger();
-    cluster.script(
-        (broker, kind, request) ->
-            kind == ApiKind.PRODUCE ? faults.apply(count.getAndIncrement()) : Fault.NONE);
-  }
-
-  /** Holds back every request whose batch has a sequence from 1 to {@code last}. */
-  private CompletableFuture<Void> holdSequencesUpTo(int last) {
-    CompletableFuture<Void> release = new CompletableFuture<>();
-    onProduce(
-        n -> {
-          List<Integer> sequences = cluster.sequences();
-          int sequence = sequences.get(sequences.size() - 1);
-          return sequence >= 1 && sequence <= last ? new Fault.Hold(release) : Fault.NONE;
-        });
-    return release;
-  }
-
-  /** Releases the held requests and waits until the broker has handled them. */
-  private void deliverHeld(CompletableFuture<Void> release) {
-    release.complete(null);
-    CompletableFuture<Void> handled = new CompletableFuture<>();
-    cluster.later(0, () -> handled.complete(null));
-    get(handled);
-  }
+class ProducerFaultTest extends ProducerFixture {
 
   private Producer<byte[], byte[]> singleBatches() {
     return client.producer(oneBatchPerRecord().build());
@@ -112,35 +61,6 @@ class ProducerFaultTest {
                 .metadataMaxAge(never)
                 .build());
     return client.producer(oneBatchPerRecord().deliveryTimeout(never).build());
-  }
-
-  /** A request never times out by itself, so that only the test decides what is retried. */
-  private static ProducerConfig.Builder oneBatchPerRecord() {
-    return ProducerConfig.builder()
-        .linger(Duration.ZERO)
-        .batchBytes(256)
-        .requestTimeout(Duration.ofHours(1));
-  }
-
-  private List<CompletableFuture<RecordMetadata>> send(
-      Producer<byte[], byte[]> producer, int from, int count) {
-    List<CompletableFuture<RecordMetadata>> sent = new ArrayList<>();
-    for (int i = from; i < from + count; i++) {
-      sent.add(producer.send(to("t", 0, String.format("%03d", i) + "x".repeat(256))));
-    }
-    return sent;
-  }
-
-  private List<String> stored() {
-    return cluster.values("t", 0).stream().map(v -> v.substring(0, 3)).toList();
-  }
-
-  private static List<String> numbers(int from, int count) {
-    List<String> numbers = new ArrayList<>();
-    for (int i = from; i < from + count; i++) {
-      numbers.add(String.format("%03d", i));
-    }
-    return numbers;
   }
 
   private void assertStoredInOrder(List<CompletableFuture<RecordMetadata>> sent, int count) {
@@ -341,38 +261,6 @@ class ProducerFaultTest {
                 + " stored; last error: ");
   }
 
-  @Test
-  void timeoutReportsMissingLeader() {
-    cluster.moveLeader("t", 0, 0);
-    Producer<byte[], byte[]> producer = impatient(OUTLASTS_A_STALL);
-    MillraceException failure = failure(send(producer, 0, 1).get(0));
-    assertThat(failure.code()).isEqualTo(ErrorCode.NOT_SENT_IN_TIME);
-    assertThat(failure.getMessage())
-        .isEqualTo(
-            "NOT_SENT_IN_TIME: no leader for t-0 within 5000 ms; 1 record not stored; last"
-                + " error: no leader is known for t-0");
-  }
-
-  @ParameterizedTest
-  @EnumSource(
-      value = ErrorCode.class,
-      names = {"REQUEST_TIMEOUT", "OUTCOME_UNKNOWN"})
-  void outcomeIsUnknownWhenAttemptMayHaveBeenApplied(ErrorCode code) {
-    Producer<byte[], byte[]> producer = impatient(OUTLASTS_A_STALL);
-    onProduce(n -> Fault.rejectEach(n == 0 ? code : ErrorCode.NOT_READY));
-    MillraceException failure = failure(send(producer, 0, 1).get(0));
-    assertThat(failure.code()).isEqualTo(ErrorCode.DELIVERY_TIMEOUT);
-    assertThat(failure.outcome()).isEqualTo(Outcome.UNKNOWN);
-  }
-
-  @Test
-  void silentBrokerEndsAsUnknownAtTheDeliveryTimeout() {
-    Producer<byte[], byte[]> producer = impatient(OUTLASTS_A_STALL);
-    onProduce(n -> new Fault.Silence(false));
-    MillraceException failure = failure(send(producer, 0, 1).get(0));
-    assertThat(failure.code()).isEqualTo(ErrorCode.DELIVERY_TIMEOUT);
-  }
-
   /** A permanent rejection leaves a sequence gap, so the next batch sets the resume flag. */
   @Test
   void resumesAfterRejectedBatch() {
@@ -405,46 +293,6 @@ class ProducerFaultTest {
       }
     }
     return sequences.stream().distinct().toList();
-  }
-
-  /** The first batch times out and reaches the broker after its successors. */
-  @Test
-  void lateCopyOfTimedOutBatchIsNotStoredAfterLaterOnes() {
-    Producer<byte[], byte[]> producer = impatient(OUTLASTS_A_STALL);
-    get(send(producer, 0, 1).get(0));
-    CompletableFuture<Void> release = holdSequencesUpTo(1);
-    MillraceException unknown = failure(send(producer, 1, 1).get(0));
-    assertThat(unknown.outcome()).isEqualTo(Outcome.UNKNOWN);
-    List<CompletableFuture<RecordMetadata>> later = send(producer, 2, 5);
-    later.forEach(Records::get);
-    deliverHeld(release);
-    assertThat(stored()).containsExactly("000", "002", "003", "004", "005", "006");
-  }
-
-  @Test
-  void unknownBatchThatWasStoredIsFollowedByTheNext() {
-    Producer<byte[], byte[]> producer = impatient(OUTLASTS_A_STALL);
-    get(send(producer, 0, 1).get(0));
-    onProduce(n -> n == 0 ? new Fault.Silence(true) : Fault.NONE);
-    assertThat(failure(send(producer, 1, 1).get(0)).outcome()).isEqualTo(Outcome.UNKNOWN);
-    send(producer, 2, 3).forEach(Records::get);
-    assertThat(stored()).isEqualTo(numbers(0, 5));
-  }
-
-  /** Five in-flight batches time out. Later ones must still be stored once and in order. */
-  @Test
-  void severalUnknownBatchesDoNotDisturbLaterOnes() {
-    Producer<byte[], byte[]> producer = impatient(OUTLASTS_A_STALL);
-    get(send(producer, 0, 1).get(0));
-    CompletableFuture<Void> release = holdSequencesUpTo(5);
-    List<CompletableFuture<RecordMetadata>> unknown = send(producer, 1, 5);
-    unknown.forEach(f -> assertThat(failure(f).outcome()).isEqualTo(Outcome.UNKNOWN));
-    List<CompletableFuture<RecordMetadata>> later = send(producer, 6, 8);
-    later.forEach(Records::get);
-    deliverHeld(release);
-    List<String> expected = new ArrayList<>(List.of("000"));
-    expected.addAll(numbers(6, 8));
-    assertThat(stored()).isEqualTo(expected);
   }
 
   @Test

@@ -155,8 +155,8 @@ public final class RaftGroupView {
       return missing;
     }
     ReplicaStatus earlier = baseline.leader().orElse(leader);
-    long committed = commitIndex(earlier);
-    if (earlier.getLastIndex() > committed && commitIndex(leader) <= committed) {
+    long committed = earlier.getCommitIndex();
+    if (earlier.getLastIndex() > committed && leader.getCommitIndex() <= committed) {
       missing.add(
           String.format(
               "not committing: the leader has %d entries, of which %d are committed",
@@ -165,16 +165,11 @@ public final class RaftGroupView {
     replicas.forEach(
         (broker, replica) -> {
           boolean follows = !broker.equals(leaderId) && replicaProblem(replica, leader) == null;
-          if (follows && Math.min(replica.getLastIndex(), commitIndex(replica)) < committed) {
+          if (follows && Math.min(replica.getLastIndex(), replica.getCommitIndex()) < committed) {
             missing.add("broker " + broker + " " + CATCHING_UP);
           }
         });
     return missing;
-  }
-
-  /** During a rolling upgrade, a broker that does not report the index is assumed to be current. */
-  private static long commitIndex(ReplicaStatus replica) {
-    return replica.hasCommitIndex() ? replica.getCommitIndex() : replica.getLastIndex();
   }
 
   /** Returns whether a problem concerns the replica on the given broker. */

@@ -4,37 +4,32 @@ import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.FrameDecoder;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.channel.Channel;
-import io.netty.channel.ChannelFuture;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInboundHandlerAdapter;
 import io.netty.channel.ChannelInitializer;
-import io.netty.channel.ChannelOption;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.socket.nio.NioServerSocketChannel;
 import java.net.InetSocketAddress;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.locks.LockSupport;
 
 /** One broker's listening socket and connections. */
 public final class FakeBroker {
 
-  private static final long BIND_NANOS = 10_000_000_000L;
   static final int MAX_FRAME_BYTES = 32 << 20;
 
   final int id;
   private final FakeCluster cluster;
-  private final EventLoopGroup loops;
   private final Set<Channel> connections = ConcurrentHashMap.newKeySet();
   final AtomicInteger accepted = new AtomicInteger();
-  private Channel server;
-  private int port;
+  private final int port;
+  private volatile boolean stopped;
 
   FakeBroker(int id, FakeCluster cluster, EventLoopGroup loops) {
     this.id = id;
     this.cluster = cluster;
-    this.loops = loops;
+    this.port = listen(loops);
   }
 
   public int id() {
@@ -53,13 +48,11 @@ public final class FakeBroker {
     return accepted.get();
   }
 
-  /** Listens, on the same port as before if there was one. */
-  public void start() {
+  private int listen(EventLoopGroup loops) {
     ServerBootstrap bootstrap =
         new ServerBootstrap()
             .group(loops)
             .channel(NioServerSocketChannel.class)
-            .option(ChannelOption.SO_REUSEADDR, true)
             .childHandler(
                 new ChannelInitializer<>() {
                   @Override
@@ -70,20 +63,20 @@ public final class FakeBroker {
                         .addLast(new Handler());
                   }
                 });
-    ChannelFuture bound = bootstrap.bind("127.0.0.1", port).awaitUninterruptibly();
-    long deadline = System.nanoTime() + BIND_NANOS;
-    // A client connecting to the closed port can briefly occupy it through a TCP self-connect.
-    while (!bound.isSuccess() && port != 0 && System.nanoTime() - deadline < 0) {
-      LockSupport.parkNanos(10_000_000);
-      bound = bootstrap.bind("127.0.0.1", port).awaitUninterruptibly();
-    }
-    server = bound.syncUninterruptibly().channel();
-    port = ((InetSocketAddress) server.localAddress()).getPort();
+    Channel server = bootstrap.bind("127.0.0.1", 0).syncUninterruptibly().channel();
+    return ((InetSocketAddress) server.localAddress()).getPort();
   }
 
-  /** Stops listening and breaks all connections. */
+  public void start() {
+    stopped = false;
+  }
+
+  /**
+   * Breaks all connections, and closes new ones at once. The broker keeps its port. Otherwise the
+   * cluster of a concurrent test could take it and answer this test's client.
+   */
   public void stop() {
-    server.close().syncUninterruptibly();
+    stopped = true;
     dropConnections();
   }
 
@@ -96,6 +89,9 @@ public final class FakeBroker {
     public void channelActive(ChannelHandlerContext ctx) {
       accepted.incrementAndGet();
       connections.add(ctx.channel());
+      if (stopped) {
+        ctx.close();
+      }
     }
 
     @Override

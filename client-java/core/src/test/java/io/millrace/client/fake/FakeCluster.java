@@ -2,6 +2,7 @@ package io.millrace.client.fake;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
+import io.millrace.client.internal.util.TicksEventLoop;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.RecordView;
@@ -17,9 +18,7 @@ import io.millrace.protocol.message.ResponseContext;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.Unpooled;
 import io.netty.channel.Channel;
-import io.netty.channel.MultiThreadIoEventLoopGroup;
-import io.netty.channel.nio.NioIoHandler;
-import io.netty.util.concurrent.DefaultThreadFactory;
+import io.netty.channel.EventLoopGroup;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -44,9 +43,7 @@ public final class FakeCluster implements AutoCloseable {
   /** A received request. */
   public record Seen(int broker, ApiKind kind, Message request) {}
 
-  final MultiThreadIoEventLoopGroup loops =
-      new MultiThreadIoEventLoopGroup(
-          1, new DefaultThreadFactory("fake-broker", true), NioIoHandler.newFactory());
+  final EventLoopGroup loops = new TicksEventLoop("fake-broker");
   final Map<Integer, FakeBroker> brokers = new LinkedHashMap<>();
   final Map<String, List<FakePartition>> topics = new LinkedHashMap<>();
   final List<Seen> seen = Collections.synchronizedList(new ArrayList<>());
@@ -66,7 +63,6 @@ public final class FakeCluster implements AutoCloseable {
   public FakeCluster(int count) {
     for (int id = 1; id <= count; id++) {
       FakeBroker broker = new FakeBroker(id, this, loops);
-      broker.start();
       brokers.put(id, broker);
     }
   }
@@ -289,7 +285,6 @@ public final class FakeCluster implements AutoCloseable {
 
   @Override
   public void close() {
-    brokers.values().forEach(FakeBroker::stop);
     loops.shutdownGracefully(0, 2, TimeUnit.SECONDS).syncUninterruptibly();
   }
 

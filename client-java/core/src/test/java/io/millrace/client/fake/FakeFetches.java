@@ -1,5 +1,6 @@
 package io.millrace.client.fake;
 
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
@@ -32,7 +33,7 @@ final class FakeFetches {
         channel,
         correlation,
         request,
-        System.nanoTime() + request.getMaxWaitMillis() * 1_000_000L);
+        Ticks.now() + request.getMaxWaitMillis() * 1_000_000L);
   }
 
   void rejectEach(Channel channel, int correlation, FetchRequest request, ErrorInfo error) {
@@ -120,7 +121,7 @@ final class FakeFetches {
     }
     boolean enough = skipped || (bytes > 0 && bytes >= request.getMinBytes());
     boolean held = holdLongPolls && request.getMaxWaitMillis() > 0;
-    if (!enough && !error && (held || System.nanoTime() - deadline < 0)) {
+    if (!enough && !error && (held || Ticks.now() - deadline < 0)) {
       cluster.later(RECHECK_MILLIS, () -> check(broker, channel, correlation, request, deadline));
       return;
     }

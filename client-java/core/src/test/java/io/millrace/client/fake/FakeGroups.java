@@ -1,6 +1,7 @@
 package io.millrace.client.fake;
 
 import com.google.protobuf.ByteString;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
@@ -100,7 +101,7 @@ final class FakeGroups {
       group.members.put(request.getMember(), member);
     }
     member.last = request;
-    member.heardNanos = System.nanoTime();
+    member.heardNanos = Ticks.now();
     member.connection = channel;
     member.held.clear();
     Member heard = member;
@@ -121,7 +122,7 @@ final class FakeGroups {
     }
     rebalance(group);
     long number = ++member.heartbeats;
-    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(request.getMaxWaitMillis());
+    long deadline = Ticks.now() + TimeUnit.MILLISECONDS.toNanos(request.getMaxWaitMillis());
     check(group, channel, correlation, request, number, deadline);
   }
 
@@ -143,7 +144,7 @@ final class FakeGroups {
    * keeps a member that is merely late, so that a busy machine causes no rebalance.
    */
   private void expire(Group group) {
-    long now = System.nanoTime();
+    long now = Ticks.now();
     boolean any =
         group
             .members
@@ -173,7 +174,7 @@ final class FakeGroups {
       fail(channel, correlation, Errors.info(ErrorCode.UNKNOWN_MEMBER, "removed"));
       return;
     }
-    boolean over = System.nanoTime() - deadline >= 0 || member.heartbeats > number;
+    boolean over = Ticks.now() - deadline >= 0 || member.heartbeats > number;
     if (!over && revision(group, request) == request.getRevision()) {
       cluster.later(
           RECHECK_MILLIS, () -> check(group, channel, correlation, request, number, deadline));

@@ -8,6 +8,7 @@ import io.millrace.client.Records;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.fake.Fault;
 import io.millrace.client.internal.produce.Murmur2;
+import io.millrace.client.internal.util.ManualClock;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
@@ -24,9 +25,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.IntFunction;
@@ -49,6 +48,7 @@ class ProducerProperties {
 
   private static final int PARTITIONS = 2;
   private static final int MAX_DELAY_MILLIS = 120;
+  private static final Duration STEP = Duration.ofMillis(10);
   private static final AtomicInteger TOPICS = new AtomicInteger();
   private static final String FILLER = "x".repeat(120);
 
@@ -90,9 +90,8 @@ class ProducerProperties {
   void everythingArrivesOnceAndInOrder(
       @ForAll("faults") List<FaultType> faults,
       @ForAll @IntRange(min = 1, max = 60) int records,
-      @ForAll @IntRange(min = 1, max = 4) int recordsPerBatch)
-      throws Exception {
-    Run run = new Run(faults, 600_000, recordsPerBatch);
+      @ForAll @IntRange(min = 1, max = 4) int recordsPerBatch) {
+    Run run = new Run(faults, 3_600_000, recordsPerBatch);
     run.send(records);
     run.check();
     assertThat(run.failures).isEmpty();
@@ -103,8 +102,7 @@ class ProducerProperties {
   void reportedOutcomesMatchTheLog(
       @ForAll("faults") List<FaultType> faults,
       @ForAll @IntRange(min = 1, max = 60) int records,
-      @ForAll @IntRange(min = 1, max = 4) int recordsPerBatch)
-      throws Exception {
+      @ForAll @IntRange(min = 1, max = 4) int recordsPerBatch) {
     Run run = new Run(faults, 100, recordsPerBatch);
     run.send(records);
     run.check();
@@ -114,9 +112,8 @@ class ProducerProperties {
   void growthKeepsKeyOrderWithoutDuplicates(
       @ForAll("faults") List<FaultType> faults,
       @ForAll @Size(min = 1, max = 3) Set<@IntRange(max = 12) Integer> growAtRequests,
-      @ForAll @IntRange(min = 1, max = 4) int recordsPerBatch)
-      throws Exception {
-    Run run = new Run(faults, 600_000, recordsPerBatch);
+      @ForAll @IntRange(min = 1, max = 4) int recordsPerBatch) {
+    Run run = new Run(faults, 3_600_000, recordsPerBatch);
     run.growAtRequests = growAtRequests;
     run.send(80, run::mixedRecord);
     assertThat(run.failures).isEmpty();
@@ -230,11 +227,11 @@ class ProducerProperties {
       }
     }
 
-    void send(int records) throws Exception {
+    void send(int records) {
       send(records, i -> Records.to(topic, i % PARTITIONS, String.format("%04d", i) + FILLER));
     }
 
-    void send(int records, IntFunction<ProducerRecord<byte[], byte[]>> record) throws Exception {
+    void send(int records, IntFunction<ProducerRecord<byte[], byte[]>> record) {
       cluster.createTopic(topic, PARTITIONS);
       cluster.script((broker, kind, r) -> kind == ApiKind.PRODUCE ? fault() : Fault.NONE);
       ClientConfig config =
@@ -256,20 +253,18 @@ class ProducerProperties {
             LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(3));
           }
         }
+        ManualClock clock = new ManualClock(cluster, client);
+        clock.advanceUntil(STEP, () -> futures.stream().allMatch(CompletableFuture::isDone));
         for (int i = 0; i < records; i++) {
-          try {
-            futures.get(i).get(Records.WAIT_SECONDS, TimeUnit.SECONDS);
-          } catch (ExecutionException e) {
-            failures.put(i, (MillraceException) e.getCause());
-          } catch (TimeoutException e) {
-            throw new AssertionError("record " + i + " did not complete: " + faults, e);
+          if (futures.get(i).isCompletedExceptionally()) {
+            failures.put(i, Records.failure(futures.get(i)));
           }
         }
+        // Let the delayed requests arrive.
+        CompletableFuture<Void> settled = new CompletableFuture<>();
+        cluster.later(MAX_DELAY_MILLIS + 20, () -> settled.complete(null));
+        clock.advanceUntil(Duration.ofMillis(MAX_DELAY_MILLIS), settled::isDone);
       }
-      // Wait for delayed requests to arrive.
-      CompletableFuture<Void> settled = new CompletableFuture<>();
-      cluster.later(MAX_DELAY_MILLIS + 20, () -> settled.complete(null));
-      settled.get();
     }
 
     void check() {

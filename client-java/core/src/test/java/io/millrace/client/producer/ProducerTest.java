@@ -413,7 +413,9 @@ class ProducerTest {
 
   @Test
   void sendReturnsAtOnceWithoutBrokersAndFailsAsNotSent() {
-    cluster.brokersDown();
+    List<String> closedPorts = List.of("127.0.0.1:1", "127.0.0.1:2");
+    client.close();
+    client = MillraceClient.connect(ClientConfig.of(closedPorts));
     Producer<byte[], byte[]> producer =
         client.producer(ProducerConfig.builder().deliveryTimeout(Duration.ofMillis(300)).build());
     assertThat(client.producer().send(keyed("t", "k", "v"))).isNotDone();
@@ -425,7 +427,7 @@ class ProducerTest {
               assertThat(failure).isInstanceOf(DeliveryTimeoutException.class);
               assertThat(failure.code()).isEqualTo(ErrorCode.NOT_SENT_IN_TIME);
               assertThat(failure.outcome()).isEqualTo(Outcome.NOT_DONE);
-              for (String address : cluster.bootstrap()) {
+              for (String address : closedPorts) {
                 assertThat(failure.getMessage()).contains(address);
               }
               assertThat(failure.getMessage()).contains("connection refused");

@@ -2,12 +2,10 @@ package io.millrace.client.internal.network;
 
 import com.google.protobuf.Message;
 import io.millrace.client.internal.util.FatalErrorHandler;
+import io.millrace.client.internal.util.TicksEventLoop;
 import io.millrace.common.Outcome;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.EventLoop;
-import io.netty.channel.MultiThreadIoEventLoopGroup;
-import io.netty.channel.nio.NioIoHandler;
-import io.netty.util.concurrent.DefaultThreadFactory;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -15,7 +13,6 @@ import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -41,8 +38,7 @@ public final class Connections {
   public Connections(ClientSettings config, FatalErrorHandler errors) {
     this.config = config;
     this.errors = errors;
-    ThreadFactory threads = new DefaultThreadFactory("millrace-io-" + config.clientId(), true);
-    this.loop = new MultiThreadIoEventLoopGroup(1, threads, NioIoHandler.newFactory()).next();
+    this.loop = new TicksEventLoop("millrace-io-" + config.clientId());
     this.connector = new TcpConnector(config, errors);
   }
 
