@@ -6,7 +6,7 @@ RUN mvn -B -Dquick -pl tools/release -am package
 
 FROM eclipse-temurin:17-jre
 COPY --from=build /src/tools/release/target/lib /opt/millrace/lib
-COPY bin/millrace docker/start-broker docker/check-health /opt/millrace/bin/
+COPY bin/millrace bin/class-archive.sh docker/start-broker docker/check-health /opt/millrace/bin/
 COPY docker/broker.properties /etc/millrace/
 ENV PATH=/opt/millrace/bin:$PATH
 RUN MILLRACE_CDS=wait millrace --version
