@@ -59,7 +59,7 @@ public final class KafkaListener implements Extension {
   @Override
   public List<ConfigKey<?>> settings() {
     return Stream.<ConfigKey<?>>concat(
-            Stream.of(LISTEN, ADVERTISED, FORWARDED_LISTEN, KafkaSettings.OLD_AUTO_CREATE_TOPICS),
+            Stream.of(LISTEN, ADVERTISED, FORWARDED_LISTEN),
             KafkaSettings.WITH_KAFKA_NAMES.stream())
         .toList();
   }

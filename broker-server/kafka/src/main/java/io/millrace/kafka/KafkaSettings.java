@@ -15,19 +15,11 @@ import org.apache.kafka.common.errors.InvalidConfigurationException;
  */
 final class KafkaSettings {
 
-  /** Another name for {@link #AUTO_CREATE_TOPICS}. */
-  static final ConfigKey<Boolean> OLD_AUTO_CREATE_TOPICS =
-      new ConfigKey<>(
-          "kafka.auto.create.topics",
-          ConfigKey::parseBoolean,
-          config -> true,
-          "An older name of auto.create.topics.enable. Default: true.");
-
   static final ConfigKey<Boolean> AUTO_CREATE_TOPICS =
       new ConfigKey<>(
           "auto.create.topics.enable",
           ConfigKey::parseBoolean,
-          config -> config.get(OLD_AUTO_CREATE_TOPICS),
+          config -> true,
           "Lets Kafka clients create a topic by using it. Default: true.");
 
   static final ConfigKey<Integer> PARTITIONS =

@@ -385,7 +385,6 @@ final class TransactionTable {
   synchronized void restore(TableImage image) {
     aborted.restore(image.getAbortedList());
     image.getAbortedBytesMap().forEach(this::addAbortedBytes);
-    chargeAborted(Quota.ANONYMOUS); // An older checkpoint names no owners.
     for (TableImage.Open stored : image.getOpenList()) {
       Open open = new Open(stored.getBegin());
       open.offsets.restore(stored.getOffsetsList());

@@ -53,7 +53,7 @@ class CommandLineTest {
         Arguments.of("produce t --rate NaN", "'NaN' is not a finite number"),
         Arguments.of("produce t --rate 1e999", "'1e999' is not a finite number"),
         Arguments.of("produce t --rate fast", "'fast' is not a finite number"),
-        Arguments.of("produce t --partition 3000000000", "'3000000000' is not a"),
+        Arguments.of("topic create t --partitions 3000000000", "'3000000000' is not a"),
         Arguments.of("produce t --key-separator=", "must not be empty"),
         Arguments.of("produce t --bootstrap nowhere", "'nowhere' is not host:port"),
         Arguments.of("produce t --bootstrap host:99999", "port must be between 1 and 65535"),
@@ -100,7 +100,7 @@ class CommandLineTest {
         Arguments.of("partition verify t/x", "'t/x' is not NAME or NAME/PARTITION"),
         Arguments.of("partition reassign t/0 --rebalance", "partition 0 requires --to"),
         Arguments.of("produce t/0,1", "takes one partition of t, not [0, 1]"),
-        Arguments.of("produce t/0 --partition 1", "'t/0' already names a partition"),
+        Arguments.of("produce t --partition=1", "--partition"),
         Arguments.of("consume t/0 --group g", "--group cannot be used with TOPIC/P"),
         Arguments.of("queue skip q --offset 1", "'q' names no partition"),
         Arguments.of("group reset g --topic t --to-offset 1", "such as --topic t/0"),
@@ -125,8 +125,7 @@ class CommandLineTest {
         Arguments.of("topic alter t", "Nothing to change. Specify --partitions"),
         Arguments.of(
             "topic delete-records t --before 5", "--before 5 needs a partition, such as t/0"),
-        Arguments.of(
-            "topic delete-records t --partition 0 --before -5", "--before -5 must not be negative"),
+        Arguments.of("topic delete-records t/0 --before -5", "--before -5 must not be negative"),
         Arguments.of("topic create t --segment-time 5ms", "segment-time 5 ms must be 1000 to"),
         Arguments.of("topic create t --retention-time 99999d", "'99999d' is above 36525d"),
         Arguments.of("topic create t u", "Unmatched argument"),
@@ -139,7 +138,7 @@ class CommandLineTest {
         Arguments.of("topic sizes t --home=", "--home is empty"),
         Arguments.of("topic delete-records t --before 1e3", "'1e3' is not a"),
         Arguments.of(
-            "topic delete-records t --partition 0 --before 99999999999999999999",
+            "topic delete-records t/0 --before 99999999999999999999",
             "'99999999999999999999' is not a"),
         Arguments.of("topic delete-records t --before 1 --all", "mutually exclusive"),
         Arguments.of("topic delete-records t", "specify one of these"),

@@ -123,14 +123,14 @@ class CommandsIT {
     cluster.succeed("topic", "create", "ends", "--partitions", "2", "--replicas", "3");
     cluster.succeedWith("a\nb\nc\nd\n", "produce", "ends/1", "--header", "origin=test");
 
-    assertThat(consume("--partition", "1")).isEqualTo("a\nb\nc\nd\n");
-    assertThat(consume("--partition", "1", "--from", "2")).isEqualTo("c\nd\n");
+    assertThat(cluster.succeed("consume", "ends/1").out()).isEqualTo("a\nb\nc\nd\n");
+    assertThat(cluster.succeed("consume", "ends/1", "--from", "2").out()).isEqualTo("c\nd\n");
     assertThat(cluster.succeed("consume", "ends/1", "--from", "3").out()).isEqualTo("d\n");
     assertThat(cluster.succeed("consume", "ends/0").out()).isEmpty();
     assertThat(cluster.succeed("consume", "ends/0,1", "--count", "2").out()).isEqualTo("a\nb\n");
-    assertThat(consume("--max", "1")).isEqualTo("a\n");
+    assertThat(consume("--count", "1")).isEqualTo("a\n");
     assertThat(consume("--from", "latest")).isEmpty();
-    assertThat(consume("--from", "@0", "--format", "%T/%p:%o %v [%h]", "--max", "2"))
+    assertThat(consume("--from", "@0", "--format", "%T/%p:%o %v [%h]", "--count", "2"))
         .isEqualTo("ends/1:0 a [origin=test]\nends/1:1 b [origin=test]\n");
     // On a busy machine, the timeout can end the command before the first record.
     String followed =
@@ -141,7 +141,7 @@ class CommandsIT {
     assertThat(followed.lines())
         .hasSize(4)
         .allMatch(line -> line.contains("\"headers\":[{\"key\":\"origin\",\"value\":\"test\"}]"));
-    assertThat(cluster.fail("consume", "ends", "--partition", "1", "--from", "9"))
+    assertThat(cluster.fail("consume", "ends/1", "--from", "9"))
         .contains("--from 9 is beyond the high watermark 4 of ends/1");
   }
 
@@ -166,7 +166,7 @@ class CommandsIT {
 
     assertThat(cluster.fail("produce", "missing")).contains("UNKNOWN_TOPIC").contains("missing");
     assertThat(cluster.fail("consume", "missing")).contains("UNKNOWN_TOPIC").contains("missing");
-    assertThat(cluster.fail("produce", "small", "--partition", "2"))
+    assertThat(cluster.fail("produce", "small/2"))
         .contains("topic small has no partition 2; its 2 partitions are 0 to 1");
     assertThat(
             cluster.failWith("k\tv\nno separator\n", "produce", "small", "--key-separator", "\\t"))
@@ -254,8 +254,7 @@ class CommandsIT {
     }
     assertThat(end).isEqualTo(100);
     assertThat(consumeCount("kept")).isZero();
-    assertThat(
-            cluster.fail("topic", "delete-records", "kept", "--partition", "0", "--before", "5000"))
+    assertThat(cluster.fail("topic", "delete-records", "kept/0", "--before", "5000"))
         .contains("OFFSET_OUT_OF_RANGE")
         .contains("5000");
     assertThat(cluster.fail("topic", "delete-records", "kep", "--all"))
@@ -421,7 +420,7 @@ class CommandsIT {
   void groupCommitsExactlyThePrintedRecords() {
     cluster.succeed("topic", "create", "resumed", "--partitions", "1");
     cluster.succeedWith("a\nb\nc\nd\ne\nf\n", "produce", "resumed");
-    String[] consume = {"consume", "resumed", "--group", "resuming", "--max", "2"};
+    String[] consume = {"consume", "resumed", "--group", "resuming", "--count", "2"};
 
     assertThat(cluster.succeed(consume).out()).isEqualTo("a\nb\n");
     assertThat(cluster.succeed(consume).out()).isEqualTo("c\nd\n");
@@ -484,7 +483,7 @@ class CommandsIT {
                 "bench",
                 "produce",
                 "measured",
-                "--records",
+                "--count",
                 "20000",
                 "--size",
                 "200",
@@ -545,7 +544,7 @@ class CommandsIT {
                     .isEqualTo(replica.get("bytes").getAsLong());
               }
             });
-    assertThat(cluster.succeed("log", "dump", "sizes/1", "--broker", "2", "--limit", "1").out())
+    assertThat(cluster.succeed("log", "dump", "sizes/1", "--broker", "2", "--count", "1").out())
         .contains("broker-2/data/topics/" + id + "-1");
     assertThat(cluster.fail("log", "dump", "sizes/7")).contains("has no partition 7; its 2");
     assertThat(cluster.fail("log", "dump", "sizes/0", "--broker", "9"))
@@ -602,7 +601,7 @@ class CommandsIT {
 
       assertThat(input.replaceAll("\"topic\".*\"offset\":\\d,", "")).isEqualTo(records);
     }
-    assertThat(cluster.succeed("consume", "copy", "--max=2", "--null=NIL", "--delimiter=;").out())
+    assertThat(cluster.succeed("consume", "copy", "--count=2", "--null=NIL", "--delimiter=;").out())
         .isEqualTo("NIL;;");
   }
 }

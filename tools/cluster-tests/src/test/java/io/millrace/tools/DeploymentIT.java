@@ -62,7 +62,7 @@ class DeploymentIT {
         millrace topic create jobs
         millrace queue create work --topic jobs --ordered
         echo key:job | millrace produce jobs --key-separator :
-        millrace consume jobs --queue work --max 1 --timeout 2m | grep job
+        millrace consume jobs --queue work --count 1 --timeout 2m | grep job
         source b1/conf/completion.bash
         complete -p millrace
         """
@@ -71,7 +71,7 @@ class DeploymentIT {
     Path status = directory.resolve("status");
     await().until(() -> status.toFile().length() > 0);
     assertThat(status).as(output()).hasContent("0");
-    assertThat(cli("127.0.0.1", 2, "consume orders --from earliest --max 1")).contains("hello");
+    assertThat(cli("127.0.0.1", 2, "consume orders --from earliest --count 1")).contains("hello");
     assertThat(directory.resolve("b1/broker.log.1")).isNotEmptyFile();
   }
 
@@ -137,7 +137,7 @@ class DeploymentIT {
     container(2);
     awaitHealthy();
     cli("127.0.0.1", 3, "partition verify orders");
-    assertThat(cli("127.0.0.1", 3, "consume orders --from earliest --max 1")).contains("hello");
+    assertThat(cli("127.0.0.1", 3, "consume orders --from earliest --count 1")).contains("hello");
     empty.destroyForcibly().waitFor();
     try (var data = DataDirectory.open(new LocalDisk(), directory.resolve("3/data"), 3, "")) {
       assertThat(data.joins()).isTrue();

@@ -94,14 +94,14 @@ class DlqIT {
     send("orders", 60, 7);
     kill("orders", 60);
     String dlq = "orders.g.dlq";
-    String shown = cluster.succeed("dlq", "show", dlq, "--limit", "2", "--stack").out();
+    String shown = cluster.succeed("dlq", "show", dlq, "--count", "2", "--stack").out();
     assertThat(shown).contains("2 of 60 open dead letters", "\n\tat io.millrace.tools.DlqIT");
     assertThat(shown.lines().takeWhile(line -> !line.isEmpty())).hasSize(3);
     assertThat(json("dlq", "redrive", dlq, "--dry-run", "--output", "json"))
         .extracting(o -> o.get("wouldRedrive").getAsInt(), o -> o.get("to orders").getAsInt())
         .containsExactly(60, 60);
 
-    assertThat(cluster.succeed("dlq", "redrive", dlq, "--key", "k5", "--limit", "1").out())
+    assertThat(cluster.succeed("dlq", "redrive", dlq, "--key", "k5", "--count", "1").out())
         .contains("the records are waiting in orders: group g has no members");
     assertThat(cluster.succeed("group", "why", "g").out())
         .contains("59 dead letters in orders.g.dlq");
@@ -224,9 +224,8 @@ class DlqIT {
     release.countDown();
     slow.close();
     failing.close();
-    cluster.succeed("topic", "delete-records", "bills", "--partition", partition, "--before", "12");
-    cluster.succeed(
-        "group", "reset", "slow", "--topic", "bills", "--partition", partition, "--to-offset", "3");
+    cluster.succeed("topic", "delete-records", "bills/" + partition, "--before", "12");
+    cluster.succeed("group", "reset", "slow", "--topic", "bills/" + partition, "--to-offset", "3");
     JsonObject removed = where("bills/" + partition + "/5");
     assertThat(removed.get("inLog").getAsBoolean()).isFalse();
     assertThat(ofGroup(removed, "slow").get("state").getAsString()).isEqualTo("removed");
@@ -245,11 +244,11 @@ class DlqIT {
             ProducerRecord.of("many.g.dlq", new byte[] {(byte) ("ab".charAt(i % 2))}, null));
       }
     }
-    cluster.succeed("dlq", "purge", "many.g.dlq", "--key", "b", "--limit", "1000");
+    cluster.succeed("dlq", "purge", "many.g.dlq", "--key", "b", "--count", "1000");
     assertThat(cluster.fail("dlq", "redrive", "many.g.dlq", "--key", "b"))
         .contains("more than 1000 separate ranges", "redrive or purge the oldest ones first");
     assertThat(
-            json("dlq", "redrive", "many.g.dlq", "--key", "a", "--limit", "1", "--output", "json"))
+            json("dlq", "redrive", "many.g.dlq", "--key", "a", "--count", "1", "--output", "json"))
         .satisfies(o -> assertThat(o.get("redriven").getAsInt()).isEqualTo(1));
     TopicPartition target = new TopicPartition("many", 0);
     assertThat(client.admin().listOffsets(List.of(target), OffsetSpec.latest()).join().get(target))
@@ -387,7 +386,7 @@ class DlqIT {
         .isEqualTo(7);
     assertThat(
             cluster
-                .succeed("consume", "lines", "--group", "a", "--workers", "4", "--max", "50")
+                .succeed("consume", "lines", "--group", "a", "--workers", "4", "--count", "50")
                 .out()
                 .lines())
         .hasSize(50);

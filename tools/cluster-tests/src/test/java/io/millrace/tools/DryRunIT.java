@@ -33,7 +33,7 @@ class DryRunIT {
     int first = brokerOf("single");
     int second = first % 3 + 1;
 
-    run("partition reassign single --partition 0 --brokers " + second);
+    run("partition reassign single/0 --to " + second);
     run("partition reassign single/0 --apply --dry-run --to " + second);
     assertThat(brokerOf("single")).isEqualTo(first);
     run("partition reassign single/0 --apply --to " + second);
@@ -61,7 +61,7 @@ class DryRunIT {
 
     run(recover + " --apply --dry-run --cluster-id " + id);
     assertThat(hasLossNotice()).isFalse();
-    run(recover + " --unsafe --cluster-id " + id);
+    run(recover + " --apply --cluster-id " + id);
     await().until(DryRunIT::hasLossNotice);
 
     run("partition recover --all --seen --dry-run");

@@ -84,7 +84,7 @@ class ExitCodesIT {
     assertThat(errors(err))
         .containsExactly("millrace: standard output cannot be written: No space left on device");
 
-    String[] inGroup = {"consume", "full", "--group", "g", "--max", "2"};
+    String[] inGroup = {"consume", "full", "--group", "g", "--count", "2"};
     assertThat(code(start(full, err.toFile(), inGroup))).isEqualTo(ExitCodes.FAILED);
     assertThat(errors(err)).hasSize(1);
     assertThat(cluster.succeed(inGroup).out()).isEqualTo("one\ntwo\n");

@@ -34,7 +34,7 @@ class GroupCommandIT {
   @Test
   void describesResetsAndDeletesAGroup() throws Exception {
     cluster.succeed("topic", "create", "orders", "--partitions", "2");
-    cluster.succeedWith("a\nb\nc\nd\n", "produce", "orders", "--partition", "1");
+    cluster.succeedWith("a\nb\nc\nd\n", "produce", "orders/1");
     AtomicInteger handled = new AtomicInteger();
     String bootstrap = "127.0.0.1:" + cluster.basePort();
     try (MillraceClient client = MillraceClient.connect(ClientConfig.of(List.of(bootstrap)))) {
@@ -84,9 +84,7 @@ class GroupCommandIT {
                 "reset",
                 "billing",
                 "--topic",
-                "orders",
-                "--partition",
-                "1",
+                "orders/1",
                 "--to-offset",
                 "2",
                 "--output",

@@ -106,7 +106,7 @@ class LimitsIT {
   /** The producer and the group existed before the flood, so they must keep working. */
   private static void assertServes(Producer<byte[], byte[]> producer) throws Exception {
     producer.send(ProducerRecord.of("orders", null, VALUE)).get();
-    var consumed = CLUSTER.succeed("consume", "orders", "--group", "billing", "--max", "1");
+    var consumed = CLUSTER.succeed("consume", "orders", "--group", "billing", "--count", "1");
     assertThat(consumed.out()).isEqualTo("value\n");
   }
 
@@ -263,7 +263,7 @@ class LimitsIT {
     // The brokers are still removing 500 replicas each, which takes minutes on a busy machine.
     CLUSTER.succeed("topic", "create", "one-more", "--request-timeout", "5m");
     CLUSTER.succeedWith("new\n", "produce", "one-more");
-    assertThat(CLUSTER.succeed("consume", "one-more", "--group", "new", "--max", "1").out())
+    assertThat(CLUSTER.succeed("consume", "one-more", "--group", "new", "--count", "1").out())
         .isEqualTo("new\n");
   }
 

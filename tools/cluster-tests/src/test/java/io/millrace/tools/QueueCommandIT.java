@@ -80,7 +80,7 @@ class QueueCommandIT {
     assertThat(run("queue list --output plain")).contains("work\tjobs\t3\t0\t1\t");
     assertThat(run("where jobs/0/0")).contains("work", "delayed");
 
-    assertThat(run("consume jobs --queue work --max 1 --prefetch 1")).isEqualTo("urgent\n");
+    assertThat(run("consume jobs --queue work --count 1 --prefetch 1")).isEqualTo("urgent\n");
     awaitField("work", "ready", 2);
     assertThat(fail("consume other --queue work")).contains("consumes topic jobs");
     assertThat(fail("consume jobs --group work")).contains("WRONG_GROUP_TYPE");
@@ -100,12 +100,12 @@ class QueueCommandIT {
     assertThat(run("where mail/0/0 --queue sender")).contains("dead letter", "mail.sender.dlq/0/0");
 
     assertThat(run("dlq redrive mail.sender.dlq")).doesNotContain("has no members");
-    assertThat(run("consume mail --queue sender --max 1")).isEqualTo("hello\n");
+    assertThat(run("consume mail --queue sender --count 1")).isEqualTo("hello\n");
     awaitField("archive", "filtered", 1);
     assertThat(run("where mail/0/1 --queue archive"))
         .contains("finished")
         .doesNotContain("committed");
-    assertThat(run("consume mail --queue archive --max 1 --output json"))
+    assertThat(run("consume mail --queue archive --count 1 --output json"))
         .contains("\"deliveryCount\":1,");
   }
 
@@ -120,14 +120,14 @@ class QueueCommandIT {
     run("queue retry flow/0 --offset 0");
     awaitField("flow", "ready", 1);
     failUntil("steps", "flow", "dead");
-    run("queue skip flow --partition 0 --offset 0");
-    assertThat(run("consume steps --queue flow --max 1")).isEqualTo("two\n");
+    run("queue skip flow/0 --offset 0");
+    assertThat(run("consume steps --queue flow --count 1")).isEqualTo("two\n");
   }
 
   @Test
   void benchmarkCountsEveryRecordAndCleansUp() {
     for (String mode : List.of("--ordered", "--lone")) {
-      assertThat(run("bench queue --records 20 --warm-up 0 --output plain " + mode).lines())
+      assertThat(run("bench queue --count 20 --warm-up 0 --output plain " + mode).lines())
           .contains("records\t20");
     }
     assertThat(run("topic list")).doesNotContain("bench");

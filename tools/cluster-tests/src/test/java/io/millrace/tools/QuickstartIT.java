@@ -17,9 +17,9 @@ class QuickstartIT {
   @Test
   void verifiesAllLinesAndLeavesTheClusterRunning() throws IOException {
 
-    TestTerminal.Finished first = cluster.succeed("quickstart", "--lines", "20000");
+    TestTerminal.Finished first = cluster.succeed("quickstart", "--count", "20000");
     JsonObject second =
-        cluster.json("quickstart", "--lines", "5000", "--output", "json").getAsJsonObject();
+        cluster.json("quickstart", "--count", "5000", "--output", "json").getAsJsonObject();
 
     assertThat(first.out())
         .contains("kill -9 of broker", "20,000 lines acknowledged", "read back 20,000 records")

@@ -47,7 +47,7 @@ class TransactionCommandIT {
     run("topic create orders --partitions 1");
     abortOne("orders", () -> {});
     cluster.succeedWith("a\n", "produce", "orders");
-    assertThat(run("consume orders --group billing --max 1")).isEqualTo("a\n");
+    assertThat(run("consume orders --group billing --count 1")).isEqualTo("a\n");
 
     abortOne(
         "orders",

@@ -136,7 +136,6 @@ public final class MillraceCommand {
       }
       root.addSubcommand(command);
     }
-    OldSpellings.install(root);
     root.getHelpSectionMap().put(SECTION_KEY_COMMAND_LIST_HEADING, help -> "");
     root.getHelpSectionMap().put(SECTION_KEY_COMMAND_LIST, MillraceCommand::groupedCommandList);
     return root.addMixin("context", context)

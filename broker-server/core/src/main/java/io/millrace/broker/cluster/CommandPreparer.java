@@ -137,7 +137,7 @@ final class CommandPreparer {
     List<Integer> up = brokers.stream().filter(liveness::isReachable).toList();
     checkInitialVoters(state, create.getSettings().getReplicas(), brokers.size(), up.size());
     TopicSettings settings = TopicSettingsRules.withCounts(create.getSettings(), brokers.size());
-    create.clearOldSettings().setSettings(settings);
+    create.setSettings(settings);
     if (create.getAssignmentsCount() == 0) {
       create.addAllAssignments(assign(state, id, settings));
     }
@@ -203,7 +203,7 @@ final class CommandPreparer {
     }
     TopicChanges changes = alter.getChanges();
     TopicSettingsRules.checkChanges(topic.overrides(), changes);
-    alter.setId(Uuids.toBytes(topic.id())).clearOldChanges().clearResized();
+    alter.setId(Uuids.toBytes(topic.id())).clearResized();
     if (changes.hasPartitions()) {
       prepareGrowth(topic, alter);
     }

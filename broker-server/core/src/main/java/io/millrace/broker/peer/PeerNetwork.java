@@ -208,15 +208,12 @@ public final class PeerNetwork implements AutoCloseable {
     disks.update(brokerId, ping.getDiskLow(), ping.getDiskHangs());
     links.update(brokerId, ping.getReachableList());
     if (ping.getClockMillis() != 0) {
-      // An older build sends no elapsed time. It counts as a broker without a clock file.
-      long pending =
-          ping.getElapsedMillis() == 0 ? ping.getClockMillis() : ping.getPendingDowntimeMillis();
       clock.updatePeer(
           brokerId,
           new ClusterClock.Reading(
               ping.getClockMillis(),
               ping.getElapsedMillis(),
-              pending,
+              ping.getPendingDowntimeMillis(),
               ping.getClockSynchronized()));
     }
     detector.pinged(

@@ -87,7 +87,7 @@ class KafkaWireIT {
             .kafka()
             .setting("kafka.advertised", "broker.invalid:0")
             .setting("kafka.forwarded.listen", "127.0.0.1:" + forwardedPort)
-            .setting("kafka.auto.create.topics", false)
+            .setting("auto.create.topics.enable", false)
             .start();
     client = cluster.connect();
   }

@@ -202,9 +202,7 @@ class PartitionSalvageIT {
   }
 
   private TestTerminal.Finished run(String... more) {
-    List<String> line =
-        new ArrayList<>(
-            List.of("partition", "salvage", "t", "--partition", "0", "--output", "json"));
+    List<String> line = new ArrayList<>(List.of("partition", "salvage", "t/0", "--output", "json"));
     line.addAll(List.of("--bootstrap", String.join(",", cluster.bootstrap())));
     line.addAll(List.of(more));
     return new TestTerminal(directory).run(line.toArray(String[]::new));

@@ -289,7 +289,7 @@ class CompactionIT {
     flip(topic.directory(broker).resolve("compacted"));
     topic.await(broker, "a waiting repair", r -> r.getResync().getStep().contains("operator"));
 
-    assertThat(run("partition", "salvage", "single", "--partition", "0", "--accept-loss-from", "0"))
+    assertThat(run("partition", "salvage", "single/0", "--accept-loss-from", "0"))
         .contains("0 to 2999");
     topic.await(broker, "salvage", r -> r.getLeader() != 0 && r.getLogStartOffset() == 3000);
     topic.expected.clear();

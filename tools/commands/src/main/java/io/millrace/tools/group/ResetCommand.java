@@ -6,7 +6,7 @@ import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
-import io.millrace.tools.cli.PartitionSelector;
+import io.millrace.tools.cli.PartitionSelection;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.records.StartPoint;
 import io.millrace.tools.topic.Topics;
@@ -18,7 +18,6 @@ import java.util.Map;
 import java.util.TreeMap;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -40,8 +39,6 @@ final class ResetCommand extends ClientCommand {
       paramLabel = "TOPIC[/P]",
       description = "Topic whose offsets are reset, or one partition, which --to-offset requires.")
   private String argument;
-
-  @Mixin private PartitionSelector selector;
 
   @Option(names = "--force", description = "Remove and fence active members.")
   private boolean force;
@@ -75,7 +72,7 @@ final class ResetCommand extends ClientCommand {
 
   @Override
   protected void run() throws InterruptedException {
-    PartitionSelector.Selection selected = selector.select(argument);
+    PartitionSelection selected = PartitionSelection.parse(argument);
     topic = selected.name();
     partition = selected.partitionOrNull();
     if (target.offset != null && (partition == null || target.offset < 0)) {

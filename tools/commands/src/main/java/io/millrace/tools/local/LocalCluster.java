@@ -458,11 +458,7 @@ public final class LocalCluster {
   }
 
   private String securitySettings(Member member) throws IOException {
-    if (file.secure()) {
-      return new LocalSecurity(home, file).brokerSettings(member);
-    }
-    // Only an old cluster directory can be insecure beyond loopback.
-    return member.host().equals(DEFAULT_HOST) ? "" : "auth.allow.anonymous.remote=true";
+    return file.secure() ? new LocalSecurity(home, file).brokerSettings(member) : "";
   }
 
   /** Starts the broker if it is down, and resumes it if it is paused. */

@@ -9,7 +9,7 @@ import io.millrace.protocol.message.PartitionSalvageResponse;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output.Rows;
-import io.millrace.tools.cli.PartitionSelector;
+import io.millrace.tools.cli.PartitionSelection;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.util.LinkedHashMap;
@@ -18,7 +18,6 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -46,8 +45,6 @@ final class PartitionSalvageCommand extends ClientCommand {
   @Parameters(paramLabel = "TOPIC/P", description = "Partition, for example orders/0.")
   private String argument;
 
-  @Mixin private PartitionSelector selector;
-
   @Option(
       names = "--accept-loss-from",
       paramLabel = "OFFSET",
@@ -62,7 +59,7 @@ final class PartitionSalvageCommand extends ClientCommand {
 
   @Override
   protected void run() throws InterruptedException {
-    PartitionSelector.Selection selected = selector.select(argument);
+    PartitionSelection selected = PartitionSelection.parse(argument);
     topic = selected.name();
     partition = selected.partition();
     if (acceptLossFrom != null && acceptLossFrom < 0) {

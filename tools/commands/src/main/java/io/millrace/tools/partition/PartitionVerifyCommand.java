@@ -4,11 +4,10 @@ import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
-import io.millrace.tools.cli.PartitionSelector;
+import io.millrace.tools.cli.PartitionSelection;
 import io.millrace.tools.topic.Topics;
 import java.util.LinkedHashMap;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Parameters;
 
 /** {@code millrace partition verify}. */
@@ -24,11 +23,9 @@ final class PartitionVerifyCommand extends ClientCommand {
   @Parameters(paramLabel = "TOPIC[/P]", description = "Topic, or one partition, such as orders/0.")
   private String argument;
 
-  @Mixin private PartitionSelector selector;
-
   @Override
   protected void run() throws InterruptedException {
-    PartitionSelector.Selection selected = selector.select(argument);
+    PartitionSelection selected = PartitionSelection.parse(argument);
     String topic = selected.name();
     Integer partition = selected.partitionOrNull();
     var rows = Rows.of("partition", "brokers", "firstEntry", "lastEntry", "result");

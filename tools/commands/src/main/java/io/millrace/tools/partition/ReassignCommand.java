@@ -9,7 +9,7 @@ import io.millrace.protocol.message.PartitionMove;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output.Rows;
-import io.millrace.tools.cli.PartitionSelector;
+import io.millrace.tools.cli.PartitionSelection;
 import io.millrace.tools.cli.ReassignmentWait;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
@@ -68,8 +68,6 @@ final class ReassignCommand extends ClientCommand {
   @ArgGroup(multiplicity = "1")
   private Task task;
 
-  @Mixin private PartitionSelector selector;
-
   @Option(names = "--apply", description = "Execute the plan and wait for completion.")
   private boolean apply;
 
@@ -90,7 +88,7 @@ final class ReassignCommand extends ClientCommand {
                   + Formats.list(task.brokers)
                   + " contains a duplicate; list each broker once");
     }
-    PartitionSelector.Selection selected = selector.select(topics.isEmpty() ? "" : topics.get(0));
+    PartitionSelection selected = PartitionSelection.parse(topics.isEmpty() ? "" : topics.get(0));
     Integer partition = selected.partitionOrNull();
     if (partition != null && task.brokers == null) {
       throw new UsageException(

@@ -4,7 +4,7 @@ import io.millrace.client.admin.QueueAdmin;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Deletion;
 import io.millrace.tools.cli.Output.Rows;
-import io.millrace.tools.cli.PartitionSelector;
+import io.millrace.tools.cli.PartitionSelection;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -85,8 +85,6 @@ public final class QueueCommand {
         description = "The queue and the record's partition, such as mailer/0.")
     private String argument;
 
-    @Mixin private PartitionSelector selector;
-
     @Option(
         names = "--offset",
         paramLabel = "N",
@@ -103,7 +101,7 @@ public final class QueueCommand {
 
     @Override
     protected void run() throws InterruptedException {
-      PartitionSelector.Selection queue = target.selector.select(target.argument);
+      PartitionSelection queue = PartitionSelection.parse(target.argument);
       int partition = queue.partition();
       await(admin().queues().retry(queue.name(), partition, target.offset));
       output().fields(Map.of("retriedOffset", target.offset));
@@ -121,7 +119,7 @@ public final class QueueCommand {
 
     @Override
     protected void run() throws InterruptedException {
-      PartitionSelector.Selection queue = target.selector.select(target.argument);
+      PartitionSelection queue = PartitionSelection.parse(target.argument);
       int partition = queue.partition();
       await(admin().queues().skip(queue.name(), partition, target.offset));
       output().fields(Map.of("skippedOffset", target.offset));

@@ -14,7 +14,7 @@ import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.PartitionName;
-import io.millrace.tools.cli.PartitionSelector;
+import io.millrace.tools.cli.PartitionSelection;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
@@ -26,7 +26,6 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -56,8 +55,6 @@ public final class ConsumeCommand extends ClientCommand {
           "earliest, latest, an offset, a time (2026-01-31T08:00:00Z), a date (2026-01-31) or"
               + " @EPOCH_MILLIS. Times without a zone are local. Default: earliest")
   private String from;
-
-  @Mixin private PartitionSelector selector;
 
   @Option(names = "--count", paramLabel = "N", description = "Stop after N records.")
   private Long max;
@@ -105,7 +102,7 @@ public final class ConsumeCommand extends ClientCommand {
 
   @Override
   protected void run() throws IOException, InterruptedException {
-    PartitionSelector.Selection selected = selector.select(argument);
+    PartitionSelection selected = PartitionSelection.parse(argument);
     topic = selected.name();
     partitions = selected.partitions();
     Quantities.requireAtLeast("--count", max, 1L);

@@ -5,7 +5,7 @@ import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.tools.cli.ClientCommand;
-import io.millrace.tools.cli.PartitionSelector;
+import io.millrace.tools.cli.PartitionSelection;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.topic.Topics;
 import java.io.IOException;
@@ -40,14 +40,12 @@ public final class ProduceCommand extends ClientCommand {
   @Option(names = "--file", paramLabel = "FILE", description = "Input file. Default: stdin")
   private Path file;
 
-  @Mixin private PartitionSelector selector;
-
   @Option(names = "--rate", paramLabel = "N", description = "Maximum records per second.")
   private double rate;
 
   @Override
   protected void run() throws IOException, InterruptedException {
-    PartitionSelector.Selection selected = selector.select(argument);
+    PartitionSelection selected = PartitionSelection.parse(argument);
     String topic = selected.name();
     Integer partition = selected.partitionOrNull();
     Quantities.requireAtLeast("--rate", rate, 0.0);

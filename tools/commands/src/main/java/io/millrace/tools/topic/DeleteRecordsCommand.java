@@ -6,7 +6,7 @@ import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.TopicPartition;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
-import io.millrace.tools.cli.PartitionSelector;
+import io.millrace.tools.cli.PartitionSelection;
 import io.millrace.tools.cli.UsageException;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -14,7 +14,6 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -31,8 +30,6 @@ final class DeleteRecordsCommand extends ClientCommand {
       paramLabel = "TOPIC[/P]",
       description = "Topic, or one partition, which --before requires.")
   private String argument;
-
-  @Mixin private PartitionSelector selector;
 
   private static final class Bound {
     @Option(
@@ -53,7 +50,7 @@ final class DeleteRecordsCommand extends ClientCommand {
 
   @Override
   protected void run() throws InterruptedException {
-    PartitionSelector.Selection selected = selector.select(argument);
+    PartitionSelection selected = PartitionSelection.parse(argument);
     topic = selected.name();
     partition = selected.partitionOrNull();
     checkUsage();
@@ -75,9 +72,6 @@ final class DeleteRecordsCommand extends ClientCommand {
     }
     if (!bound.all && bound.before < 0) {
       throw new UsageException("--before " + bound.before + " must not be negative");
-    }
-    if (partition != null && partition < 0) {
-      throw new UsageException("--partition " + partition + " must not be negative");
     }
   }
 

@@ -190,10 +190,6 @@ class ClusterHealthTest {
   void followerThatAppendsButDoesNotApplyIsCatchingUp() {
     replica(1).setCommitIndex(4);
     assertThat(view().problems()).containsExactly("orders/0: broker 1 is catching up");
-
-    replica(1).clearCommitIndex();
-    replica(2).clearCommitIndex();
-    assertThat(view().problems()).as("brokers of an older version").isEmpty();
   }
 
   @Test

@@ -157,9 +157,7 @@ final class MetadataImages {
     return TopicEntry.of(
         image.getName(),
         Uuids.of(image.getId()),
-        image.hasOldSettings()
-            ? OldTopicSettings.toOverrides(image.getOldSettings())
-            : image.getOverrides(),
+        image.getOverrides(),
         partitions,
         image.getCreatedIndex(),
         image.getPreviousCountsList());

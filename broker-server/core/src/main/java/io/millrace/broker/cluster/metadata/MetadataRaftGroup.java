@@ -275,6 +275,11 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
   }
 
   private MetadataResult applyCommand(long index, MetadataCommand command) {
+    if (MetadataFormat.isObsolete(command)) {
+      // The check at startup does not see the entries that a leader sends later.
+      throw new IllegalStateException(
+          "metadata entry " + index + " has an older format; copy the records to a new cluster");
+    }
     MetadataState before = state;
     MetadataState.Step step = reportingUnknownField(() -> applied.apply(index, command));
     membersChanged |=

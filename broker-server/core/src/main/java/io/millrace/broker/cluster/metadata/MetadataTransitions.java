@@ -88,10 +88,7 @@ final class MetadataTransitions {
     if (state.topic(id) != null || state.deleted(id) != null) {
       throw new RejectedException("topic id %s was used before; choose a new one", id);
     }
-    TopicSettings settings =
-        command.hasOldSettings()
-            ? OldTopicSettings.toOverrides(command.getOldSettings())
-            : command.getSettings();
+    TopicSettings settings = command.getSettings();
     List<PartitionEntry> partitions =
         command.getAssignmentsList().stream()
             .map(assignment -> newPartition(state, assignment, settings.getReplicas()))
@@ -144,13 +141,8 @@ final class MetadataTransitions {
     }
     if (command.getChanges().hasPartitions()) {
       topic = grow(state, topic, command.getChanges().getPartitions(), command);
-    } else if (command.getOldChanges().hasPartitions()) {
-      topic = grow(state, topic, command.getOldChanges().getPartitions(), command);
     }
-    TopicSettings settings =
-        command.hasOldChanges()
-            ? OldTopicSettings.changed(topic, command)
-            : TopicSettingsRules.changed(topic.overrides(), command.getChanges());
+    TopicSettings settings = TopicSettingsRules.changed(topic.overrides(), command.getChanges());
     if (TopicSetting.isCompacted(settings) && !topic.previousCounts().isEmpty()) {
       throw new RejectedException(
           ErrorCode.INVALID_SETTING,
