@@ -42,6 +42,15 @@ public final class DirectoryLock implements AutoCloseable {
   }
 
   public static DirectoryLock acquire(Path dataDir) throws IOException {
+    return acquire(dataDir, true);
+  }
+
+  /** Leaves the lock file's content alone, because the broker may yet reject the directory. */
+  public static DirectoryLock acquireWithoutPid(Path dataDir) throws IOException {
+    return acquire(dataDir, false);
+  }
+
+  private static DirectoryLock acquire(Path dataDir, boolean writePid) throws IOException {
     Path directory = dataDir.toRealPath();
     if (!HELD_BY_THIS_JVM.add(directory)) {
       throw inUse(directory, Long.toString(ProcessHandle.current().pid()));
@@ -58,9 +67,11 @@ public final class DirectoryLock implements AutoCloseable {
       if (lock == null) {
         throw inUse(directory, readPid(channel));
       }
-      channel.truncate(0);
-      byte[] pid = (ProcessHandle.current().pid() + "\n").getBytes(StandardCharsets.US_ASCII);
-      channel.write(ByteBuffer.wrap(pid), 0);
+      if (writePid) {
+        channel.truncate(0);
+        byte[] pid = (ProcessHandle.current().pid() + "\n").getBytes(StandardCharsets.US_ASCII);
+        channel.write(ByteBuffer.wrap(pid), 0);
+      }
       return new DirectoryLock(directory, channel);
     } catch (IOException | RuntimeException failed) {
       HELD_BY_THIS_JVM.remove(directory);

@@ -319,6 +319,14 @@ class DataDirectoryTest {
   }
 
   @Test
+  void lockWithoutPidChangesNothing() throws IOException {
+    format();
+    Files.writeString(dir.resolve("lock"), "7");
+    DirectoryLock.acquireWithoutPid(dir).close();
+    assertThat(dir.resolve("lock")).hasContent("7");
+  }
+
+  @Test
   void rejectsOlderCheckpoint() throws IOException {
     format();
     writeMetadataCheckpoint(TopicImage.newBuilder().setUnknownFields(RETIRED));

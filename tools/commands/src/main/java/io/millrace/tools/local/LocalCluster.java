@@ -372,7 +372,7 @@ public final class LocalCluster {
    * directory, even one whose PID file was lost.
    */
   private void releaseReserveIfFull(Path data) throws IOException {
-    DirectoryLock lock = DirectoryLock.acquire(data);
+    DirectoryLock lock = DirectoryLock.acquireWithoutPid(data);
     try (lock) {
       DiskSpace.releaseReserveForStartup(disk, data);
     }
