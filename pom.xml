@@ -36,7 +36,8 @@
     <notices.directory>${maven.multiModuleProjectDirectory}/docs/third-party</notices.directory>
     <test.limits.directory>${maven.multiModuleProjectDirectory}/.mvn/test-limits</test.limits.directory>
     <test.forks>1</test.forks>
-    <it.forks>3</it.forks>
+    <!-- The default integration tests mostly wait. The others start processes, so fewer run at once. -->
+    <it.forks>4</it.forks>
     <skipTests>false</skipTests>
     <skipUnitTests>${skipTests}</skipUnitTests>
     <!-- The integration tests that run without a profile. A module with many of them lists some. -->
@@ -640,6 +641,7 @@
       <id>extended</id>
       <properties>
         <it.includes>*IT</it.includes>
+        <it.forks>3</it.forks>
         <maven.javadoc.skip>false</maven.javadoc.skip>
         <skipReleaseArchive>false</skipReleaseArchive>
       </properties>
@@ -782,6 +784,7 @@
       <id>faults</id>
       <properties>
         <it.includes>*IT</it.includes>
+        <it.forks>3</it.forks>
         <skipReleaseArchive>false</skipReleaseArchive>
         <excludedGroups>compat,browser,torture</excludedGroups>
         <skipTorture>${skipTests}</skipTorture>
@@ -792,6 +795,7 @@
       <id>compat</id>
       <properties>
         <it.includes>*IT</it.includes>
+        <it.forks>3</it.forks>
         <groups>compat</groups>
         <excludedGroups/>
       </properties>
@@ -801,6 +805,7 @@
       <id>browser</id>
       <properties>
         <it.includes>*IT</it.includes>
+        <it.forks>3</it.forks>
         <groups>browser</groups>
         <excludedGroups/>
       </properties>
@@ -810,6 +815,7 @@
       <id>full</id>
       <properties>
         <it.includes>*IT</it.includes>
+        <it.forks>3</it.forks>
         <skipReleaseArchive>false</skipReleaseArchive>
         <excludedGroups>torture</excludedGroups>
         <skipTorture>${skipTests}</skipTorture>

@@ -10,6 +10,10 @@
   <artifactId>millrace-kafka</artifactId>
   <description>The listener for Kafka clients.</description>
 
+  <properties>
+    <test.forks>2</test.forks>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>io.millrace</groupId>

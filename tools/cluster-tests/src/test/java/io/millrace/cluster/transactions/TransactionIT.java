@@ -218,12 +218,9 @@ class TransactionIT {
     var config = ReaderConfig.builder().prefetch(Prefetch.of(prefetch)).build();
     try (var reader = client.reader(config, Serdes.string(), Serdes.string())) {
       reader.assignAll(name);
-      await()
-          .until(
-              () -> {
-                reader.poll(POLL).forEach(record -> values.add(record.value()));
-                return reader.position(partition) == 192;
-              });
+      while (reader.position(partition) != 192) {
+        reader.poll(POLL).forEach(record -> values.add(record.value()));
+      }
     }
     assertThat(values).isEqualTo(expected);
   }
