@@ -10,6 +10,7 @@ import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.MetadataPart;
 import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.cluster.metadata.UsedPartitions;
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;

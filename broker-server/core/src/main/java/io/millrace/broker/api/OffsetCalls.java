@@ -7,6 +7,7 @@ import io.millrace.broker.cluster.LeaderCaller.Batched;
 import io.millrace.broker.cluster.LeaderCaller.Policy;
 import io.millrace.broker.cluster.LeaderCaller.Request;
 import io.millrace.broker.cluster.metadata.PartitionKey;
+import io.millrace.broker.cluster.metadata.UsedPartitions;
 import io.millrace.broker.common.Uuids;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.CommitPartition;
