@@ -112,10 +112,11 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
     return broker.liveness().isReachable(id) && !broker.liveness().isSuspected(id);
   }
 
+  /** Includes a broker that only this one cannot reach, because clients still need its leaders. */
   private Map<Integer, HostPort> liveBrokers(KafkaRequest<?> request) {
     Map<Integer, HostPort> addresses = new TreeMap<>();
     for (BrokerEntry entry : broker.metadata().state().brokers()) {
-      if (entry.kafkaAddress() != null && isUp(entry.id())) {
+      if (entry.kafkaAddress() != null && broker.network().links().hasRouteTo(entry.id())) {
         addresses.put(entry.id(), request.addressOf(entry));
       }
     }

@@ -281,7 +281,7 @@ record ReplicaApis(BrokerServices broker) {
     int current = leader.getAsInt();
     int preferred = state.existingRaftGroup(id).voterBrokers().get(0);
     boolean unclean = request.electionType() == ElectionType.UNCLEAN.value;
-    if (current == 0 || !broker.liveness().isReachable(current)) {
+    if (current == 0 || !broker.network().links().hasRouteTo(current)) {
       throw (unclean
               ? Errors.ELIGIBLE_LEADERS_NOT_AVAILABLE
               : Errors.PREFERRED_LEADER_NOT_AVAILABLE)

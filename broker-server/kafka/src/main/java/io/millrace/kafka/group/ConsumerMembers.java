@@ -1,5 +1,6 @@
 package io.millrace.kafka.group;
 
+import static io.millrace.broker.common.Futures.inOrder;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 import static org.apache.kafka.common.requests.ConsumerGroupHeartbeatRequest.JOIN_GROUP_MEMBER_EPOCH;
@@ -316,7 +317,7 @@ final class ConsumerMembers {
 
   /** Removes members for a tool, which names a static member by its instance id only. */
   CompletableFuture<List<MemberResponse>> remove(List<MemberIdentity> leaving) {
-    return Futures.all(leaving.stream().map(this::remove).toList());
+    return inOrder(leaving.stream().map(this::remove).toList());
   }
 
   private CompletableFuture<MemberResponse> remove(MemberIdentity identity) {

@@ -1,5 +1,8 @@
 package io.millrace.kafka.group;
 
+import static io.millrace.broker.common.Futures.byKey;
+import static io.millrace.broker.common.Futures.inOrder;
+
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.PartitionKey;
@@ -187,7 +190,7 @@ final class ReplicatedGroup {
       results.put(entry.getKey(), write.result);
     }
     flush();
-    return Futures.all(results);
+    return byKey(results);
   }
 
   /**
@@ -205,7 +208,7 @@ final class ReplicatedGroup {
             .filter(Objects::nonNull)
             .map(Write::result)
             .toList();
-    return Futures.all(earlier).thenCompose(ended -> readNow(partitions));
+    return inOrder(earlier).thenCompose(ended -> readNow(partitions));
   }
 
   private CompletableFuture<Offsets> readNow(Collection<PartitionKey> partitions) {
@@ -215,7 +218,7 @@ final class ReplicatedGroup {
         partition ->
             known.get(partition).ifPresent(offset -> result.offsets().put(partition, offset)));
     var asked = storage.read(partitions.stream().filter(each -> !answered.contains(each)).toList());
-    return Futures.all(asked)
+    return byKey(asked)
         .thenCombine(
             confirm(answered),
             (responses, confirmed) -> {

@@ -5,12 +5,10 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.Function;
 import java.util.function.Supplier;
-import java.util.stream.Collectors;
 import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.ApiError;
@@ -22,19 +20,6 @@ public final class Futures {
 
   public static <T> void forward(CompletableFuture<T> source, CompletableFuture<T> target) {
     source.thenApply(target::complete).exceptionally(target::completeExceptionally);
-  }
-
-  public static <T> CompletableFuture<List<T>> all(Collection<CompletableFuture<T>> futures) {
-    return CompletableFuture.allOf(futures.toArray(CompletableFuture<?>[]::new))
-        .thenApply(done -> futures.stream().map(CompletableFuture::join).toList());
-  }
-
-  public static <K, V> CompletableFuture<Map<K, V>> all(Map<K, CompletableFuture<V>> futures) {
-    return all(futures.values())
-        .thenApply(
-            done ->
-                futures.keySet().stream()
-                    .collect(Collectors.toMap(key -> key, key -> futures.get(key).join())));
   }
 
   /** Starts each item's action when the previous one is done, and collects the results. */

@@ -1,5 +1,6 @@
 package io.millrace.kafka.share;
 
+import static io.millrace.broker.common.Futures.inOrder;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
@@ -374,7 +375,7 @@ final class ShareFetchApis {
           "A request may acknowledge %s records".formatted(QueueApis.MAX_SETTLED_RECORDS));
     }
     var errors =
-        Futures.all(
+        inOrder(
             all.stream()
                 .map(each -> Futures.orError(() -> settle(worker, each), error -> error))
                 .toList());
@@ -421,7 +422,7 @@ final class ShareFetchApis {
     if (topic == null || !worker.request.caller().allows(Permission.TOPIC_READ, topic.name())) {
       return completedFuture(null);
     }
-    return Futures.all(
+    return inOrder(
         IntStream.range(0, topic.settings().getPartitions())
             .filter(index -> leads(topic.id(), index))
             .mapToObj(index -> queueApis.expireLease(worker.queue, index, worker.lease()))

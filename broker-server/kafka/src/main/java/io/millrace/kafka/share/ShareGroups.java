@@ -398,7 +398,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
   synchronized void requireEmpty(String group) {
     if (groups.containsKey(group)) {
       throw Errors.NON_EMPTY_GROUP.exception(
-          "Share group %s has %s members. Stop them first"
+          "Share group %s has members (%s). Stop them first"
               .formatted(group, membersOf(group).size()));
     }
 

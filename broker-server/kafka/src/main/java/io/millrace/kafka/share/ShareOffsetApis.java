@@ -1,5 +1,6 @@
 package io.millrace.kafka.share;
 
+import static io.millrace.broker.common.Futures.inOrder;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.auth.Permission;
@@ -88,7 +89,7 @@ record ShareOffsetApis(
     return Futures.oneAtATime(
             group.topics() == null ? allPartitions(caller, queue) : group.topics(),
             topic ->
-                Futures.all(
+                inOrder(
                         topic.partitions().stream()
                             .distinct()
                             .map(
@@ -205,7 +206,7 @@ record ShareOffsetApis(
                               .setErrorMessage(error.message()));
                 })
             .toList();
-    return Futures.all(results)
+    return inOrder(results)
         .thenApply(
             new AlterShareGroupOffsetsResponseTopic()
                     .setTopicName(name)

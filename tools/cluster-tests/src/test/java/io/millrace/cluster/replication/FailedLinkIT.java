@@ -10,6 +10,7 @@ import io.millrace.client.admin.TopicChange;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.serialization.Serdes;
+import io.millrace.cluster.kafka.KafkaSocket;
 import io.millrace.embedded.ClusterFixture;
 import io.millrace.protocol.message.MetadataRequest;
 import java.io.IOException;
@@ -20,6 +21,8 @@ import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.message.MetadataRequestData;
+import org.apache.kafka.common.message.MetadataResponseData;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.junit.jupiter.api.AfterAll;
@@ -102,6 +105,16 @@ class FailedLinkIT {
                               .getPartitionsList())
                       .hasSize(6)
                       .noneMatch(each -> each.getLeader() == 0));
+    }
+  }
+
+  @Test
+  void kafkaClientsStillLearnOfTheOtherEnd() throws IOException {
+    for (int broker : List.of(first, second)) {
+      try (var socket = new KafkaSocket(cluster, broker)) {
+        var response = (MetadataResponseData) socket.call(new MetadataRequestData(), 1).data();
+        assertThat(response.brokers()).hasSize(3);
+      }
     }
   }
 
