@@ -52,9 +52,11 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 
 /**
  * Sends batches that decompress to 20 MiB through every path that opens records, on 32 partitions
- * at once. The broker processes have a 256 MB heap.
+ * at once. The broker processes have a 256 MB heap. The test needs the whole CPU, or the requests
+ * of its clients time out before they are served.
  */
 @Tag("faults")
+@Tag("torture")
 @Timeout(1800)
 class ExtremeBatchesIT {
   private static final int PARTITIONS = 32;

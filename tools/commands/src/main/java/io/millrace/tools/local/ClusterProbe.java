@@ -91,7 +91,7 @@ public final class ClusterProbe {
    * connecting can use all of it on a slow machine.
    */
   ClusterHealth diagnose() throws InterruptedException {
-    poll();
+    poll(REQUEST_TIMEOUT);
     var sinceFirst = Stopwatch.start();
     boolean overdue = false;
     while (latest.awaitsProgress() && !overdue
@@ -100,7 +100,7 @@ public final class ClusterProbe {
             && !sinceFirst.hasElapsed(SETTLE_TIME)) {
       Thread.sleep(POLL_MILLIS);
       boolean baselineIsOld = baselineAge.hasElapsed(ClusterHealth.PROGRESS_TIME);
-      poll();
+      poll(REQUEST_TIMEOUT);
       // A new leader resets the baseline, and the new goals need their full time.
       overdue = baselineIsOld && baseline != latest || sinceFirst.hasElapsed(MAX_DIAGNOSIS_TIME);
     }
@@ -110,12 +110,13 @@ public final class ClusterProbe {
   /** Polls until the condition holds or the timeout expires, and returns the last view. */
   ClusterHealth await(Duration timeout, Predicate<ClusterHealth> condition)
       throws InterruptedException {
-    Waits.until(timeout, POLL_MILLIS, () -> condition.test(poll()));
+    Waits.until(timeout, POLL_MILLIS, () -> condition.test(poll(timeout.plus(REQUEST_TIMEOUT))));
     return latest;
   }
 
-  private ClusterHealth poll() throws InterruptedException {
-    latest = Calls.await(ClusterHealth.probe(client.admin(), brokers, baseline), REQUEST_TIMEOUT);
+  /** On a starved machine, one probe can take longer than the timeout of its requests. */
+  private ClusterHealth poll(Duration timeout) throws InterruptedException {
+    latest = Calls.await(ClusterHealth.probe(client.admin(), brokers, baseline), timeout);
     if (baseline == null || latest.needsNewBaseline()) {
       baseline = latest;
       baselineAge = Stopwatch.start();
