@@ -564,7 +564,7 @@
             <exclude>${it.excludes}</exclude>
           </excludes>
           <forkCount>${it.forks}</forkCount>
-          <!-- Starts TortureIT, a long class, early, so that it does not run alone at the end. -->
+          <!-- Starts the slow process tests first, so that none of them runs alone at the end. -->
           <runOrder>reversealphabetical</runOrder>
           <argLine>@{argLine} ${test.jvm}</argLine>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>

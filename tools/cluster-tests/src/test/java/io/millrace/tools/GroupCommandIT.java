@@ -64,7 +64,7 @@ class GroupCommandIT {
         assertThat(cluster.succeed("group", "why", "billing").out()).contains("up to date");
 
         assertThat(cluster.fail("group", "reset", "billing", "--topic", "orders", "--to-earliest"))
-            .contains("GROUP_ACTIVE", "1 members");
+            .contains("GROUP_ACTIVE", "has members (1)");
         assertThat(cluster.fail("group", "delete", "billing")).contains("GROUP_ACTIVE");
         cluster.succeed(
             "group", "reset", "billing", "--topic", "orders", "--to-earliest", "--force");

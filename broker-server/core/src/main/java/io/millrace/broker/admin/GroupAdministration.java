@@ -60,6 +60,7 @@ import org.jspecify.annotations.Nullable;
  * <p>A failure after step 2 has an unknown outcome, and repeating the request finishes the work.
  * Thread-safe and non-blocking. Futures fail with a {@link MillraceException}.
  *
+ * @param local this broker's group coordinator, metadata and access to offsets
  * @param scope the caller, who pays for new state and may not see the names of all topics
  */
 public record GroupAdministration(
@@ -199,7 +200,8 @@ public record GroupAdministration(
   }
 
   /**
-   * Such a partition needs the fence even if it had no offset, because a claim may be on its way.
+   * Returns whether a member may have been assigned the partition. It then needs the fence even if
+   * it has no offset, because a claim may be on its way.
    */
   private static boolean mayBeClaimed(@Nullable ConsumerGroupEntry entry, PartitionKey partition) {
     return entry != null
@@ -296,7 +298,10 @@ public record GroupAdministration(
                         }));
   }
 
-  /** The failed step may have done nothing, but the earlier ones have taken effect. */
+  /**
+   * The failed step may have done nothing, but the earlier ones have taken effect. A client retries
+   * OUTCOME_UNKNOWN by itself, and reports IN_PROGRESS to its caller.
+   */
   private static RejectedException unfinished(AdminRequest request, ErrorInfo cause) {
     return new RejectedException(
         ErrorCode.of(cause.getCode()).retriable()

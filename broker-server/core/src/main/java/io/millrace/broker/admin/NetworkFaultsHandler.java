@@ -85,7 +85,7 @@ public record NetworkFaultsHandler(
     if (header.getTransferLeadership()) {
       transferLeadership.run();
     }
-    LOG.warn("A client set the injected network faults to {}", faults);
+    LOG.warn("A client set the injected network faults: {}", faults);
   }
 
   private static Flow fromWire(FlowFaults flow) {

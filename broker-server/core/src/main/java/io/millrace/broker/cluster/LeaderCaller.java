@@ -40,7 +40,7 @@ import org.jspecify.annotations.Nullable;
  * <p>Thread-safe and non-blocking. Requests are built, and futures completed, on any thread.
  */
 public final class LeaderCaller {
-  static final int RETRY_MILLIS = 100;
+  static final int BACKOFF_MILLIS = 100;
 
   /** Keeps a request below the smallest frame limit, even with the longest commit metadata. */
   static final int PARTITIONS_PER_REQUEST = 64;
@@ -95,7 +95,10 @@ public final class LeaderCaller {
     /** Retries a request that certainly had no effect, for long enough to cover an election. */
     public static final Policy AT_MOST_ONCE = new Policy(5000, 5000, false);
 
-    /** Likewise, for a request that is harmless to repeat. */
+    /**
+     * For a request that is harmless to repeat: also retries after a lost connection or leader. An
+     * attempt that times out has used up the time for retries, so it is the last.
+     */
     public static final Policy IDEMPOTENT = new Policy(5000, 5000, true);
 
     /** For a caller that checks its own state before it tries again. */
@@ -204,7 +207,8 @@ public final class LeaderCaller {
     }
 
     private void completeOrRetry(List<PartitionKey> batch, List<T> received) {
-      boolean hasTime = scheduler.nowMillis() + RETRY_MILLIS - startMillis <= policy.retryMillis();
+      boolean hasTime =
+          scheduler.nowMillis() + BACKOFF_MILLIS - startMillis <= policy.retryMillis();
       List<PartitionKey> retries = new ArrayList<>();
       for (int i = 0; i < batch.size(); i++) {
         ErrorCode code = ErrorCode.of(kind.error().apply(received.get(i)).getCode());
@@ -217,7 +221,7 @@ public final class LeaderCaller {
         }
       }
       if (!retries.isEmpty()) {
-        scheduler.schedule(RETRY_MILLIS, () -> attempt(retries));
+        scheduler.schedule(BACKOFF_MILLIS, () -> attempt(retries));
       }
     }
   }

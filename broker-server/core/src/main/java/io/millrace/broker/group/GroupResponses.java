@@ -51,7 +51,7 @@ final class GroupResponses {
     String names = String.join(", ", shown) + (members.size() > shown.size() ? ", ..." : "");
     return error(
         ErrorCode.GROUP_ACTIVE,
-        "Group %s has %s members: %s. Stop them, or force the operation"
+        "Group %s has members (%s): %s. Stop them, or force the operation"
             .formatted(group, members.size(), names));
   }
 }

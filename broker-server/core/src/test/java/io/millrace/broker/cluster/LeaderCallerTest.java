@@ -66,7 +66,7 @@ class LeaderCallerTest {
     elect(0, 3);
     partitionErrors.clear();
     partitionErrors.put(1, ErrorCode.NOT_LEADER);
-    scheduler.advance(LeaderCaller.RETRY_MILLIS);
+    scheduler.advance(LeaderCaller.BACKOFF_MILLIS);
 
     assertThat(results).isCompletedWithValue(List.of(ErrorCode.NONE, ErrorCode.NONE));
     assertThat(requests).containsExactly("2: 2", "3: 1");

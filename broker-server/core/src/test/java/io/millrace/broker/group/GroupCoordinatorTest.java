@@ -619,7 +619,7 @@ class GroupCoordinatorTest {
     Call a = joined("a");
     Call rejected = reset(false);
     assertThat(rejected.error()).isEqualTo(ErrorCode.GROUP_ACTIVE);
-    assertThat(rejected.text()).contains("billing has 1 members: a");
+    assertThat(rejected.text()).contains("billing has members (1): a");
     Call poll = send(after("a", a));
     Call forced = reset(true);
     assertThat(fenceEpoch(forced)).isEqualTo(102);

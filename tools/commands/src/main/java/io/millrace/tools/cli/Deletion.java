@@ -41,7 +41,7 @@ public final class Deletion {
       throw new UsageException("give either a NAME or --prefix");
     }
     if (prefix == null && dryRun) {
-      throw new UsageException("--dry-run needs --prefix");
+      throw new UsageException("--dry-run lists a selection such as --prefix, so it takes no NAME");
     }
     if (prefix != null && prefix.isEmpty()) {
       throw new UsageException("--prefix is empty, which would delete everything");

@@ -50,9 +50,10 @@ public abstract class Call<T> {
   /** Returns the error to report when the deadline has passed. */
   MillraceException timeoutError() {
     ErrorCode code = maybeApplied ? ErrorCode.REQUEST_TIMEOUT : ErrorCode.NOT_READY;
+    String summary = description + " timed out after " + deadline.timeoutMillis() + " ms";
     String reason = lastError == null ? "" : ": " + lastError().replace(code + ": ", "");
-    return new MillraceException(
-        code, description + " timed out after " + deadline.timeoutMillis() + " ms" + reason);
+    // The last attempt of a repeated call may have reported the same deadline already.
+    return new MillraceException(code, summary + reason.replace(": " + summary, ""));
   }
 
   /** Returns why the last attempt failed, or an empty string. May be called from any thread. */
