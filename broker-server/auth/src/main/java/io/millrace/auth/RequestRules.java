@@ -37,6 +37,7 @@ import io.millrace.protocol.message.HeartbeatKind;
 import io.millrace.protocol.message.ListOffsetsRequest;
 import io.millrace.protocol.message.OffsetFetchRequest;
 import io.millrace.protocol.message.ProduceRequest;
+import io.millrace.protocol.message.QueueAlterRequest;
 import io.millrace.protocol.message.QueueCreateRequest;
 import io.millrace.protocol.message.QueueDeleteRequest;
 import io.millrace.protocol.message.QueueDescribeRequest;
@@ -128,6 +129,7 @@ public record RequestRules(
       case GROUP_ERASE -> needs(GROUP_ADMIN, GroupEraseRequest.parser(), r -> r.getGroup());
 
       case QUEUE_CREATE -> rule(QueueCreateRequest.parser(), RequestRules::createQueue);
+      case QUEUE_ALTER -> needs(GROUP_ADMIN, QueueAlterRequest.parser(), r -> r.getQueue());
       case QUEUE_DELETE -> needs(GROUP_ADMIN, QueueDeleteRequest.parser(), r -> r.getQueue());
       case QUEUE_PURGE -> needs(GROUP_ADMIN, QueuePurgeRequest.parser(), r -> r.getQueue());
       case QUEUE_RESET -> needs(GROUP_ADMIN, QueueResetRequest.parser(), r -> r.getQueue());

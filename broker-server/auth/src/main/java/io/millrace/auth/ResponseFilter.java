@@ -75,7 +75,7 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
       // These concern only the topics, group or queue for which the rule requires a permission.
       case FETCH, LIST_OFFSETS, DELETE_RECORDS, CREATE_TOPIC, ALTER_TOPIC, DELETE_TOPIC -> response;
       case GROUP_HEARTBEAT, CLAIM, COMMIT, GROUP_DELETE, GROUP_RESET, GROUP_ERASE -> response;
-      case QUEUE_CREATE, QUEUE_DELETE, QUEUE_PURGE, QUEUE_RESET -> response;
+      case QUEUE_CREATE, QUEUE_ALTER, QUEUE_DELETE, QUEUE_PURGE, QUEUE_RESET -> response;
       case QUEUE_RECEIVE, QUEUE_SETTLE, QUEUE_RESOLVE -> response;
       case TRANSACTION_INIT, TRANSACTION_END, TRANSACTION_ABORT -> response;
 

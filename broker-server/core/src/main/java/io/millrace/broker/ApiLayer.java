@@ -98,7 +98,8 @@ final class ApiLayer {
             cluster.registrar::isCaughtUp,
             producerIds,
             context.diskSpace,
-            LIMITS);
+            LIMITS,
+            context.config.get(BrokerConfig.SINGLE_REPLICA_FALLBACK));
     groupApis =
         new GroupApis(
             context.self.id(),

@@ -188,7 +188,7 @@ record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
     }
     return TopicSettings.newBuilder()
         .setPartitions(partitions)
-        .setReplicas(ReplicaAssignments.oddCount(replicas))
+        .setReplicas(broker.metadataApis().replicasFor(ReplicaAssignments.oddCount(replicas)))
         .build();
   }
 

@@ -88,7 +88,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
   /** Orders the deliveries of all polls that list this partition first. */
   final PartitionChooser chooser = new PartitionChooser();
 
-  private final QueueInfo queue;
+  private QueueInfo queue;
   private final QueueService service;
   private final PartitionQueues owner;
   private final Partition partition;
@@ -179,18 +179,41 @@ final class Dispatcher implements PartitionChooser.Candidate {
       return;
     }
     state = owner.copyOfState(queue.getId());
-    long start = windowStart(state.firstUnfinished());
-    engine =
-        new QueueEngine(
-            queue,
-            state,
-            service.store,
-            start,
-            backlog().getEnd(),
-            new SplittableRandom(),
-            batcher::add);
+    engine = newEngine();
     engine.renewLeases(service.clock.elapsedMillis());
     tick();
+  }
+
+  private QueueEngine newEngine() {
+    return new QueueEngine(
+        queue,
+        state,
+        service.store,
+        windowStart(state.firstUnfinished()),
+        backlog().getEnd(),
+        new SplittableRandom(),
+        batcher::add);
+  }
+
+  /**
+   * Follows a change of the settings. The index holds the time at which each record expires, so a
+   * new TTL rebuilds it, as a failover does.
+   */
+  void setDefinition(QueueInfo changed) {
+    boolean sameTtl = changed.getSettings().getTtlMillis() == queue.getSettings().getTtlMillis();
+    queue = changed;
+    if (engine != null && sameTtl) {
+      engine.setSettings(changed.getSettings());
+    } else if (engine != null) {
+      guarded(this::restartEngine);
+    }
+  }
+
+  private void restartEngine() {
+    QueueEngine previous = engine;
+    engine = newEngine();
+    previous.close();
+    step();
   }
 
   /** Returns the first record that the one at an offset could be a duplicate of. */
@@ -368,10 +391,11 @@ final class Dispatcher implements PartitionChooser.Candidate {
         request.getLeaseMillis() == 0
             ? queue.getSettings().getLeaseMillis()
             : request.getLeaseMillis();
+    boolean suspect = engine.isSuspect(selection.offsets().get(0));
+    boolean lastAttempt = engine.hasOneAttemptLeft(selection.offsets().get(0));
     var acquired =
         engine.lease(selection.offsets(), request.getLease(), request.getConsumer(), millis);
     batcher.stopLingering();
-    boolean suspect = engine.isSuspect(selection.offsets().get(0));
     limitDeliveries();
     poll.take();
     FatalErrorHandler.watch(
@@ -386,6 +410,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
                             .addAllAcquired(acquired)
                             .setPriority(turn.priority())
                             .setSuspect(suspect)
+                            .setLastAttempt(lastAttempt)
                             .setLeaseMillis(millis);
                     poll.response.complete(
                         new Received(

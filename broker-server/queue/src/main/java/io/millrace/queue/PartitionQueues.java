@@ -215,6 +215,7 @@ final class PartitionQueues implements PartitionExtension {
       dispatcher.start();
     } else {
       current.setReplicas(replicas);
+      current.setDefinition(queue);
     }
   }
 

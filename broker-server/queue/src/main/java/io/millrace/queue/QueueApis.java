@@ -22,6 +22,7 @@ import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.DeadLetterRequest;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.OffsetRange;
+import io.millrace.protocol.message.QueueAlterRequest;
 import io.millrace.protocol.message.QueueCreateRequest;
 import io.millrace.protocol.message.QueueCreateResponse;
 import io.millrace.protocol.message.QueueDeleteRequest;
@@ -75,6 +76,7 @@ public record QueueApis(
 
   public void register(Routes routes) {
     routes.add(ApiKind.QUEUE_CREATE, this::create);
+    routes.add(ApiKind.QUEUE_ALTER, this::alter);
     routes.add(ApiKind.QUEUE_DELETE, this::delete);
     routes.add(ApiKind.QUEUE_LIST, this::list);
     routes.add(ApiKind.QUEUE_RECEIVE, this::receive);
@@ -145,6 +147,25 @@ public record QueueApis(
                     result.getErrorText());
               }
             });
+  }
+
+  private void alter(RequestContext request, Responder responder) {
+    responder.respondWhenDone(alter(request.header(QueueAlterRequest.parser())));
+  }
+
+  /** Changes a queue's settings. Errors are reported as by {@link #create(QueueCreateRequest)}. */
+  public CompletableFuture<BareResponse> alter(QueueAlterRequest header) {
+    QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
+    QueueDefinitions.checkSettings(
+        QueueDefinitions.changed(queue.getSettings(), header.getChanges()));
+    return service
+        .metadata
+        .submit(
+            Queues.alterCommand(queue, header.getChanges()),
+            Deadlines.millisFor(header.getContext()))
+        .thenApply(
+            result ->
+                BareResponse.newBuilder().setContext(MetadataResults.toContext(result)).build());
   }
 
   private void delete(RequestContext request, Responder responder) {

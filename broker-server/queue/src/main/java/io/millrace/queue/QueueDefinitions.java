@@ -6,6 +6,7 @@ import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.message.OffsetRange;
+import io.millrace.protocol.message.QueueChanges;
 import io.millrace.protocol.message.QueueCreateRequest;
 import io.millrace.protocol.message.QueueFilter;
 import io.millrace.protocol.message.QueueInfo;
@@ -15,7 +16,9 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
-/** Validation and defaults for new queues. The checks throw {@link RejectedException}. */
+/**
+ * Validation and defaults for the settings of queues. The checks throw {@link RejectedException}.
+ */
 final class QueueDefinitions {
 
   static final long MIN_LEASE_MILLIS = 100;
@@ -27,10 +30,11 @@ final class QueueDefinitions {
   private static final int MAX_PATTERN_WORDS = 32;
   private static final int MAX_PATTERN_CHARS = 255;
 
+  /** The retries take about a minute, which outlasts the restart of a database. */
   private static final QueueSettings DEFAULTS =
       QueueSettings.newBuilder()
           .setLeaseMillis(30_000)
-          .setMaxAttempts(5)
+          .setMaxAttempts(7)
           .setInitialBackoffMillis(1000)
           .setMaxBackoffMillis(300_000)
           .build();
@@ -79,18 +83,39 @@ final class QueueDefinitions {
   }
 
   private static QueueSettings withDefaults(QueueSettings given) {
-    var settings = DEFAULTS.toBuilder().mergeFrom(given);
+    return withOrderedBackoffs(
+        DEFAULTS.toBuilder().mergeFrom(given),
+        given.hasInitialBackoffMillis(),
+        given.hasMaxBackoffMillis());
+  }
+
+  /** Applies changes without checking them. The metadata log uses this, so it must never change. */
+  static QueueSettings changed(QueueSettings current, QueueChanges changes) {
+    var settings = current.toBuilder();
+    changes
+        .getAllFields()
+        .forEach(
+            (field, value) ->
+                settings.setField(
+                    QueueSettings.getDescriptor().findFieldByName(field.getName()), value));
+    return withOrderedBackoffs(
+        settings, changes.hasInitialBackoffMillis(), changes.hasMaxBackoffMillis());
+  }
+
+  /** Moves a backoff that the user has not given, so that the initial one is not the longer. */
+  private static QueueSettings withOrderedBackoffs(
+      QueueSettings.Builder settings, boolean initialGiven, boolean maxGiven) {
     long initial = settings.getInitialBackoffMillis();
     long max = settings.getMaxBackoffMillis();
-    if (!given.hasMaxBackoffMillis()) {
+    if (!maxGiven) {
       settings.setMaxBackoffMillis(Math.max(initial, max));
-    } else if (!given.hasInitialBackoffMillis()) {
+    } else if (!initialGiven) {
       settings.setInitialBackoffMillis(Math.min(initial, max));
     }
     return settings.build();
   }
 
-  private static void checkSettings(QueueSettings settings) {
+  static void checkSettings(QueueSettings settings) {
     long maxDelay = QueueHeaders.MAX_DELAY.toMillis();
     long backoff = settings.getInitialBackoffMillis();
     checkMillis("lease", settings.getLeaseMillis(), MIN_LEASE_MILLIS, MAX_LEASE_MILLIS);

@@ -95,7 +95,6 @@ final class QueueEngine implements AutoCloseable {
   }
 
   private final QueueInfo queue;
-  private final QueueSettings settings;
   private final QueueState state;
   private final IndexStore store;
   private final long dedupStart;
@@ -118,6 +117,7 @@ final class QueueEngine implements AutoCloseable {
   /** Distinguishes a late ack from a repeated one when the record is already finished. */
   private final Set<Long> expiredLeases = new LinkedHashSet<>();
 
+  private QueueSettings settings;
   private QueueIndex index;
   private long maxDeliveryBytes = Long.MAX_VALUE;
   private Moment now = new Moment(0, 0);
@@ -145,6 +145,11 @@ final class QueueEngine implements AutoCloseable {
     this.changes = changes;
     index = new QueueIndex(queue, state, due, store, indexStart, state.resumeOffset(), dedupStart);
     state.deliveries().forEach(this::track);
+  }
+
+  /** Applies to all later decisions. The settings that the index uses must be unchanged. */
+  void setSettings(QueueSettings settings) {
+    this.settings = settings;
   }
 
   /** Renews the inherited leases, whose holders could not extend them while there was no leader. */
@@ -310,7 +315,7 @@ final class QueueEngine implements AutoCloseable {
 
   /**
    * Returns the records of one priority to lease next. First deliveries are below {@code
-   * endOffset}. A suspect is returned alone.
+   * endOffset}. A suspect, or a record with one attempt left, is returned alone.
    */
   List<Long> peek(QueuePriority priority, int maxCount, long endOffset) {
     if (index.hasOverdueExpiries(now)) {
@@ -319,11 +324,23 @@ final class QueueEngine implements AutoCloseable {
     int maxFresh = isFull() ? 0 : roomFor(maxCount);
     List<Long> next = index.ready().peek(priority, maxCount, maxFresh, endOffset);
     for (int i = 0; i < next.size() && !due.isEmpty(); i++) {
-      if (isSuspect(next.get(i))) {
+      if (isSuspect(next.get(i)) || hasOneAttemptLeft(next.get(i))) {
         return next.subList(0, Math.max(1, i));
       }
     }
     return next;
+  }
+
+  /**
+   * Returns whether a waiting record has failed, and would be dead after another failure. A worker
+   * that processes records in batches fails all of them for one bad record. So a good record could
+   * use up its attempts without ever having been tried by itself.
+   */
+  boolean hasOneAttemptLeft(long offset) {
+    Delivery delivery = state.delivery(offset);
+    return delivery != null
+        && delivery.getAttempts() > 0
+        && failures(delivery) + 1 >= settings.getMaxAttempts();
   }
 
   /** Returns whether a record may be crashing its consumers, and should be run alone. */

@@ -15,7 +15,9 @@ import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.limit.Limit;
 import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.QueueChanges;
 import io.millrace.protocol.message.QueueInfo;
+import io.millrace.queue.message.AlterQueue;
 import io.millrace.queue.message.DefinitionsImage;
 import io.millrace.queue.message.QueueCommand;
 import java.util.Collections;
@@ -76,6 +78,13 @@ record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPart {
     return MetadataCommands.ofPart(QueueCommand.newBuilder().setCreateQueue(queue).build());
   }
 
+  /** Holds only the changes, so that two concurrent commands do not undo each other. */
+  static MetadataCommand alterCommand(QueueInfo queue, QueueChanges changes) {
+    var alter =
+        AlterQueue.newBuilder().setName(queue.getName()).setId(queue.getId()).setChanges(changes);
+    return MetadataCommands.ofPart(QueueCommand.newBuilder().setAlterQueue(alter).build());
+  }
+
   static MetadataCommand deleteCommand(QueueInfo queue) {
     return MetadataCommands.ofPart(QueueCommand.newBuilder().setDeleteQueue(queue.getId()).build());
   }
@@ -98,6 +107,7 @@ record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPart {
     QueueCommand own = MetadataCommands.toPart(command, QueueCommand.parser());
     return switch (own.getCommandCase()) {
       case CREATE_QUEUE -> create(own.getCreateQueue(), next, result);
+      case ALTER_QUEUE -> alter(own.getAlterQueue());
       case DELETE_QUEUE -> without(queue -> queue.getId() == own.getDeleteQueue());
       case COMMAND_NOT_SET -> this;
     };
@@ -113,6 +123,19 @@ record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPart {
             .setInitialPartitions(topic.settings().getPartitions())
             .build();
     result.setPartResult(queue.toByteString());
+    return with(queue);
+  }
+
+  private Queues alter(AlterQueue alter) {
+    QueueInfo queue = byName.get(alter.getName());
+    if (queue == null || queue.getId() != alter.getId()) {
+      throw new RejectedException(ErrorCode.UNKNOWN_QUEUE, "queue %s was deleted", alter.getName());
+    }
+    var settings = QueueDefinitions.changed(queue.getSettings(), alter.getChanges());
+    return with(queue.toBuilder().setSettings(settings).build());
+  }
+
+  private Queues with(QueueInfo queue) {
     SortedMap<String, QueueInfo> queues = new TreeMap<>(byName);
     queues.put(queue.getName(), queue);
     return new Queues(queues);

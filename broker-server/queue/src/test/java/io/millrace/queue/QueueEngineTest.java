@@ -523,6 +523,31 @@ class QueueEngineTest {
     assertThatThrownBy(() -> bystander.get(1)).isInstanceOf(UncheckedIOException.class);
   }
 
+  @Property(tries = 30)
+  void batchesWithABadRecordCostNoGoodRecordItsLastAttempt(@ForAll long seed) {
+    random = new Random(seed);
+    start(QueueSettings.newBuilder().setMaxAttempts(2 + random.nextInt(5)));
+    long bad = random.nextInt(30);
+    for (int i = 0; i < 30; i++) {
+      append(null, Map.of());
+    }
+    catchUp();
+
+    for (var batch = lease(20); !batch.isEmpty(); batch = lease(20)) {
+      var action = batch.contains(bad) ? SettleAction.SETTLE_RETRY : SettleAction.SETTLE_ACK;
+      if (random.nextInt(5) == 0) {
+        model.now += LEASE_MILLIS;
+        failOver();
+      } else {
+        batch.forEach(offset -> engine.settle(settlement(action, offset).build()));
+      }
+      catchUp();
+    }
+
+    assertThat(engine.pendingDeadLetters()).containsExactly(bad);
+    assertThat(leader.totals().getAcked()).isEqualTo(29);
+  }
+
   private void start(QueueSettings.Builder settings) {
     queue = QueueInfo.newBuilder().setName("jobs").setSettings(settings).build();
     model = new QueueModel(queue.getSettings());

@@ -16,6 +16,7 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.CleanupPolicy;
+import io.millrace.protocol.message.QueueChanges;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
@@ -52,6 +53,28 @@ class QueuesTest {
 
     commit(MetadataCommands.deleteTopic("a", ByteString.EMPTY));
     assertThat(Queues.of(state)).isEqualTo(Queues.NONE);
+  }
+
+  @Test
+  void concurrentChangesAddUpAndSpareALaterQueueOfTheSameName() {
+    QueueInfo queue = Queues.created(commit(create("q")));
+    var attempts = Queues.alterCommand(queue, QueueChanges.newBuilder().setMaxAttempts(9).build());
+    commit(attempts);
+    commit(
+        Queues.alterCommand(
+            queue, QueueChanges.newBuilder().setInitialBackoffMillis(600_000).build()));
+
+    assertThat(Queues.require(state, "q").getSettings())
+        .isEqualTo(
+            queue.getSettings().toBuilder()
+                .setMaxAttempts(9)
+                .setInitialBackoffMillis(600_000)
+                .setMaxBackoffMillis(600_000)
+                .build());
+
+    commit(Queues.deleteCommand(queue));
+    commit(create("q"));
+    assertThat(MetadataResults.code(commit(attempts))).isEqualTo(ErrorCode.UNKNOWN_QUEUE);
   }
 
   @Test

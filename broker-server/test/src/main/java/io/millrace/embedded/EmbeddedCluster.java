@@ -101,7 +101,10 @@ public final class EmbeddedCluster implements AutoCloseable {
 
     private Builder() {}
 
-    /** Sets the number of brokers: 1, 3 or 5. Default: 3. */
+    /**
+     * Sets the number of brokers: 1, 3 or 5. Default: 3. With one broker, every topic gets one
+     * replica, also if the application asks for more.
+     */
     public Builder brokers(int brokers) {
       if (brokers != 1 && brokers != 3 && brokers != 5) {
         throw new IllegalArgumentException("brokers must be 1, 3 or 5, but is " + brokers);
@@ -374,6 +377,7 @@ public final class EmbeddedCluster implements AutoCloseable {
         "raft.election.timeout.millis", String.valueOf(DEFAULT_ELECTION_TIMEOUT_MILLIS));
     settings.setProperty("disk.low.bytes", String.valueOf(diskLowBytes(disk)));
     settings.setProperty("faults.allowed", "true");
+    settings.setProperty("single.replica.fallback", String.valueOf(initialBrokers == 1));
     if (stableLeaders) {
       settings.setProperty(
           "failure.detection.millis", String.valueOf(STABLE_FAILURE_DETECTION_MILLIS));

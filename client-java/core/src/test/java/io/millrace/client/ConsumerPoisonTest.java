@@ -13,9 +13,16 @@ import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
 import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.BiPredicate;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
@@ -89,6 +96,66 @@ class ConsumerPoisonTest extends ConsumerFixture {
     await().until(() -> consumer.stats().handled() == OTHERS);
     assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(Prefetch.DEFAULT_RECORDS);
     assertOutcome(policy, consumer, poison);
+  }
+
+  @Test
+  void badRecordOfABusyKeyGivesUpEarlyButItsSuccessorDoesNot() {
+    Map<String, Integer> failures = consumeTwoKeys((value, attempt) -> value.matches("a[01]"));
+
+    assertThat(failures.get("a0")).isLessThan(16);
+    assertThat(failures.get("a1")).isEqualTo(16);
+    assertThat(seen).hasSize(38);
+  }
+
+  @Test
+  void outageDropsNothingAlthoughOneKeyFillsThePrefetch() {
+    produceKeyed("one", Collections.nCopies(10, "a").toArray(String[]::new));
+
+    consumeTwoKeys((value, attempt) -> value.equals("a") && attempt < 16);
+
+    assertThat(seen).hasSize(50);
+  }
+
+  /** Consumes 20 records each of keys a and b, and returns how often each value has failed. */
+  private Map<String, Integer> consumeTwoKeys(BiPredicate<String, Integer> fails) {
+    produceKeyed(
+        "one",
+        IntStream.range(0, 40)
+            .mapToObj(i -> (i % 2 == 0 ? "a" : "b") + i / 2)
+            .toArray(String[]::new));
+    Map<String, Integer> failures = new ConcurrentHashMap<>();
+    var policy = FailurePolicy.builder().backoff(Duration.ofMillis(50), Duration.ofMillis(100));
+    client.subscribe(
+        config("one").prefetch(4).failurePolicy(policy.build()).build(),
+        record -> {
+          if (fails.test(value(record), failures.getOrDefault(value(record), 0) + 1)) {
+            failures.merge(value(record), 1, Integer::sum);
+            throw new IllegalStateException("simulated");
+          }
+          see(record);
+        });
+    await().until(() -> seen.containsAll(List.of("a19", "b19")));
+    return failures;
+  }
+
+  @Test
+  void retriesOfABadRecordDoNotOpenTheBreakerOfAQuietTopic() {
+    produceKeyed("one", "a", "b");
+    var policy =
+        FailurePolicy.builder()
+            .backoff(Duration.ofMillis(1), Duration.ofMillis(5))
+            .circuitBreaker(new CircuitBreaker(10, 0.8, Duration.ofMillis(1), 3));
+    Subscription consumer =
+        client.subscribe(
+            config("one").failurePolicy(policy.build()).build(),
+            record -> {
+              if (value(record).equals("a")) {
+                throw new IllegalStateException("simulated");
+              }
+            });
+
+    await().until(() -> committed("one", 0) == 2);
+    assertThat(consumer.stats().circuitOpened()).isZero();
   }
 
   private void assertOutcome(Policy policy, Subscription consumer, int poison) {

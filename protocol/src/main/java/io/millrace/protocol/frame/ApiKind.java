@@ -67,6 +67,7 @@ import io.millrace.protocol.message.PeerProofRequest;
 import io.millrace.protocol.message.PeerProofResponse;
 import io.millrace.protocol.message.ProduceRequest;
 import io.millrace.protocol.message.ProduceResponse;
+import io.millrace.protocol.message.QueueAlterRequest;
 import io.millrace.protocol.message.QueueCreateRequest;
 import io.millrace.protocol.message.QueueCreateResponse;
 import io.millrace.protocol.message.QueueDeleteRequest;
@@ -145,6 +146,7 @@ public enum ApiKind {
   GROUP_DELETE(26, GroupDeleteRequest.parser(), GroupDeleteResponse.parser()),
   GROUP_RESET(27, GroupResetRequest.parser(), BareResponse.parser()),
   GROUP_ERASE(28, GroupEraseRequest.parser(), GroupEraseResponse.parser()),
+  QUEUE_ALTER(29, QueueAlterRequest.parser(), BareResponse.parser()),
   QUEUE_CREATE(30, QueueCreateRequest.parser(), QueueCreateResponse.parser()),
   QUEUE_DELETE(31, QueueDeleteRequest.parser(), QueueDeleteResponse.parser()),
   QUEUE_LIST(32, QueueListRequest.parser(), QueueListResponse.parser()),

@@ -119,6 +119,7 @@ class FramesTest {
             "26 GROUP_DELETE",
             "27 GROUP_RESET",
             "28 GROUP_ERASE",
+            "29 QUEUE_ALTER",
             "30 QUEUE_CREATE",
             "31 QUEUE_DELETE",
             "32 QUEUE_LIST",

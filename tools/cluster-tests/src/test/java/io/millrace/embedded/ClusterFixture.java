@@ -38,7 +38,8 @@ public final class ClusterFixture implements AutoCloseable {
 
   /** See {@link EmbeddedCluster.Builder} for the methods without a description. */
   public static final class Builder {
-    private final EmbeddedCluster.Builder builder = EmbeddedCluster.builder();
+    private final EmbeddedCluster.Builder builder =
+        EmbeddedCluster.builder().setting("single.replica.fallback", false);
     private CertificateAuthority ca;
 
     /** Enables TLS, client certificates and logins. The certificates go into the directory. */

@@ -248,7 +248,7 @@ class LimitsIT {
 
   private void removeTheFlood() throws Exception {
     CLUSTER.succeed("group", "delete", "--prefix", "flood-", "--force");
-    CLUSTER.succeed("queue", "delete", "--prefix", "flood-");
+    CLUSTER.succeed("queue", "delete", "--prefix", "flood-", "--force");
     CLUSTER.succeed("user", "delete", "--prefix", "flood-");
     for (String topic : TOPICS) {
       CLUSTER.succeed("topic", "expire-producers", topic, "--idle", "0s");

@@ -84,6 +84,11 @@ class QueueCommandIT {
     awaitField("work", "ready", 2);
     assertThat(fail("consume other --queue work")).contains("consumes topic jobs");
     assertThat(fail("consume jobs --group work")).contains("WRONG_GROUP_TYPE");
+    assertThat(usageError("queue alter work")).contains("--max-attempts");
+    assertThat(fail("queue alter work --max-attempts 0")).contains("1 to 1000000");
+    run("queue alter work --max-attempts 10 --no-dead-letter-expired");
+    awaitField("work", "maxAttempts", 10);
+    assertThat(fail("queue delete work")).contains("3 unfinished records", "--force");
     assertThat(run("queue purge work --output plain")).isEqualTo("purged\t3\n");
     run("queue delete work");
     assertThat(fail("consume jobs --queue work")).contains("UNKNOWN_QUEUE");

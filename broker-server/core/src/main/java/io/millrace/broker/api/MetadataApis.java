@@ -28,7 +28,8 @@ public record MetadataApis(
     BooleanSupplier caughtUp,
     ProducerIds producerIds,
     DiskSpace diskSpace,
-    RequestLimits limits) {
+    RequestLimits limits,
+    boolean singleReplicaFallback) {
 
   private static final long NEW_PRODUCER_ID = -1;
 
@@ -78,7 +79,18 @@ public record MetadataApis(
     if (!DeadLetterNames.isDeadLetterTopic(header.getName()) || !diskSpace.admitsDeadLetters(0)) {
       checkDiskSpace(header.getName());
     }
-    return metadata.createTopic(header);
+    var request = header.toBuilder();
+    int replicas = header.getSettings().getReplicas();
+    if (replicasFor(replicas) != replicas) {
+      request.getSettingsBuilder().setReplicas(replicasFor(replicas));
+    }
+    return metadata.createTopic(request.build());
+  }
+
+  /** Returns the replicas of a new topic: those requested, except on a test's only broker. */
+  public int replicasFor(int requested) {
+    boolean reduces = singleReplicaFallback && metadata.state().brokers().size() == 1;
+    return reduces && (requested == 3 || requested == 5) ? 1 : requested;
   }
 
   /** Throws {@link RejectedException} if disk space is too low for a new topic. */

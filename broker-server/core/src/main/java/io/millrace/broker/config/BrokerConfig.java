@@ -342,6 +342,12 @@ public final class BrokerConfig {
           withDefault("scrub.interval.millis", integer(100, Integer.MAX_VALUE), 21_600_000),
           "Pause between corruption scans, at least 100. Default: 21600000 (6 hours).");
 
+  public static final ConfigKey<Boolean> SINGLE_REPLICA_FALLBACK =
+      define(
+          withDefault("single.replica.fallback", ConfigKey::parseBoolean, false),
+          "While the cluster has one broker, a new topic that asks for 3 or 5 replicas gets one"
+              + ". For tests. Default: false.");
+
   public static final ConfigKey<Boolean> FAULTS_ALLOWED =
       define(
           withDefault("faults.allowed", ConfigKey::parseBoolean, false),

@@ -77,7 +77,12 @@ class RoutesTest {
   @BeforeEach
   void registerMetadataApis() {
     new MetadataApis(
-            metadata, () -> true, new ProducerIds(1, metadata), DISK_SPACE, new RequestLimits(1, 2))
+            metadata,
+            () -> true,
+            new ProducerIds(1, metadata),
+            DISK_SPACE,
+            new RequestLimits(1, 2),
+            false)
         .register(routes);
   }
 

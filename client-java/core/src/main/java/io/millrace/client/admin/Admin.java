@@ -34,10 +34,10 @@ public interface Admin {
    * same topic at once. An existing topic is never changed, and declaring it needs only the right
    * to describe it.
    *
-   * <p>Fails with {@link DeclarationConflictException} if the topic has another value for a setting
-   * that the spec sets, or has fewer partitions or replicas. It may have more. Otherwise, an
-   * operator who added partitions would keep the application from starting again. An application
-   * that depends on the exact count must check it in the result.
+   * <p>Fails with {@link DeclarationConflictException} if the spec sets a cleanup policy or a
+   * timestamp type, and the topic has another. Any other difference, including fewer partitions or
+   * replicas, is logged as a warning. An application that depends on such a value must check it in
+   * the result.
    */
   CompletableFuture<TopicDescription> declareTopic(TopicSpec spec);
 
@@ -46,9 +46,10 @@ public interface Admin {
    * same queue at once. An existing queue is never changed, and declaring it needs only the right
    * to describe it.
    *
-   * <p>Fails with {@link DeclarationConflictException} if the queue has another topic or differs in
-   * a setting, including one that the spec leaves at its default. Only {@code startAtLatest} is not
-   * compared. The other errors are those of {@link QueueAdmin#create}.
+   * <p>Fails with {@link DeclarationConflictException} if the queue differs in its topic, its
+   * ordering, its filters, or in whether it blocks keys or deduplicates. Any other difference is
+   * logged as a warning; see {@link QueueAdmin#alter}. The other errors are those of {@link
+   * QueueAdmin#create}.
    */
   CompletableFuture<QueueAdmin.Description> declareQueue(QueueSpec spec);
 

@@ -7,7 +7,7 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Creates, inspects and deletes queues.
+ * Creates, inspects, changes and deletes queues.
  *
  * <pre>{@code
  * QueueAdmin queues = client.admin().queues();
@@ -37,6 +37,13 @@ public interface QueueAdmin {
    */
   CompletableFuture<Description> create(QueueSpec spec, List<Backlog> backlog);
 
+  /**
+   * Changes settings while the queue stays in use, and returns all of them. The queue keeps its
+   * records, and its consumers need no restart. Fails with the code INVALID_SETTING for a value
+   * that is out of range, and then changes nothing.
+   */
+  CompletableFuture<QueueSpec> alter(String queue, QueueChange change);
+
   /** Lists all queues, sorted by name. */
   CompletableFuture<List<QueueSpec>> list();
 
@@ -64,7 +71,10 @@ public interface QueueAdmin {
    */
   CompletableFuture<Long> purge(String queue);
 
-  /** Deletes a queue and stops its consumers. The topic and the dead-letter topic remain. */
+  /**
+   * Deletes a queue, even if it has unfinished records, and stops its consumers. The topic and the
+   * dead-letter topic remain.
+   */
   CompletableFuture<Void> delete(String queue);
 
   /**

@@ -7,8 +7,8 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * The definition of a queue. The {@link Builder} documents each setting. Settings are fixed for the
- * life of the queue, and the broker checks their ranges.
+ * The definition of a queue. The {@link Builder} documents each setting. The broker checks their
+ * ranges. Those in {@link QueueChange} can be changed later.
  *
  * <pre>{@code
  * QueueSpec.builder("mailer", "events").filterHeader("type", "order.*.created").build();
@@ -67,7 +67,7 @@ public record QueueSpec(
     private final String topic;
     private final List<Filter> filters = new ArrayList<>();
     private Duration lease = Duration.ofSeconds(30);
-    private int maxAttempts = 5;
+    private int maxAttempts = 7;
     private Duration initialBackoff = Duration.ofSeconds(1);
     private Duration maxBackoff = Duration.ofMinutes(5);
     private boolean ordered;
@@ -88,7 +88,10 @@ public record QueueSpec(
       return this;
     }
 
-    /** Sets the number of deliveries before a record is dead-lettered. Default: 5. */
+    /**
+     * Sets the number of deliveries before a record is dead-lettered. Default: 7, which take about
+     * a minute with the default backoff.
+     */
     public Builder maxAttempts(int maxAttempts) {
       this.maxAttempts = maxAttempts;
       return this;

@@ -5,7 +5,8 @@ import java.time.Duration;
 
 /**
  * Suspends delivery when most records fail, which usually means that a dependency is down.
- * Permanent failures are not counted. The pattern is from Nygard, <i>Release It!</i>
+ * Permanent failures are not counted, and neither are the retries of a record whose neighbours
+ * succeed. The pattern is from Nygard, <i>Release It!</i>
  *
  * @param windowSize the number of recent attempts to evaluate; the breaker stays closed until the
  *     window is full

@@ -30,6 +30,7 @@ public record FailurePolicy(
     Function<Throwable, FailureKind> classifier,
     int maxRetryableAttempts,
     int maxUnknownAttempts,
+    int maxBlockingAttempts,
     Duration initialBackoff,
     Duration maxBackoff,
     double retriesPerSuccess,
@@ -54,6 +55,7 @@ public record FailurePolicy(
   public FailurePolicy {
     Checks.notNull("classifier", classifier);
     Checks.atLeast("maxAttempts", Math.min(maxRetryableAttempts, maxUnknownAttempts), 1);
+    Checks.atLeast("maxBlockingAttempts", maxBlockingAttempts, 1);
     Checks.between("initial backoff", initialBackoff, Duration.ZERO, Duration.ofHours(1));
     Checks.between("max backoff", maxBackoff, initialBackoff, Duration.ofHours(1));
     Checks.fraction("retriesPerSuccess", retriesPerSuccess);
@@ -70,8 +72,9 @@ public record FailurePolicy(
   /** Builds a {@link FailurePolicy}. Not thread-safe. */
   public static final class Builder {
     private Function<Throwable, FailureKind> classifier = FailureKind::of;
-    private int maxRetryableAttempts = 10;
-    private int maxUnknownAttempts = 3;
+    private int maxRetryableAttempts = 30;
+    private int maxUnknownAttempts = 16;
+    private int maxBlockingAttempts = 3;
     private Duration initialBackoff = Duration.ofMillis(100);
     private Duration maxBackoff = Duration.ofSeconds(5);
     private double retriesPerSuccess = 0.2;
@@ -91,12 +94,18 @@ public record FailurePolicy(
     }
 
     /**
-     * Sets the number of attempts in place, including the first. Default: 10 for {@link
-     * FailureKind#RETRYABLE} failures and 3 for {@link FailureKind#UNKNOWN} ones.
+     * Sets the number of attempts in place, including the first. Default: 16 for {@link
+     * FailureKind#UNKNOWN} failures, which take about 50 seconds and so outlast the restart of a
+     * database, and 30 for {@link FailureKind#RETRYABLE} ones, which take two minutes.
+     *
+     * <p>By default, an unknown failure gets as few as 3 attempts if other keys of its partition
+     * succeed, and can then no longer be fetched because the records behind it fill the prefetch. A
+     * number that is set here always applies in full.
      */
     public Builder maxAttempts(int maxAttempts) {
       this.maxRetryableAttempts = maxAttempts;
       this.maxUnknownAttempts = maxAttempts;
+      this.maxBlockingAttempts = maxAttempts;
       return this;
     }
 
@@ -141,6 +150,7 @@ public record FailurePolicy(
           classifier,
           maxRetryableAttempts,
           maxUnknownAttempts,
+          maxBlockingAttempts,
           initialBackoff,
           maxBackoff,
           retriesPerSuccess,

@@ -4,8 +4,8 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
 
 /**
- * A declared topic or queue exists with another setting, and was left unchanged. The code is
- * TOPIC_EXISTS or QUEUE_EXISTS. If several settings differ, this describes the first.
+ * A declared topic or queue differs in a setting that changes its meaning, and was left unchanged.
+ * The code is TOPIC_EXISTS or QUEUE_EXISTS. If several settings differ, this describes the first.
  */
 public final class DeclarationConflictException extends RequestFailedException {
 
@@ -32,8 +32,8 @@ public final class DeclarationConflictException extends RequestFailedException {
   }
 
   /**
-   * Returns "partitions", "replicas", the key of a topic setting such as "retention-time", or the
-   * name of a component of {@code QueueSpec} such as "maxAttempts".
+   * Returns the key of a topic setting such as "cleanup-policy", or the name of a component of
+   * {@code QueueSpec} such as "ordered".
    */
   public String setting() {
     return setting;
@@ -44,7 +44,7 @@ public final class DeclarationConflictException extends RequestFailedException {
     return declared;
   }
 
-  /** Returns the existing value, or "unset" for a setting that has no effect on the topic. */
+  /** Returns the existing value. */
   public String actual() {
     return actual;
   }

@@ -10,6 +10,7 @@ import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueAdmin.RecordState;
+import io.millrace.client.admin.QueueChange;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicSpec;
@@ -39,6 +40,7 @@ import java.util.Map;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Semaphore;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
@@ -161,7 +163,66 @@ class QueueConsumerIT extends ConsumerTestBase {
     }
   }
 
+  // Changed settings
+
+  @Test
+  void runningWorkerExtendsAShortenedLease() throws Exception {
+    create(1, spec().lease(HOUR));
+    produce(0, 1, 1);
+    var finish = new Semaphore(1);
+    client.subscribeQueue(queueConfig().build(), record -> finish.acquire());
+    awaitCounts(counts -> counts.acked() == 1);
+
+    alter(QueueChange.builder().lease(Duration.ofSeconds(10)));
+    produce(1, 1, 1);
+
+    await().until(() -> where(1).state() == RecordState.IN_FLIGHT);
+    Instant firstDeadline = where(1).until().orElseThrow();
+    await().until(() -> where(1).until().orElseThrow().isAfter(firstDeadline.plusSeconds(1)));
+    assertThat(where(1).attempts()).isEqualTo(1);
+    finish.release();
+  }
+
+  @Test
+  void attemptsAndTtlChangeForExistingRecords() throws Exception {
+    create(1, spec().maxAttempts(1));
+    produce(0, 3, 3);
+    var consumer = consumer(1);
+    var first = poll(consumer, 1).get(0);
+
+    alter(QueueChange.builder().maxAttempts(2));
+    first.retry(HOUR).join();
+    assertThat(where(0).state()).isEqualTo(RecordState.DELAYED);
+
+    var leased = poll(consumer, 1);
+    alter(QueueChange.builder().ttl(Duration.ofMillis(1)).deadLetterExpired(true));
+    awaitCounts(counts -> counts.deadLettered() == 2);
+    assertThat(ackAll(leased)).containsExactly("v1");
+
+    alter(QueueChange.builder().ttl(Duration.ZERO));
+    produce(3, 1, 1);
+    assertThat(ackAll(poll(consumer, 1))).containsExactly("v3");
+  }
+
+  /** Returns when the partition's leader has learned of the change. */
+  private void alter(QueueChange.Builder change) {
+    QueueSpec altered = queues().alter(group, change.build()).join();
+    assertThat(queues().describe(group).join().spec()).isEqualTo(altered);
+  }
+
   // Failures
+
+  @Test
+  void lastAttemptHasAPollOfItsOwn() throws Exception {
+    create(2, spec().maxAttempts(2));
+    produce(0, 10, 10);
+    var consumer = consumer(100);
+    poll(consumer, 10).forEach(QueueRecord::retry);
+
+    for (int i = 0; i < 10; i++) {
+      ackAll(poll(consumer, 1));
+    }
+  }
 
   @Test
   void retryCountsAnAttemptAndReleaseDoesNot() throws Exception {

@@ -64,6 +64,7 @@ class AuthorizationIT {
       GROUP_RESET | ADMIN GROUP g, READ TOPIC t | group: 'g' offsets { topic: 't' }
       GROUP_ERASE | ADMIN GROUP g | group: 'g' fence_epoch: 3
       QUEUE_CREATE | ADMIN GROUP r, READ TOPIC t, ADMIN TOPIC t.r.dlq | queue: 'r' topic: 't'
+      QUEUE_ALTER | ADMIN GROUP r | queue: 'r' changes { max_attempts: 9 }
       QUEUE_DELETE | ADMIN GROUP r | queue: 'r'
       QUEUE_CREATE | ADMIN GROUP q, READ TOPIC t, WRITE TOPIC t.q.dlq | queue: 'q' topic: 't'
       QUEUE_LIST | READ GROUP q | queue: 'q'

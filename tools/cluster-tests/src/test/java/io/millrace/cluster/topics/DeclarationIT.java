@@ -14,11 +14,15 @@ import io.millrace.client.errors.DeclarationConflictException;
 import io.millrace.cluster.groups.ConsumerTestBase;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.embedded.EmbeddedCluster;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.stream.Stream;
+import org.apache.kafka.clients.admin.AdminClient;
+import org.apache.kafka.clients.admin.NewTopic;
 import org.junit.jupiter.api.Test;
 
 /** Declares topics and queues on three brokers. */
@@ -63,13 +67,9 @@ class DeclarationIT extends ConsumerTestBase {
     Admin admin = client.admin();
     admin.declareTopic(spec().retention(Duration.ofSeconds(60)).build()).join();
 
-    assertConflict(admin.declareTopic(spec().partitions(3).build()), "partitions", "3", "2");
-    assertConflict(admin.declareTopic(spec().replicas(3).build()), "replicas", "3", "1");
-    assertConflict(
-        admin.declareTopic(spec().retention(Duration.ofSeconds(5)).build()),
-        "retention-time",
-        "5000",
-        "60000");
+    admin
+        .declareTopic(spec().partitions(3).replicas(3).retention(Duration.ofSeconds(5)).build())
+        .join();
     assertConflict(
         admin.declareTopic(spec().set("cleanup-policy", "compact").build()),
         "cleanup-policy",
@@ -97,11 +97,25 @@ class DeclarationIT extends ConsumerTestBase {
 
     assertConflict(admin.declareQueue(QueueSpec.of(group, "other")), "topic", "other", topic);
     assertConflict(
-        admin.declareQueue(QueueSpec.builder(group, topic).maxAttempts(9).build()),
-        "maxAttempts",
-        "9",
-        "5");
+        admin.declareQueue(QueueSpec.builder(group, topic).ordered(true).build()),
+        "ordered",
+        "true",
+        "false");
+    var tuned = QueueSpec.builder(group, topic).maxAttempts(9).ttl(Duration.ofDays(1)).build();
+    assertThat(admin.declareQueue(tuned).join().spec()).isEqualTo(QueueSpec.of(group, topic));
     admin.declareQueue(QueueSpec.builder(group, topic).startAtLatest(true).build()).join();
+  }
+
+  @Test
+  void oneEmbeddedBrokerAcceptsTheReplicasOfProduction() throws Exception {
+    try (var single = EmbeddedCluster.builder().brokers(1).kafka().start();
+        var application = MillraceClient.connect(single.bootstrapServers());
+        var kafka =
+            AdminClient.create(Map.of("bootstrap.servers", single.kafkaBootstrapServers()))) {
+      application.admin().declareTopic(TopicSpec.of("orders", 1, 3)).join();
+      var created = kafka.createTopics(List.of(new NewTopic("events", 1, (short) 3)));
+      assertThat(created.replicationFactor("events").get()).isEqualTo(1);
+    }
   }
 
   @Test

@@ -55,7 +55,7 @@ final class CreateQueueCommand extends ClientCommand {
   @Option(
       names = "--max-attempts",
       paramLabel = "N",
-      defaultValue = "5",
+      defaultValue = "7",
       description = "Failed attempts before a record is dead-lettered. Default: ${DEFAULT-VALUE}")
   private int maxAttempts;
 

@@ -1,6 +1,10 @@
 package io.millrace.tools.queue;
 
+import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.QueueAdmin;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Deletion;
 import io.millrace.tools.cli.Output.Rows;
@@ -8,6 +12,7 @@ import io.millrace.tools.cli.PartitionSelection;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -17,13 +22,14 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "queue",
     description = {
-      "Create, inspect, purge and delete work queues.",
+      "Create, inspect, change, purge and delete work queues.",
       "A queue leases the records of a topic to any number of consumers; see consume --queue."
     },
     subcommands = {
       CreateQueueCommand.class,
       QueueCommand.ListQueues.class,
       QueueCommand.Describe.class,
+      AlterQueueCommand.class,
       QueueCommand.Retry.class,
       QueueCommand.Skip.class,
       QueueCommand.Purge.class,
@@ -141,6 +147,9 @@ public final class QueueCommand {
   static final class Delete extends ClientCommand {
     @Mixin private Deletion deletion;
 
+    @Option(names = "--force", description = "Also if the queue has unfinished records.")
+    private boolean force;
+
     @Override
     protected void run() throws InterruptedException {
       if (deletion.isByPrefix()) {
@@ -152,11 +161,38 @@ public final class QueueCommand {
                     .queues()
                     .list()
                     .thenApply(queues -> queues.stream().map(queue -> queue.name()).toList()),
-            (admin, name) -> admin.queues().delete(name));
+            this::delete);
       } else {
-        await(admin().queues().delete(deletion.name()));
+        await(delete(admin(), deletion.name()));
         output().fields(Map.of("deleted", deletion.name()));
       }
+    }
+
+    private CompletableFuture<Void> delete(Admin admin, String queue) {
+      return requireFinished(admin, force ? List.of() : List.of(queue))
+          .thenCompose(finished -> admin.queues().delete(queue));
+    }
+  }
+
+  /** Returns a future that fails if deleting the queues might discard unfinished records. */
+  public static CompletableFuture<Void> requireFinished(Admin admin, List<String> queues) {
+    return CompletableFuture.allOf(
+        queues.stream()
+            .map(queue -> admin.queues().describe(queue).thenAccept(QueueCommand::requireFinished))
+            .toArray(CompletableFuture<?>[]::new));
+  }
+
+  private static void requireFinished(QueueAdmin.Description queue) {
+    long unfinished = queue.counts().unfinished();
+    if (unfinished > 0 || !queue.errors().isEmpty()) {
+      String state =
+          unfinished > 0
+              ? "has " + Formats.count(unfinished, "unfinished record")
+              : "may have unfinished records (" + queue.errors().get(0) + ")";
+      throw new MillraceException(
+          ErrorCode.REJECTED,
+          "queue %s of topic %s %s; let its workers finish, or use --force"
+              .formatted(queue.spec().name(), queue.spec().topic(), state));
     }
   }
 }

@@ -1,17 +1,16 @@
 package io.millrace.tools.topic;
 
 import io.millrace.client.admin.Admin;
-import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
-import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.inspect.Formats;
 import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Deletion;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.queue.QueueCommand;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -125,7 +124,7 @@ public final class TopicCommand {
                         .filter(queue -> queue.topic().equals(topic))
                         .map(QueueSpec::name)
                         .toList();
-                return requireFinished(admin, force ? List.of() : queues)
+                return QueueCommand.requireFinished(admin, force ? List.of() : queues)
                     .thenCompose(finished -> admin.deleteTopic(topic))
                     .thenRun(
                         () ->
@@ -133,27 +132,6 @@ public final class TopicCommand {
                                 queue ->
                                     progress().step("queue " + queue + " deleted with its topic")));
               });
-    }
-
-    private static CompletableFuture<Void> requireFinished(Admin admin, List<String> queues) {
-      return CompletableFuture.allOf(
-          queues.stream()
-              .map(queue -> admin.queues().describe(queue).thenAccept(Delete::requireFinished))
-              .toArray(CompletableFuture<?>[]::new));
-    }
-
-    private static void requireFinished(QueueAdmin.Description queue) {
-      long unfinished = queue.counts().unfinished();
-      if (unfinished > 0 || !queue.errors().isEmpty()) {
-        String state =
-            unfinished > 0
-                ? "has " + Formats.count(unfinished, "unfinished record")
-                : "may have unfinished records (" + queue.errors().get(0) + ")";
-        throw new MillraceException(
-            ErrorCode.REJECTED,
-            "queue %s of topic %s %s; let its workers finish, or use --force"
-                .formatted(queue.spec().name(), queue.spec().topic(), state));
-      }
     }
   }
 

@@ -11,14 +11,53 @@ import io.millrace.protocol.message.TopicInfo;
 import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.TopicSetting;
 import java.util.Comparator;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
-/** The steps of declaring a topic or a queue: find or create it, then compare it with its spec. */
+/**
+ * The steps of declaring a topic or a queue: find or create it, then compare it with its spec.
+ *
+ * <p>A difference fails the declaration only if it changes what records mean to the application.
+ * Any other is logged. Otherwise, an operator who shortens a retention to free a full disk would
+ * keep the application from starting again.
+ */
 final class Declarations {
+  private static final Logger LOG = LoggerFactory.getLogger(Declarations.class);
+
+  private static final Set<String> ESSENTIAL_TOPIC_SETTINGS =
+      Set.of(TopicSetting.CLEANUP_POLICY.key(), TopicSetting.TIMESTAMP_TYPE.key());
+
+  /** Compares the settings of one topic or queue with the declared ones. */
+  private record Comparison(ErrorCode code, String kind, String name) {
+    void require(String setting, Object declared, Object actual) {
+      if (!declared.equals(actual)) {
+        throw new DeclarationConflictException(
+            code, name, setting, declared.toString(), actual.toString());
+      }
+    }
+
+    void expect(String setting, Object declared, Object actual) {
+      expect(setting, declared, actual, "run `millrace %s alter %s`".formatted(kind, name));
+    }
+
+    void expect(String setting, Object declared, Object actual, String remedy) {
+      if (!declared.equals(actual)) {
+        LOG.warn(
+            "The {} '{}' keeps {} {}, although it is declared with {}. To change it, {}",
+            kind,
+            name,
+            setting,
+            actual,
+            declared,
+            remedy);
+      }
+    }
+  }
 
   private Declarations() {}
 
@@ -71,64 +110,44 @@ final class Declarations {
     return Futures.unwrap(failure) instanceof MillraceException e ? e.code() : ErrorCode.NONE;
   }
 
-  /** Throws unless the topic has the declared settings, and at least the declared counts. */
+  /** Compares the settings that the spec sets. More partitions or replicas are no difference. */
   static void check(TopicSettings declared, TopicInfo topic) {
+    var compare = new Comparison(ErrorCode.TOPIC_EXISTS, "topic", topic.getName());
     int partitions = topic.getPartitionsCount() + topic.getPendingPartitions();
-    if (partitions < declared.getPartitions()) {
-      throw conflict(topic, "partitions", declared.getPartitions(), partitions);
-    }
+    compare.expect("partitions", Math.max(partitions, declared.getPartitions()), partitions);
     int replicas = topic.getSettings().getReplicas();
-    if (replicas < declared.getReplicas()) {
-      throw conflict(topic, "replicas", declared.getReplicas(), replicas);
-    }
+    compare.expect("replicas", Math.max(replicas, declared.getReplicas()), replicas);
     // The effective settings omit an override that has no effect on this topic.
     Map<String, String> existing = TopicSetting.toMap(topic.getOverrides());
     existing.putAll(TopicSetting.toMap(topic.getSettings()));
     for (var setting : TopicSetting.toMap(declared).entrySet()) {
       String actual = existing.getOrDefault(setting.getKey(), "unset");
-      if (!actual.equals(setting.getValue())) {
-        throw conflict(topic, setting.getKey(), setting.getValue(), actual);
+      if (ESSENTIAL_TOPIC_SETTINGS.contains(setting.getKey())) {
+        compare.require(setting.getKey(), setting.getValue(), actual);
+      } else {
+        compare.expect(setting.getKey(), setting.getValue(), actual);
       }
     }
   }
 
-  private static DeclarationConflictException conflict(
-      TopicInfo topic, String setting, Object declared, Object actual) {
-    return new DeclarationConflictException(
-        ErrorCode.TOPIC_EXISTS, topic.getName(), setting, declared.toString(), actual.toString());
-  }
-
-  /** Throws unless the queue has the declared topic and settings. */
+  /** Compares all settings but the queue's start, which matters only when it is created. */
   static void check(QueueSpec declared, QueueSpec queue) {
-    Map<String, Object> existing = lastingSettings(queue);
-    for (var setting : lastingSettings(declared).entrySet()) {
-      Object actual = existing.get(setting.getKey());
-      if (!actual.equals(setting.getValue())) {
-        throw new DeclarationConflictException(
-            ErrorCode.QUEUE_EXISTS,
-            queue.name(),
-            setting.getKey(),
-            setting.getValue().toString(),
-            actual.toString());
-      }
+    var compare = new Comparison(ErrorCode.QUEUE_EXISTS, "queue", queue.name());
+    compare.require("topic", declared.topic(), queue.topic());
+    compare.require("ordered", declared.ordered(), queue.ordered());
+    compare.require("blockKeyOnFailure", declared.blockKeyOnFailure(), queue.blockKeyOnFailure());
+    compare.require("filters", inFixedOrder(declared.filters()), inFixedOrder(queue.filters()));
+    if (declared.dedupWindow().isZero() || queue.dedupWindow().isZero()) {
+      compare.require(
+          "dedupWindow", declared.dedupWindow().toMillis(), queue.dedupWindow().toMillis());
     }
-  }
-
-  /** Omits where the queue starts, which matters only when it is created. */
-  private static Map<String, Object> lastingSettings(QueueSpec spec) {
-    Map<String, Object> settings = new LinkedHashMap<>();
-    settings.put("topic", spec.topic());
-    settings.put("lease", spec.lease().toMillis());
-    settings.put("maxAttempts", spec.maxAttempts());
-    settings.put("initialBackoff", spec.initialBackoff().toMillis());
-    settings.put("maxBackoff", spec.maxBackoff().toMillis());
-    settings.put("ordered", spec.ordered());
-    settings.put("blockKeyOnFailure", spec.blockKeyOnFailure());
-    settings.put("ttl", spec.ttl().toMillis());
-    settings.put("deadLetterExpired", spec.deadLetterExpired());
-    settings.put("dedupWindow", spec.dedupWindow().toMillis());
-    settings.put("filters", inFixedOrder(spec.filters()));
-    return settings;
+    compare.expect("dedupWindow", declared.dedupWindow(), queue.dedupWindow(), "use a new queue");
+    compare.expect("lease", declared.lease(), queue.lease());
+    compare.expect("maxAttempts", declared.maxAttempts(), queue.maxAttempts());
+    compare.expect("initialBackoff", declared.initialBackoff(), queue.initialBackoff());
+    compare.expect("maxBackoff", declared.maxBackoff(), queue.maxBackoff());
+    compare.expect("ttl", declared.ttl(), queue.ttl());
+    compare.expect("deadLetterExpired", declared.deadLetterExpired(), queue.deadLetterExpired());
   }
 
   /** Neither the order of the filters nor that of their patterns changes what matches. */

@@ -2,6 +2,7 @@ package io.millrace.client.internal.admin;
 
 import com.google.protobuf.Message;
 import io.millrace.client.admin.QueueAdmin;
+import io.millrace.client.admin.QueueChange;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.PartitionCall;
@@ -12,6 +13,7 @@ import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.Futures;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.ErrorInfo;
+import io.millrace.protocol.message.QueueAlterRequest;
 import io.millrace.protocol.message.QueueCreateRequest;
 import io.millrace.protocol.message.QueueDeleteRequest;
 import io.millrace.protocol.message.QueueDescribeRequest;
@@ -95,6 +97,20 @@ final class QueueAdminImpl implements QueueAdmin {
               Declarations.check(spec, QueueConversions.spec(queue));
               return describe(queue, deadline);
             }));
+  }
+
+  @Override
+  public CompletableFuture<QueueSpec> alter(String queue, QueueChange change) {
+    var request =
+        QueueAlterRequest.newBuilder()
+            .setQueue(Checks.groupName(queue))
+            .setChanges(QueueConversions.changes(Checks.notNull("change", change)));
+    Deadline deadline = context.newDeadline();
+    return admin.deliver(
+        admin
+            .toAnyBroker(Api.QUEUE_ALTER, deadline, ctx -> request.setContext(ctx).build())
+            .thenCompose(altered -> find(queue, deadline))
+            .thenApply(queues -> QueueConversions.spec(queues.get(0))));
   }
 
   @Override

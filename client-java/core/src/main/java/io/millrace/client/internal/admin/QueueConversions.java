@@ -5,8 +5,10 @@ import io.millrace.client.admin.QueueAdmin.Description;
 import io.millrace.client.admin.QueueAdmin.PartitionStatus;
 import io.millrace.client.admin.QueueAdmin.RecordState;
 import io.millrace.client.admin.QueueAdmin.RecordStatus;
+import io.millrace.client.admin.QueueChange;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.protocol.message.QueueChanges;
 import io.millrace.protocol.message.QueueDescribeResponse;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueuePartitionStats;
@@ -46,6 +48,21 @@ final class QueueConversions {
       settings.addFiltersBuilder().setHeader(filter.header()).addAllPatterns(filter.patterns());
     }
     return settings.build();
+  }
+
+  static QueueChanges changes(QueueChange change) {
+    var changes = QueueChanges.newBuilder();
+    millis("lease", change.lease()).ifPresent(changes::setLeaseMillis);
+    change.maxAttempts().ifPresent(changes::setMaxAttempts);
+    millis("initial backoff", change.initialBackoff()).ifPresent(changes::setInitialBackoffMillis);
+    millis("max backoff", change.maxBackoff()).ifPresent(changes::setMaxBackoffMillis);
+    millis("ttl", change.ttl()).ifPresent(changes::setTtlMillis);
+    change.deadLetterExpired().ifPresent(changes::setDeadLetterExpired);
+    return changes.build();
+  }
+
+  private static Optional<Long> millis(String name, Optional<Duration> time) {
+    return time.map(present -> Checks.millis(name, present, 0));
   }
 
   static QueueSpec spec(QueueInfo queue) {

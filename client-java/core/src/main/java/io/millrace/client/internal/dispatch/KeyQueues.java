@@ -50,6 +50,10 @@ final class KeyQueues<T> {
       this.key = key;
     }
 
+    int size() {
+      return items.size();
+    }
+
     T first() {
       return items.peekFirst();
     }

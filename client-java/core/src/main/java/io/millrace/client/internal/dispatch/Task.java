@@ -17,12 +17,22 @@ final class Task {
 
   long firstFailureMillis;
 
+  /** The number of attempts, at any record, that had started when this one first failed. */
+  long attemptsAtFirstFailure = Long.MAX_VALUE;
+
+  /** Whether this record waited behind one that has failed for good. */
+  boolean followsFailure;
+
   // The current attempt.
+  long attempt;
   HandlerCall call;
   int circuitPhase;
   long startedNanos;
 
   boolean timeoutLogged;
+
+  /** Whether another record of the partition has run successfully since this one first failed. */
+  boolean othersSucceed;
 
   Task(PendingRecord pending) {
     this.pending = pending;

@@ -47,6 +47,7 @@ final class TaskScheduler {
   private final RateLimitedLog retryLog;
   private final RateLimitedLog circuitLog;
   private String circuitReason = "";
+  private long attempts;
 
   /**
    * @param onReady called when {@link #next} or {@link #nextDueNanos} may have a new result
@@ -88,6 +89,8 @@ final class TaskScheduler {
       return null;
     }
     task.queue = queue;
+    task.attempt = ++attempts;
+    task.othersSucceed = task.partition().hasSuccessAfter(task.attemptsAtFirstFailure);
     task.startedNanos = now;
     readyQueues.workerStarted(task.partition());
     if (task.failures > 0) {
@@ -110,6 +113,7 @@ final class TaskScheduler {
   void succeeded(Task task) {
     readyQueues.workerFinished(task.partition(), Ticks.now() - task.startedNanos);
     counters.handled++;
+    task.partition().attemptSucceeded(task.attempt);
     circuit.succeeded(task.circuitPhase);
     planner.succeeded();
     queues.done(task.queue);
@@ -129,18 +133,39 @@ final class TaskScheduler {
       return;
     }
     OptionalLong delay =
-        config.ackMode() == AckMode.AT_MOST_ONCE
+        config.ackMode() == AckMode.AT_MOST_ONCE || blocksOtherKeys(task, failure)
             ? OptionalLong.empty()
             : planner.nextDelay(failure.kind(), task.failures, Ticks.now());
     if (delay.isEmpty()) {
       var last =
           new LastFailure(failure.cause(), failure.kind(), task.failures, task.firstFailureMillis);
-      finalActions.apply(task.pending, last, () -> dequeue(task));
+      finalActions.apply(task.pending, last, () -> dequeueFailed(task));
     } else if (task.partition().isActive()) {
       retryInPlace(task, failure, delay.getAsLong());
     } else {
       leaveToNextOwner(task, failure); // A rebalance must not wait for a backoff.
     }
+  }
+
+  /**
+   * Returns whether a record should give up its remaining attempts. The default attempts outlast an
+   * outage, but meanwhile the later records of the key use up the partition's credit:
+   *
+   * <pre>
+   * a1 fails          waits for a retry
+   * b1, c1 succeed    so this is no outage
+   * a2, a3, ...       wait behind a1, until b2 and c2 cannot be fetched
+   * a1 fails again    dead-lettered, and the partition continues
+   * </pre>
+   *
+   * <p>If a2 fails too, key a may need something that is down, so a2 gets all of its attempts.
+   */
+  private boolean blocksOtherKeys(Task task, Failure failure) {
+    return failure.kind() == FailureKind.UNKNOWN
+        && task.failures >= config.failurePolicy().maxBlockingAttempts()
+        && task.othersSucceed
+        && !task.followsFailure
+        && task.partition().isStalledBy(task.queue.size());
   }
 
   private void recordFailure(Task task, Failure failure) {
@@ -149,9 +174,12 @@ final class TaskScheduler {
       task.failures++;
       if (task.firstFailureMillis == 0) {
         task.firstFailureMillis = System.currentTimeMillis();
+        task.attemptsAtFirstFailure = attempts;
       }
     }
-    if (failure.kind() == FailureKind.PERMANENT || failure.kind() == FailureKind.POSTPONED) {
+    if (failure.kind() == FailureKind.PERMANENT
+        || failure.kind() == FailureKind.POSTPONED
+        || task.othersSucceed) {
       circuit.ignored(task.circuitPhase);
       return;
     }
@@ -176,6 +204,13 @@ final class TaskScheduler {
     log(task, failure, "leaving it to the partition's next owner");
     dequeue(task);
     session.abandon(task.pending);
+  }
+
+  private void dequeueFailed(Task task) {
+    dequeue(task);
+    if (task.queue.size() > 0) {
+      task.queue.first().followsFailure = true;
+    }
   }
 
   private void dequeue(Task task) {

@@ -329,6 +329,14 @@ public final class Fetcher {
       return state.withLock(() -> !cursor.lastError.isEmpty());
     }
 
+    /** Returns true if the partition has more records, but no credit to deliver them. */
+    public boolean lacksCredit() {
+      return state.withLock(
+          () ->
+              cursor.demand() > cursor.unacknowledged
+                  && new FairCredit(state).availableTo(cursor) == 0);
+    }
+
     /** Returns true if the partition is healthy and only waits for new records. */
     public boolean isIdle() {
       return state.withLock(() -> cursor.isIdle());

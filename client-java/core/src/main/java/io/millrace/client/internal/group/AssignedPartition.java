@@ -61,6 +61,9 @@ public final class AssignedPartition {
   State state = State.CLAIMING;
   int pendingRecords;
 
+  /** The number of the newest attempt that has succeeded. The dispatcher numbers the attempts. */
+  private long lastSuccess;
+
   // Null until the claim is granted.
   PartitionProgress progress;
   Fetcher.Handle fetch;
@@ -128,6 +131,23 @@ public final class AssignedPartition {
 
   public boolean isActive() {
     return state == State.ACTIVE;
+  }
+
+  public void attemptSucceeded(long attempt) {
+    lastSuccess = Math.max(lastSuccess, attempt);
+  }
+
+  /** Returns whether an attempt with a higher number has succeeded. */
+  public boolean hasSuccessAfter(long attempt) {
+    return lastSuccess > attempt;
+  }
+
+  /**
+   * Returns whether the partition has no more than these pending records, and cannot take others
+   * until one of them is finished.
+   */
+  public boolean isStalledBy(int records) {
+    return isActive() && pendingRecords <= records && (gapLimitReached || fetch.lacksCredit());
   }
 
   /** Returns whether progress can be committed. */

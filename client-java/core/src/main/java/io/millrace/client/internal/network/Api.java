@@ -87,6 +87,7 @@ public record Api<R extends Message>(ApiKind kind, Effect effect) {
   public static final Api<GroupDeleteResponse> GROUP_DELETE = once(ApiKind.GROUP_DELETE);
 
   public static final Api<QueueCreateResponse> QUEUE_CREATE = once(ApiKind.QUEUE_CREATE);
+  public static final Api<BareResponse> QUEUE_ALTER = once(ApiKind.QUEUE_ALTER);
   public static final Api<QueueDeleteResponse> QUEUE_DELETE = once(ApiKind.QUEUE_DELETE);
   public static final Api<QueueListResponse> QUEUE_LIST = readOnly(ApiKind.QUEUE_LIST);
   public static final Api<QueueReceiveResponse> QUEUE_RECEIVE = idempotent(ApiKind.QUEUE_RECEIVE);

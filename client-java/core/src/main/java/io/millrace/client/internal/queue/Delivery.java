@@ -14,6 +14,9 @@ final class Delivery {
   final int count;
   final QueuePriority priority;
 
+  /** Whether the record is dead if this attempt fails. It is then returned by a poll of its own. */
+  final boolean lastAttempt;
+
   /** When the record arrived or, once the application has it, when it was taken. */
   long sinceNanos;
 
@@ -23,7 +26,13 @@ final class Delivery {
   boolean extending;
   boolean settled;
 
-  Delivery(ConsumerRecord<byte[], byte[]> record, long lease, int count, QueuePriority priority) {
+  Delivery(
+      ConsumerRecord<byte[], byte[]> record,
+      long lease,
+      int count,
+      QueuePriority priority,
+      boolean lastAttempt) {
+    this.lastAttempt = lastAttempt;
     this.priority = priority;
     this.record = record;
     this.lease = lease;

@@ -27,11 +27,15 @@ final class DeliveryBuffer {
     bytes += delivery.bytes();
   }
 
-  /** Removes and returns the record to process next. The buffer must not be empty. */
+  /** Returns the record to process next. The buffer must not be empty. */
+  Delivery peek() {
+    return byPriority.get(turns.peek(byPriority.keySet(), 1).priority()).getFirst();
+  }
+
+  /** Like {@link #peek}, and removes the record. */
   Delivery removeNext() {
-    QueuePriority priority = turns.peek(byPriority.keySet(), 1).priority();
-    turns.delivered(priority, 1, byPriority.keySet());
-    Delivery next = byPriority.get(priority).getFirst();
+    Delivery next = peek();
+    turns.delivered(next.priority, 1, byPriority.keySet());
     remove(next);
     return next;
   }

@@ -86,6 +86,9 @@ final class QueueSession {
   private Receiver receiver;
   private long leaseNanos;
 
+  /** Counts the changes of {@link #leaseNanos}, each of which replaces the timer of the checks. */
+  private int leaseVersion;
+
   /** Null unless this consumer holds a suspect. */
   private Isolation isolation;
 
@@ -150,10 +153,9 @@ final class QueueSession {
     context.metadata().advanceIndex(response.getContext().getMetadataIndex());
     context.metadata().track(queue.getTopic());
     context.metadata().refreshSoon();
-    leaseNanos = TimeUnit.MILLISECONDS.toNanos(queue.getSettings().getLeaseMillis());
     settler = new Settler(context, queue, this::onSettled);
     receiver = new Receiver(context, this, queue, settler);
-    checkLeases();
+    setLease(queue.getSettings().getLeaseMillis());
     checkPace();
     return null;
   }
@@ -198,13 +200,14 @@ final class QueueSession {
   }
 
   /** Buffers newly leased records, or returns false if the consumer is closing. */
-  boolean add(List<Delivery> deliveries, boolean suspect) {
+  boolean add(List<Delivery> deliveries, long leaseMillis, boolean suspect) {
     long now = Ticks.now();
     return lock.get(
         () -> {
           if (closing) {
             return false;
           }
+          setLease(leaseMillis);
           for (Delivery delivery : deliveries) {
             delivery.sinceNanos = now;
             delivery.expiresNanos = now + leaseNanos;
@@ -264,6 +267,9 @@ final class QueueSession {
       receiveSoon();
     }
     while (deliveries.size() < max && !buffered.isEmpty()) {
+      if (!deliveries.isEmpty() && (deliveries.get(0).lastAttempt || buffered.peek().lastAttempt)) {
+        break;
+      }
       handOver(buffered.removeNext(), deliveries);
     }
     return deliveries;
@@ -483,8 +489,17 @@ final class QueueSession {
 
   // Leases
 
-  private void checkLeases() {
-    if (closed) {
+  /** Follows the queue's lease, which can be altered while this consumer runs. */
+  private void setLease(long millis) {
+    long nanos = TimeUnit.MILLISECONDS.toNanos(millis);
+    if (nanos != leaseNanos) {
+      leaseNanos = nanos;
+      checkLeases(++leaseVersion);
+    }
+  }
+
+  private void checkLeases(int version) {
+    if (closed || version != leaseVersion) {
       return;
     }
     long now = Ticks.now();
@@ -509,7 +524,8 @@ final class QueueSession {
       }
     }
     receiveSoon();
-    context.schedule(() -> lock.run(this::checkLeases), Math.min(leaseNanos / 10, MAX_CHECK_NANOS));
+    context.schedule(
+        () -> lock.run(() -> checkLeases(version)), Math.min(leaseNanos / 10, MAX_CHECK_NANOS));
   }
 
   private static void onExtended(Delivery delivery, long expiresNanos, MillraceException error) {

@@ -314,7 +314,7 @@ final class Receiver {
         if (response.getAcquiredCount() > 0) {
           List<Delivery> deliveries = decode(response, payload);
           turns.delivered(request.getMinPriority(), deliveries.size(), competing);
-          if (!session.add(deliveries, response.getSuspect())) {
+          if (!session.add(deliveries, response.getLeaseMillis(), response.getSuspect())) {
             settler.cancel(request);
           }
         }
@@ -346,7 +346,13 @@ final class Receiver {
                   view.value(),
                   view.headers());
           int count = counts.floorEntry(view.offset()).getValue();
-          deliveries.add(new Delivery(record, request.getLease(), count, response.getPriority()));
+          deliveries.add(
+              new Delivery(
+                  record,
+                  request.getLease(),
+                  count,
+                  response.getPriority(),
+                  response.getLastAttempt()));
         }
       }
       return deliveries;

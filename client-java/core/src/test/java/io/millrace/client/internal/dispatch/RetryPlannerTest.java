@@ -34,8 +34,18 @@ class RetryPlannerTest {
   void unknownFailuresAreTriedLessOftenInPlace() {
     RetryPlanner planner = planner(FailurePolicy.builder().build());
     assertThat(planner.nextDelay(UNKNOWN, 1, 0)).isEqualTo(millis(100));
-    assertThat(planner.nextDelay(UNKNOWN, 3, 0)).isEmpty();
-    assertThat(planner.nextDelay(RETRYABLE, 3, 0)).isEqualTo(millis(400));
+    assertThat(planner.nextDelay(UNKNOWN, 16, 0)).isEmpty();
+    assertThat(planner.nextDelay(RETRYABLE, 16, 0)).isEqualTo(millis(5_000));
+  }
+
+  @Test
+  void defaultsOutlastAnOutageWithTheShortestJitter() {
+    var planner = new RetryPlanner(FailurePolicy.builder().build(), () -> 0, 0);
+    long nanos = 0;
+    for (int attempts = 1; attempts < 100; attempts++) {
+      nanos += planner.nextDelay(UNKNOWN, attempts, nanos).orElse(0);
+    }
+    assertThat(nanos).isGreaterThan(40 * SECOND);
   }
 
   @Test

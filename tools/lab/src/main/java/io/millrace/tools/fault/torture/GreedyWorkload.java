@@ -88,6 +88,7 @@ final class GreedyWorkload implements TortureWorkload {
           Map.entry("FETCH", "CLAIM"),
           Map.entry("COMMIT", "CLAIM"),
           Map.entry("GROUP_DESCRIBE", "GROUP_HEARTBEAT"),
+          Map.entry("QUEUE_ALTER", "QUEUE_CREATE"),
           Map.entry("QUEUE_DELETE", "QUEUE_CREATE"),
           Map.entry("QUEUE_RECEIVE", "PRODUCE"),
           Map.entry("QUEUE_SETTLE", "QUEUE_RECEIVE"),

@@ -1,0 +1,89 @@
+package io.millrace.client.admin;
+
+import java.time.Duration;
+import java.util.Optional;
+
+/**
+ * New values for some of a queue's settings, which {@link QueueSpec.Builder} describes. The others
+ * keep their values. Leases and retry delays that have begun keep their length.
+ *
+ * <pre>{@code
+ * admin.queues().alter("mailer", QueueChange.builder().maxAttempts(10).build());
+ * }</pre>
+ */
+public record QueueChange(
+    Optional<Duration> lease,
+    Optional<Integer> maxAttempts,
+    Optional<Duration> initialBackoff,
+    Optional<Duration> maxBackoff,
+    Optional<Duration> ttl,
+    Optional<Boolean> deadLetterExpired) {
+
+  public static Builder builder() {
+    return new Builder();
+  }
+
+  /** Builds a {@link QueueChange}. Not thread-safe. */
+  public static final class Builder {
+    private Duration lease;
+    private Integer maxAttempts;
+    private Duration initialBackoff;
+    private Duration maxBackoff;
+    private Duration ttl;
+    private Boolean deadLetterExpired;
+
+    private Builder() {}
+
+    /** Sets the visibility timeout of later deliveries. */
+    public Builder lease(Duration lease) {
+      this.lease = lease;
+      return this;
+    }
+
+    /**
+     * Sets the number of deliveries, also for unfinished records. A waiting record that has already
+     * had that many gets one more.
+     */
+    public Builder maxAttempts(int maxAttempts) {
+      this.maxAttempts = maxAttempts;
+      return this;
+    }
+
+    /** Sets the delay before a first retry, and raises the maximum if that is shorter. */
+    public Builder initialBackoff(Duration initialBackoff) {
+      this.initialBackoff = initialBackoff;
+      return this;
+    }
+
+    /** Sets the longest delay before a retry, and lowers the initial one if that is longer. */
+    public Builder maxBackoff(Duration maxBackoff) {
+      this.maxBackoff = maxBackoff;
+      return this;
+    }
+
+    /**
+     * Sets the TTL, or removes it with zero. Unfinished records that have been due for longer
+     * expire at once.
+     */
+    public Builder ttl(Duration ttl) {
+      this.ttl = ttl;
+      return this;
+    }
+
+    /** Sets whether expired records are dead-lettered. */
+    public Builder deadLetterExpired(boolean deadLetterExpired) {
+      this.deadLetterExpired = deadLetterExpired;
+      return this;
+    }
+
+    public QueueChange build() {
+      return new QueueChange(
+          Optional.ofNullable(lease),
+          Optional.ofNullable(maxAttempts),
+          Optional.ofNullable(initialBackoff),
+          Optional.ofNullable(maxBackoff),
+          Optional.ofNullable(ttl),
+          Optional.ofNullable(deadLetterExpired));
+    }
+  }
+}
