@@ -353,7 +353,8 @@ class QueueEngineTest {
     for (int crashes = 0; crashes < 2; crashes++) {
       catchUp();
       assertThat(engine.isSuspect(0)).isFalse();
-      assertThat(lease(2)).containsExactly(0L, 1L);
+      assertThat(lease(1)).containsExactly(0L);
+      assertThat(lease(1)).containsExactly(1L);
       model.now += LEASE_MILLIS;
     }
     catchUp();

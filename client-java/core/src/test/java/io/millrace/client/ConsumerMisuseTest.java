@@ -61,7 +61,11 @@ class ConsumerMisuseTest extends ConsumerFixture {
       ConsumerConfig config =
           ConsumerConfig.builder("g-" + last, "one")
               .failurePolicy(
-                  FailurePolicy.builder().finalAction(last).classifier(misuse.classifier).build())
+                  FailurePolicy.builder()
+                      .maxAttempts(3)
+                      .finalAction(last)
+                      .classifier(misuse.classifier)
+                      .build())
               .build();
       seen.clear();
       Subscription consumer =
