@@ -32,6 +32,9 @@ final class Changes {
   static final CompletableFuture<ResponseContext> NOTHING_TO_DO =
       completedFuture(ResponseContext.getDefaultInstance());
 
+  /** More at once would occupy the event loop, and crowd out other changes of the metadata. */
+  private static final int MAX_CONCURRENT = 400;
+
   private Changes() {}
 
   /**
@@ -41,18 +44,24 @@ final class Changes {
    * @param invalid the error for a rejected value
    */
   static <T> CompletableFuture<Void> all(
+      BrokerServices broker,
       Collection<T> items,
       Function<T, ?> key,
       Errors invalid,
       Function<T, CompletableFuture<ResponseContext>> change,
       BiConsumer<T, ApiError> report) {
     CompletableFuture<Void> reported = completedFuture(null);
+    CompletableFuture<Void> turn = reported;
+    int count = 0;
     for (List<T> same : groupBy(items, key).values()) {
+      if (++count % MAX_CONCURRENT == 0) {
+        turn = reported.thenRunAsync(() -> {}, broker.readPool());
+      }
       T item = same.get(0);
       CompletableFuture<ApiError> result =
           same.size() > 1
               ? completedFuture(new ApiError(Errors.INVALID_REQUEST, "The request names it twice"))
-              : attempt(() -> change.apply(item), invalid);
+              : turn.thenCompose(started -> attempt(() -> change.apply(item), invalid));
       reported = reported.thenAcceptBoth(result, (earlier, error) -> report.accept(item, error));
     }
     return reported;

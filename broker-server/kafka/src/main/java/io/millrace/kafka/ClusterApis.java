@@ -11,8 +11,11 @@ import io.millrace.broker.config.HostPort;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.CloseConnectionException;
+import io.millrace.kafka.protocol.HashTables;
 import io.millrace.kafka.protocol.KafkaRequest;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -31,7 +34,6 @@ import org.apache.kafka.common.message.MetadataResponseData;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseBroker;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponsePartition;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopic;
-import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopicCollection;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.ApiError;
@@ -147,8 +149,8 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
       response.setClusterAuthorizedOperations(
           caller.authorizedOperations(ResourceType.CLUSTER, ""));
     }
-    // Avoid a resize, which takes cubic time if keys collide.
-    response.setTopics(new MetadataResponseTopicCollection(requested.size() + 1));
+    List<MetadataResponseTopic> results = new ArrayList<>();
+    Set<String> seen = new HashSet<>();
     for (MetadataRequestTopic item : requested) {
       TopicEntry topic = topics.find(item.name(), item.topicId());
       boolean denied = isDenied(caller, item, topic);
@@ -157,22 +159,21 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
             denied
                 ? Errors.TOPIC_AUTHORIZATION_FAILED
                 : whyMissing(item, creations.get(item.name()));
-        response
-            .topics()
-            .add(
-                new MetadataResponseTopic()
-                    .setName(item.name())
-                    .setTopicId(item.topicId())
-                    .setErrorCode(error.code()));
-      } else if (response.topics().find(topic.name()) == null) {
+        results.add(
+            new MetadataResponseTopic()
+                .setName(item.name())
+                .setTopicId(item.topicId())
+                .setErrorCode(error.code()));
+      } else if (seen.add(topic.name())) {
         MetadataResponseTopic described = describe(topic, live.keySet());
         if (request.data().includeTopicAuthorizedOperations()) {
           described.setTopicAuthorizedOperations(
               caller.authorizedOperations(ResourceType.TOPIC, topic.name()));
         }
-        response.topics().add(described);
+        results.add(described);
       }
     }
+    HashTables.fill(response.topics(), results);
     return response;
   }
 

@@ -150,6 +150,7 @@ record ConfigApis(
       KafkaRequest<AlterConfigsRequestData> request) {
     var response = new AlterConfigsResponseData();
     return Changes.all(
+            broker,
             request.data().resources(),
             item -> resource(item.resourceType(), item.resourceName()),
             Errors.INVALID_CONFIG,
@@ -183,6 +184,7 @@ record ConfigApis(
       KafkaRequest<IncrementalAlterConfigsRequestData> request) {
     var response = new IncrementalAlterConfigsResponseData();
     return Changes.all(
+            broker,
             request.data().resources(),
             item -> resource(item.resourceType(), item.resourceName()),
             Errors.INVALID_CONFIG,

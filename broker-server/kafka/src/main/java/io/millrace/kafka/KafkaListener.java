@@ -3,6 +3,7 @@ package io.millrace.kafka;
 import io.millrace.auth.AuthExtension;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Extension;
+import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
@@ -118,7 +119,13 @@ public final class KafkaListener implements Extension {
       hashing = broker.executors().newPool("kafka-login", 1);
     }
     var login = new KafkaLogin(auth.authorizer(), auth.authenticator(), hashing);
-    var protocol = new KafkaProtocol(apis, login, broker.server().requestBudget(), broker.meters());
+    var protocol =
+        new KafkaProtocol(
+            apis,
+            login,
+            broker.server().requestBudget(),
+            () -> sizeOf(broker.metadata().state()),
+            broker.meters());
     HostPort forwarded = broker.config().get(FORWARDED_LISTEN);
     if (forwarded != null) {
       broker.server().listen(forwarded.resolve(), true, protocol);
@@ -129,6 +136,11 @@ public final class KafkaListener implements Extension {
     HostPort advertised = broker.config().get(ADVERTISED);
     broker.advertiseToKafkaClients(
         advertised.port() == 0 ? new HostPort(advertised.host(), bound.getPort()) : advertised);
+  }
+
+  private static int sizeOf(MetadataState cluster) {
+    return cluster.groups().size()
+        + cluster.topics().stream().mapToInt(topic -> topic.partitions().size()).sum();
   }
 
   /** The broker's server closes the port and its connections. */

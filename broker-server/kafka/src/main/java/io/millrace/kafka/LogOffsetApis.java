@@ -15,10 +15,13 @@ import io.millrace.broker.partition.PartitionError;
 import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
+import io.millrace.kafka.protocol.HashTables;
 import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.kafka.protocol.KafkaRequest;
 import java.io.IOException;
+import java.util.ArrayList;
 import java.util.Iterator;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.apache.kafka.common.IsolationLevel;
@@ -27,7 +30,6 @@ import org.apache.kafka.common.message.DeleteRecordsRequestData.DeleteRecordsPar
 import org.apache.kafka.common.message.DeleteRecordsRequestData.DeleteRecordsTopic;
 import org.apache.kafka.common.message.DeleteRecordsResponseData;
 import org.apache.kafka.common.message.DeleteRecordsResponseData.DeleteRecordsPartitionResult;
-import org.apache.kafka.common.message.DeleteRecordsResponseData.DeleteRecordsPartitionResultCollection;
 import org.apache.kafka.common.message.DeleteRecordsResponseData.DeleteRecordsTopicResult;
 import org.apache.kafka.common.message.ListOffsetsRequestData;
 import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsPartition;
@@ -159,7 +161,7 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
         .thenApply(
             topics -> {
               var response = new OffsetForLeaderEpochResponseData();
-              topics.forEach(response.topics()::add);
+              HashTables.fill(response.topics(), topics);
               return response;
             });
   }
@@ -269,17 +271,18 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
 
   private static DeleteRecordsResponseData toResponse(
       DeleteRecordsRequestData request, Iterator<DeleteRecordsPartitionResult> results) {
-    var response = new DeleteRecordsResponseData();
+    List<DeleteRecordsTopicResult> topics = new ArrayList<>();
     for (DeleteRecordsTopic topic : request.topics()) {
       var topicResult = new DeleteRecordsTopicResult().setName(topic.name());
-      // Avoid a resize, which takes cubic time if keys collide.
-      topicResult.setPartitions(
-          new DeleteRecordsPartitionResultCollection(topic.partitions().size() + 1));
-      response.topics().add(topicResult);
-      for (DeleteRecordsPartition item : topic.partitions()) {
-        topicResult.partitions().add(results.next().setPartitionIndex(item.partitionIndex()));
-      }
+      HashTables.fill(
+          topicResult.partitions(),
+          topic.partitions().stream()
+              .map(item -> results.next().setPartitionIndex(item.partitionIndex()))
+              .toList());
+      topics.add(topicResult);
     }
+    var response = new DeleteRecordsResponseData();
+    HashTables.fill(response.topics(), topics);
     return response;
   }
 }

@@ -10,11 +10,17 @@ import io.millrace.broker.partition.Partition;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.RequestContext;
+import java.util.Comparator;
 import java.util.regex.Pattern;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.protocol.Errors;
 
 /** Finds local partitions by topic name, and checks the leader epochs of requests (KIP-320). */
 record Partitions(BrokerServices broker) {
+
+  /** For sorted maps of the partitions in a request, whose hash codes a client can make collide. */
+  static final Comparator<TopicPartition> BY_NAME =
+      Comparator.comparing(TopicPartition::topic).thenComparingInt(TopicPartition::partition);
 
   private static final Pattern DIGITS = Pattern.compile("\\d{1,10}");
 

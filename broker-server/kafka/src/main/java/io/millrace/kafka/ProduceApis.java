@@ -15,13 +15,17 @@ import io.millrace.broker.state.BatchId;
 import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.CloseConnectionException;
+import io.millrace.kafka.protocol.Futures;
+import io.millrace.kafka.protocol.HashTables;
 import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.message.TransactionRef;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.Iterator;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.apache.kafka.common.errors.InvalidRequiredAcksException;
@@ -35,6 +39,7 @@ import org.apache.kafka.common.message.ProduceResponseData.TopicProduceResponse;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.record.internal.MemoryRecords;
+import org.apache.kafka.common.requests.ApiError;
 
 /**
  * Handles Produce. Batches take the same path as native ones, so {@code acks=1} waits for a
@@ -63,7 +68,26 @@ final class ProduceApis {
 
   void register(ApiTable apis) {
     // Versions below 3 are rejected, but older librdkafka compresses only if they are listed.
-    apis.add(ApiKeys.PRODUCE, 0, 12, this::produce);
+    apis.add(
+        ApiKeys.PRODUCE,
+        0,
+        12,
+        (KafkaRequest<ProduceRequestData> request) ->
+            Futures.orError(() -> produce(request), error -> rejectAll(request.data(), error)));
+  }
+
+  private static ProduceResponseData rejectAll(ProduceRequestData request, ApiError error) {
+    var results =
+        request.topicData().stream()
+            .flatMap(topic -> topic.partitionData().stream())
+            .map(
+                item ->
+                    new PartitionProduceResponse()
+                        .setIndex(item.index())
+                        .setBaseOffset(-1)
+                        .setErrorCode(error.error().code())
+                        .setErrorMessage(error.message()));
+    return toResponse(request, results.iterator());
   }
 
   private CompletableFuture<ProduceResponseData> produce(KafkaRequest<ProduceRequestData> request) {
@@ -250,10 +274,10 @@ final class ProduceApis {
 
   private static ProduceResponseData toResponse(
       ProduceRequestData request, Iterator<PartitionProduceResponse> results) {
-    var response = new ProduceResponseData();
+    List<TopicProduceResponse> topics = new ArrayList<>();
     for (TopicProduceData topic : request.topicData()) {
       var topicResponse = new TopicProduceResponse().setName(topic.name());
-      response.responses().add(topicResponse);
+      topics.add(topicResponse);
       for (int i = 0; i < topic.partitionData().size(); i++) {
         PartitionProduceResponse result = results.next();
         if (request.acks() == 0 && result.errorCode() != Errors.NONE.code()) {
@@ -263,6 +287,8 @@ final class ProduceApis {
         topicResponse.partitionResponses().add(result);
       }
     }
+    var response = new ProduceResponseData();
+    HashTables.fill(response.responses(), topics);
     return response;
   }
 }

@@ -20,13 +20,13 @@ import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.message.ResponseContext;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.IntSupplier;
 import java.util.stream.Collectors;
@@ -181,7 +181,7 @@ record ReplicaApis(BrokerServices broker) {
   private CompletableFuture<ListPartitionReassignmentsResponseData> listReassignments(
       KafkaRequest<ListPartitionReassignmentsRequestData> request) {
     request.caller().require(Permission.CLUSTER_DESCRIBE, "");
-    Set<TopicPartition> named = new HashSet<>();
+    Set<TopicPartition> named = new TreeSet<>(Partitions.BY_NAME);
     if (request.data().topics() != null) {
       request
           .data()

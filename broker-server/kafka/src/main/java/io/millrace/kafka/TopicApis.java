@@ -10,6 +10,7 @@ import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
+import io.millrace.kafka.protocol.HashTables;
 import io.millrace.kafka.protocol.Ids;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.message.AlterTopicRequest;
@@ -82,7 +83,9 @@ record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
   private CompletableFuture<CreateTopicsResponseData> createTopics(
       KafkaRequest<CreateTopicsRequestData> request) {
     var response = new CreateTopicsResponseData();
+    List<CreatableTopicResult> results = new ArrayList<>();
     return Changes.all(
+            broker,
             request.data().topics(),
             CreatableTopic::name,
             Errors.INVALID_CONFIG,
@@ -92,7 +95,8 @@ record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
                     topic,
                     request.data().validateOnly(),
                     request.data().timeoutMs()),
-            (topic, error) -> response.topics().add(toResult(topic, error)))
+            (topic, error) -> results.add(toResult(topic, error)))
+        .thenRun(() -> HashTables.fill(response.topics(), results))
         .thenApply(done -> response);
   }
 
@@ -237,20 +241,21 @@ record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
     List<DeleteTopicState> topics = new ArrayList<>(request.data().topics());
     request.data().topicNames().forEach(name -> topics.add(new DeleteTopicState().setName(name)));
     var response = new DeleteTopicsResponseData();
+    List<DeletableTopicResult> results = new ArrayList<>();
     return Changes.all(
+            broker,
             topics,
             topic -> topic.name() == null ? topic.topicId() : topic.name(),
             Errors.INVALID_REQUEST,
             topic -> delete(request.caller(), topic, request.data().timeoutMs()),
             (topic, error) ->
-                response
-                    .responses()
-                    .add(
-                        new DeletableTopicResult()
-                            .setName(topic.name())
-                            .setTopicId(topic.topicId())
-                            .setErrorCode(error.error().code())
-                            .setErrorMessage(error.message())))
+                results.add(
+                    new DeletableTopicResult()
+                        .setName(topic.name())
+                        .setTopicId(topic.topicId())
+                        .setErrorCode(error.error().code())
+                        .setErrorMessage(error.message())))
+        .thenRun(() -> HashTables.fill(response.responses(), results))
         .thenApply(done -> response);
   }
 
@@ -284,6 +289,7 @@ record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
       KafkaRequest<CreatePartitionsRequestData> request) {
     var response = new CreatePartitionsResponseData();
     return Changes.all(
+            broker,
             request.data().topics(),
             CreatePartitionsTopic::name,
             Errors.INVALID_PARTITIONS,

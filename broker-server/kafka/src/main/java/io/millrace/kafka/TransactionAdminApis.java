@@ -78,8 +78,8 @@ record TransactionAdminApis(TransactionCalls transactions, Partitions partitions
 
   private List<ListTransactionsResponseData.TransactionState> select(
       KafkaRequest<ListTransactionsRequestData> request, Stream<TransactionState> all) {
-    Set<String> states = Set.copyOf(request.data().stateFilters());
-    Set<Long> producers = Set.copyOf(request.data().producerIdFilters());
+    Set<String> states = new LinkedHashSet<>(request.data().stateFilters());
+    Set<Long> producers = new LinkedHashSet<>(request.data().producerIdFilters());
     long minMillis = request.data().durationFilter();
     return all.filter(
             state -> request.caller().allows(Permission.TRANSACTION_DESCRIBE, state.getId()))

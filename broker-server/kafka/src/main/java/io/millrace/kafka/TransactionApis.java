@@ -8,6 +8,8 @@ import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
+import io.millrace.kafka.protocol.Futures;
+import io.millrace.kafka.protocol.HashTables;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.kafka.protocol.TransactionCalls;
 import io.millrace.protocol.message.TransactionRef;
@@ -16,10 +18,10 @@ import io.millrace.transaction.TransactionCoordinator.AddMode;
 import io.millrace.transaction.TransactionCoordinator.Client;
 import io.millrace.transaction.message.TransactionState;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.message.AddOffsetsToTxnRequestData;
@@ -27,9 +29,7 @@ import org.apache.kafka.common.message.AddOffsetsToTxnResponseData;
 import org.apache.kafka.common.message.AddPartitionsToTxnRequestData;
 import org.apache.kafka.common.message.AddPartitionsToTxnResponseData;
 import org.apache.kafka.common.message.AddPartitionsToTxnResponseData.AddPartitionsToTxnPartitionResult;
-import org.apache.kafka.common.message.AddPartitionsToTxnResponseData.AddPartitionsToTxnPartitionResultCollection;
 import org.apache.kafka.common.message.AddPartitionsToTxnResponseData.AddPartitionsToTxnTopicResult;
-import org.apache.kafka.common.message.AddPartitionsToTxnResponseData.AddPartitionsToTxnTopicResultCollection;
 import org.apache.kafka.common.message.EndTxnRequestData;
 import org.apache.kafka.common.message.EndTxnResponseData;
 import org.apache.kafka.common.message.InitProducerIdRequestData;
@@ -101,8 +101,13 @@ record TransactionApis(BrokerServices broker, TransactionCalls transactions) {
             unavailable -> response.setErrorCode(Errors.COORDINATOR_LOAD_IN_PROGRESS.code()));
   }
 
-  /** Adds all partitions or none. */
   private CompletableFuture<AddPartitionsToTxnResponseData> addPartitions(
+      KafkaRequest<AddPartitionsToTxnRequestData> request) {
+    return Futures.orError(
+        () -> addAllOrNone(request), error -> toResponse(request.data(), Map.of(), error.error()));
+  }
+
+  private CompletableFuture<AddPartitionsToTxnResponseData> addAllOrNone(
       KafkaRequest<AddPartitionsToTxnRequestData> request) {
     AddPartitionsToTxnRequestData data = request.data();
     TransactionRef sender =
@@ -112,7 +117,7 @@ record TransactionApis(BrokerServices broker, TransactionCalls transactions) {
             data.v3AndBelowProducerId(),
             data.v3AndBelowProducerEpoch());
     List<PartitionKey> partitions = new ArrayList<>();
-    Map<TopicPartition, Errors> problems = new HashMap<>();
+    Map<TopicPartition, Errors> problems = new TreeMap<>(Partitions.BY_NAME);
     for (var named : data.v3AndBelowTopics()) {
       boolean allowed = request.caller().authorize(Permission.TOPIC_WRITE, named.name());
       TopicEntry topic = broker.metadata().state().topic(named.name());
@@ -135,10 +140,9 @@ record TransactionApis(BrokerServices broker, TransactionCalls transactions) {
 
   private static AddPartitionsToTxnResponseData toResponse(
       AddPartitionsToTxnRequestData request, Map<TopicPartition, Errors> problems, Errors others) {
-    // Avoid resizes, which take cubic time if keys collide.
-    var topics = new AddPartitionsToTxnTopicResultCollection(request.v3AndBelowTopics().size() + 1);
+    List<AddPartitionsToTxnTopicResult> topics = new ArrayList<>();
     for (var topic : request.v3AndBelowTopics()) {
-      var results = new AddPartitionsToTxnPartitionResultCollection(topic.partitions().size() + 1);
+      List<AddPartitionsToTxnPartitionResult> results = new ArrayList<>();
       for (int number : new LinkedHashSet<>(topic.partitions())) {
         Errors error = problems.getOrDefault(new TopicPartition(topic.name(), number), others);
         results.add(
@@ -146,10 +150,13 @@ record TransactionApis(BrokerServices broker, TransactionCalls transactions) {
                 .setPartitionIndex(number)
                 .setPartitionErrorCode(error.code()));
       }
-      topics.add(
-          new AddPartitionsToTxnTopicResult().setName(topic.name()).setResultsByPartition(results));
+      var result = new AddPartitionsToTxnTopicResult().setName(topic.name());
+      HashTables.fill(result.resultsByPartition(), results);
+      topics.add(result);
     }
-    return new AddPartitionsToTxnResponseData().setResultsByTopicV3AndBelow(topics);
+    var response = new AddPartitionsToTxnResponseData();
+    HashTables.fill(response.resultsByTopicV3AndBelow(), topics);
+    return response;
   }
 
   /** Only opens the transaction. Offsets live in their input partitions, which join later. */

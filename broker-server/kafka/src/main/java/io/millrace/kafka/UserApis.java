@@ -112,6 +112,7 @@ record UserApis(BrokerServices broker, AuthApis auth) {
         .forEach(each -> all.add(new Alteration(each.name(), each.mechanism(), each)));
     var response = new AlterUserScramCredentialsResponseData();
     return Changes.all(
+            broker,
             Changes.groupBy(all, Alteration::user).entrySet(),
             Map.Entry::getKey,
             Errors.UNACCEPTABLE_CREDENTIAL,

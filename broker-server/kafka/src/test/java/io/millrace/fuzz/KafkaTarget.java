@@ -69,11 +69,11 @@ final class KafkaTarget implements FuzzTarget {
       apis.add(
           key,
           0,
-          key.latestVersion(),
+          key == ApiKeys.ADD_PARTITIONS_TO_TXN ? 3 : key.latestVersion(), // As in a broker.
           request -> CompletableFuture.failedFuture(Errors.INVALID_REQUEST.exception()));
     }
     var login = new KafkaLogin(new Authorizer(false, null, null, null), null, null);
-    protocol = new KafkaProtocol(apis, login, budget, new SimpleMeterRegistry());
+    protocol = new KafkaProtocol(apis, login, budget, () -> 0, new SimpleMeterRegistry());
   }
 
   /** Returns a request for every version of every API, built from its schema. */

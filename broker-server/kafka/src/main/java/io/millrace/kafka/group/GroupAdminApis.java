@@ -7,6 +7,7 @@ import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.Futures;
+import io.millrace.kafka.protocol.HashTables;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.kafka.share.ShareGroups;
 import java.util.ArrayList;
@@ -166,13 +167,17 @@ record GroupAdminApis(KafkaCoordinator coordinator, ShareGroups shares, int brok
   CompletableFuture<DeleteGroupsResponseData> delete(
       KafkaRequest<DeleteGroupsRequestData> request) {
     var response = new DeleteGroupsResponseData();
+    HashTables.fill(
+        response.results(),
+        request.data().groupsNames().stream()
+            .distinct()
+            .map(name -> new DeletableGroupResult().setGroupId(name))
+            .toList());
     CompletableFuture<?> previous = completedFuture(null);
-    for (String name : new LinkedHashSet<>(request.data().groupsNames())) {
-      var result = new DeletableGroupResult().setGroupId(name);
-      response.results().add(result);
+    for (DeletableGroupResult result : response.results()) {
       previous =
           previous
-              .thenCompose(done -> deleteGroup(request, name))
+              .thenCompose(done -> deleteGroup(request, result.groupId()))
               .handle((done, failure) -> result.setErrorCode(Futures.errorCode(failure)));
     }
     return previous.thenApply(done -> response);

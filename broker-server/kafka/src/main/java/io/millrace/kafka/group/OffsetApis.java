@@ -8,6 +8,7 @@ import io.millrace.broker.common.Account;
 import io.millrace.broker.limit.Limit;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.Futures;
+import io.millrace.kafka.protocol.HashTables;
 import io.millrace.kafka.protocol.KafkaRequest;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -35,7 +36,6 @@ import org.apache.kafka.common.message.OffsetCommitResponseData.OffsetCommitResp
 import org.apache.kafka.common.message.OffsetDeleteRequestData;
 import org.apache.kafka.common.message.OffsetDeleteResponseData;
 import org.apache.kafka.common.message.OffsetDeleteResponseData.OffsetDeleteResponsePartition;
-import org.apache.kafka.common.message.OffsetDeleteResponseData.OffsetDeleteResponsePartitionCollection;
 import org.apache.kafka.common.message.OffsetDeleteResponseData.OffsetDeleteResponseTopic;
 import org.apache.kafka.common.message.OffsetFetchRequestData;
 import org.apache.kafka.common.message.OffsetFetchRequestData.OffsetFetchRequestGroup;
@@ -332,16 +332,15 @@ record OffsetApis(KafkaCoordinator coordinator) {
     }
     request.caller().audit("delete offsets of group " + request.data().groupId());
     var response = new OffsetDeleteResponseData();
+    List<OffsetDeleteResponseTopic> topics = new ArrayList<>();
     Writes writes = new Writes();
     for (var topic : request.data().topics()) {
       var results = new OffsetDeleteResponseTopic().setName(topic.name());
-      // Avoid a resize, which takes cubic time if keys collide.
-      results.setPartitions(
-          new OffsetDeleteResponsePartitionCollection(topic.partitions().size() + 1));
-      response.topics().add(results);
+      topics.add(results);
+      List<OffsetDeleteResponsePartition> partitions = new ArrayList<>();
       for (var item : topic.partitions()) {
         var result = new OffsetDeleteResponsePartition().setPartitionIndex(item.partitionIndex());
-        results.partitions().add(result);
+        partitions.add(result);
         PartitionKey partition = coordinator.resolve(topic.name(), item.partitionIndex());
         if (!request.caller().authorize(Permission.TOPIC_READ, topic.name())) {
           result.setErrorCode(Errors.TOPIC_AUTHORIZATION_FAILED.code());
@@ -353,7 +352,9 @@ record OffsetApis(KafkaCoordinator coordinator) {
           writes.add(partition, Optional.empty(), result::setErrorCode);
         }
       }
+      HashTables.fill(results.partitions(), partitions);
     }
+    HashTables.fill(response.topics(), topics);
     return writes.applyTo(group.replicated).thenApply(done -> response);
   }
 }

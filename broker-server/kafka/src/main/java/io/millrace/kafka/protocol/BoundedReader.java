@@ -2,53 +2,77 @@ package io.millrace.kafka.protocol;
 
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import java.nio.ByteBuffer;
-import org.apache.kafka.common.Uuid;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Consumer;
+import java.util.function.IntSupplier;
 import org.apache.kafka.common.errors.InvalidRequestException;
 import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.ApiMessage;
 import org.apache.kafka.common.protocol.ByteBufferAccessor;
+import org.apache.kafka.common.protocol.types.CompactArrayOf;
+import org.apache.kafka.common.protocol.types.Schema;
+import org.apache.kafka.common.protocol.types.Type;
+import org.apache.kafka.common.requests.AbstractRequest;
+import org.apache.kafka.common.utils.ImplicitLinkedHashCollection.Element;
 
 /**
  * Limits the memory and time needed to decode one request. Kafka's generated classes trust any
  * array length up to the remaining bytes, and build an object from as little as one byte, so a
  * frame could otherwise expand fifty-fold. Record batches are not copied and do not count.
  *
- * <p>Some arrays become hash tables, whose resizing takes cubic time if their keys collide. A
- * Produce request that repeats one topic 8,000 times would block the event loop for minutes. So
- * only plain lists may be long.
+ * <p>A client lists all its topics or groups in one request, and cannot split it. So the limits
+ * rise with the size of the cluster.
+ *
+ * <p>Kafka's decoder resizes every hash table that it fills, which is {@linkplain HashTables
+ * unsafe} for a long one. This reader decodes each {@link Table} ahead of it, shows it an empty
+ * array in that place, and fills the table afterwards.
  */
 final class BoundedReader extends ByteBufferAccessor {
 
+  /** The limit in an empty cluster. */
   static final int MAX_HEAP_BYTES = 8 << 20;
+
+  /** Fits the longest name of a topic, with the longest metadata of a commit. */
+  private static final int HEAP_BYTES_PER_RESOURCE = 6 << 10;
+
+  /** The topics or groups that a request may list in an empty cluster. */
+  static final int MAX_NAMES = 10_000;
 
   /** Estimates a field's share of the request and response objects. */
   private static final int BYTES_PER_FIELD = 128;
 
   /** Resizing a table of this many colliding keys takes tens of milliseconds. */
-  static final int MAX_TABLE_SIZE = 400;
+  private static final int MAX_TABLE_SIZE = 400;
 
   /** All nested tables together may cost as much as one table of the maximum size. */
   private static final long MAX_NESTED_COST = resizeCost(MAX_TABLE_SIZE);
 
-  /**
-   * Says which nested arrays of a request Kafka's decoder puts into hash tables. Their lengths
-   * count against {@link #MAX_NESTED_COST}, while those of plain lists do not.
-   */
-  enum Tables {
-    NONE,
-    ALL,
-    /** Only the partitions of a topic, which follow its id. */
-    AFTER_TOPIC_ID
-  }
-
   /** The maximum lengths of a request's first array, usually its topics, and of all later ones. */
-  record ArrayLimits(int first, int later, Tables nestedTables) {
+  private enum ArrayLimits {
+    /** For a request that is decoded only to be rejected. It may have hash tables anywhere. */
+    UNSUPPORTED(100, 100),
+    /** For a request that does not depend on the cluster's size. It may have them anywhere too. */
+    FIXED(MAX_TABLE_SIZE, 100),
+    NAMES(MAX_NAMES, MAX_NAMES),
+    PARTITIONS_BY_TOPIC(MAX_NAMES, TopicSettingsRules.MAX_PARTITIONS),
+    /** An acknowledgement can have a type for each record of a poll. */
+    ACKNOWLEDGEMENTS(MAX_NAMES, 100_000);
 
-    /** For a request that is decoded only to be rejected. */
-    static final ArrayLimits UNSUPPORTED = new ArrayLimits(100, 100, Tables.ALL);
+    final int first;
+    final int later;
+
+    ArrayLimits(int first, int later) {
+      this.first = first;
+      this.later = later;
+    }
+
+    boolean followsCluster() {
+      return first == MAX_NAMES;
+    }
 
     static ArrayLimits of(ApiKeys api) {
       return switch (api) {
-        // These requests have no hash tables.
         case METADATA,
             FETCH,
             LIST_OFFSETS,
@@ -60,45 +84,141 @@ final class BoundedReader extends ByteBufferAccessor {
             CONSUMER_GROUP_HEARTBEAT,
             CONSUMER_GROUP_DESCRIBE,
             SHARE_GROUP_HEARTBEAT,
-            SHARE_GROUP_DESCRIBE ->
-            new ArrayLimits(10_000, 10_000, Tables.NONE);
-        case FIND_COORDINATOR, SYNC_GROUP, LEAVE_GROUP, CREATE_ACLS ->
-            new ArrayLimits(1_000, 100, Tables.NONE);
-        // These list the partitions of each topic.
-        case PRODUCE,
-            OFFSET_FOR_LEADER_EPOCH,
-            DELETE_RECORDS,
-            OFFSET_DELETE,
-            ADD_PARTITIONS_TO_TXN,
+            SHARE_GROUP_DESCRIBE,
+            FIND_COORDINATOR,
+            SYNC_GROUP,
+            LEAVE_GROUP,
+            CREATE_ACLS,
+            DELETE_TOPICS,
+            DELETE_GROUPS,
+            DELETE_SHARE_GROUP_OFFSETS,
+            LIST_TRANSACTIONS,
+            DESCRIBE_TRANSACTIONS ->
+            NAMES;
+        case DELETE_RECORDS,
             DESCRIBE_PRODUCERS,
-            DESCRIBE_LOG_DIRS,
             DESCRIBE_SHARE_GROUP_OFFSETS,
-            ALTER_SHARE_GROUP_OFFSETS,
-            ELECT_LEADERS,
             ALTER_PARTITION_REASSIGNMENTS,
             LIST_PARTITION_REASSIGNMENTS ->
-            new ArrayLimits(MAX_TABLE_SIZE, TopicSettingsRules.MAX_PARTITIONS, Tables.NONE);
-        // A replica assignment has one element for each partition.
-        case CREATE_TOPICS, CREATE_PARTITIONS ->
-            new ArrayLimits(MAX_TABLE_SIZE, MAX_TABLE_SIZE, Tables.ALL);
-        // An acknowledgement can have a type for each record of a poll.
-        case SHARE_FETCH, SHARE_ACKNOWLEDGE ->
-            new ArrayLimits(MAX_TABLE_SIZE, 100_000, Tables.AFTER_TOPIC_ID);
-        default -> new ArrayLimits(MAX_TABLE_SIZE, 100, Tables.ALL);
+            PARTITIONS_BY_TOPIC;
+        case SHARE_FETCH, SHARE_ACKNOWLEDGE -> ACKNOWLEDGEMENTS;
+        default -> Table.of(api) == null ? FIXED : PARTITIONS_BY_TOPIC;
       };
     }
   }
 
+  /** A table that has been decoded from a range of the request, but not yet filled. */
+  private record Decoded<S>(int start, int end, Consumer<S> fill) {}
+
+  private final ApiKeys api;
+  private final short version;
   private final ArrayLimits limits;
+  private final Table<?, ?> outerTable;
+  private final IntSupplier clusterSize;
+  private final long budgetBytes;
+  private List<? extends Decoded<?>> hidden = List.of();
+  private int resources = -1;
   private int remainingCalls;
   private int lastLength;
-  private boolean followsTopicId;
   private long heapBytes;
   private long nestedCost;
 
-  BoundedReader(ByteBuffer request, ArrayLimits limits) {
+  /**
+   * Creates a reader for one request.
+   *
+   * @param clusterSize counts the partitions and groups; called only for a large request
+   * @param budgetBytes the most memory that the sender can get for its requests
+   */
+  BoundedReader(
+      ByteBuffer request,
+      ApiKeys api,
+      short version,
+      boolean supported,
+      IntSupplier clusterSize,
+      long budgetBytes) {
     super(request);
-    this.limits = limits;
+    this.api = api;
+    this.version = version;
+    this.limits = supported ? ArrayLimits.of(api) : ArrayLimits.UNSUPPORTED;
+    this.outerTable = supported ? Table.of(api) : null;
+    this.clusterSize = clusterSize;
+    this.budgetBytes = budgetBytes;
+  }
+
+  /** Decodes what follows the header. */
+  @SuppressWarnings("unchecked") // The table is that of this API's message.
+  AbstractRequest readBody() {
+    List<Table<ApiMessage, ?>> tables =
+        outerTable == null ? List.of() : List.of((Table<ApiMessage, ?>) outerTable);
+    var decoded = readAhead(api.messageType.requestSchemas()[version], tables, limits.first);
+    AbstractRequest request = AbstractRequest.parseRequest(api, version, this).request;
+    decoded.forEach(table -> table.fill.accept(request.data()));
+    return request;
+  }
+
+  /** Decodes the tables of the structure that starts here, hides them, and returns to its start. */
+  private <S> List<Decoded<S>> readAhead(Schema schema, List<Table<S, ?>> tables, int maxLength) {
+    int start = buffer().position();
+    List<Decoded<S>> decoded = new ArrayList<>();
+    for (int field = 0; decoded.size() < tables.size(); field++) {
+      Type type = schema.get(field).def.type;
+      if (type.isArray()) {
+        decoded.add(readTable(type, tables.get(decoded.size()), maxLength));
+      } else {
+        type.read(buffer());
+      }
+    }
+    buffer().position(start);
+    hidden = decoded;
+    lastLength = 0;
+    return decoded;
+  }
+
+  private <S, E extends Element> Decoded<S> readTable(Type type, Table<S, E> table, int maxLength) {
+    int start = buffer().position();
+    int length = type instanceof CompactArrayOf ? super.readUnsignedVarint() - 1 : super.readInt();
+    if (length < 0) {
+      return new Decoded<>(-1, -1, owner -> {}); // Kafka's decoder must see that it is null.
+    }
+    checkLength(length, maxLength);
+    Schema schema = (Schema) type.arrayElementType().orElseThrow();
+    List<E> elements = new ArrayList<>();
+    while (elements.size() < length) {
+      var nested = readAhead(schema, table.nested(), TopicSettingsRules.MAX_PARTITIONS);
+      E element = table.decoder().apply(this, version);
+      nested.forEach(each -> each.fill.accept(element));
+      elements.add(element);
+    }
+    return new Decoded<>(
+        start,
+        buffer().position(),
+        owner -> HashTables.fill(table.getter().apply(owner), elements));
+  }
+
+  /** Moves past a hidden table if one starts here, and returns whether it did. */
+  private boolean skipHiddenTable() {
+    for (Decoded<?> table : hidden) {
+      if (table.start == buffer().position()) {
+        buffer().position(table.end);
+        return true;
+      }
+    }
+    return false;
+  }
+
+  private void checkLength(int length, int base) {
+    int limit = length > base && base == MAX_NAMES ? base + resources() : base;
+    if (length > limit) {
+      throw new InvalidRequestException(
+          "An array has %d elements, the limit is %d. Split the request".formatted(length, limit));
+    }
+  }
+
+  private int resources() {
+    if (resources < 0) {
+      resources = limits.followsCluster() ? clusterSize.getAsInt() : 0;
+    }
+    return resources;
   }
 
   /** Returns the estimated memory of everything read so far. */
@@ -110,17 +230,8 @@ final class BoundedReader extends ByteBufferAccessor {
   @Override
   public int remaining() {
     int array = remainingCalls++;
-    int limit = array == 1 ? limits.first : limits.later;
-    if (array > 0 && lastLength > limit) {
-      throw new InvalidRequestException(
-          "An array has %d elements, the limit is %d. Split the request"
-              .formatted(lastLength, limit));
-    }
-    boolean isTable =
-        limits.nestedTables == Tables.ALL
-            || (limits.nestedTables == Tables.AFTER_TOPIC_ID && followsTopicId);
-    followsTopicId = false;
-    if (array > 1 && isTable) {
+    checkLength(lastLength, array == 1 && outerTable == null ? limits.first : limits.later);
+    if (array > 1 && !limits.followsCluster()) {
       nestedCost += resizeCost(lastLength);
       if (nestedCost > MAX_NESTED_COST) {
         throw new InvalidRequestException("Too many nested arrays are long. Split the request");
@@ -131,12 +242,6 @@ final class BoundedReader extends ByteBufferAccessor {
 
   private static long resizeCost(long elements) {
     return elements * elements * elements;
-  }
-
-  @Override
-  public Uuid readUuid() {
-    followsTopicId = true;
-    return super.readUuid();
   }
 
   @Override
@@ -154,7 +259,7 @@ final class BoundedReader extends ByteBufferAccessor {
   @Override
   public int readInt() {
     charge(BYTES_PER_FIELD);
-    lastLength = super.readInt();
+    lastLength = skipHiddenTable() ? 0 : super.readInt();
     return lastLength;
   }
 
@@ -167,7 +272,7 @@ final class BoundedReader extends ByteBufferAccessor {
   @Override
   public int readUnsignedVarint() {
     charge(BYTES_PER_FIELD);
-    int value = super.readUnsignedVarint();
+    int value = skipHiddenTable() ? 1 : super.readUnsignedVarint();
     lastLength = value - 1; // 0 stands for null (KIP-482).
     return value;
   }
@@ -181,8 +286,15 @@ final class BoundedReader extends ByteBufferAccessor {
   private void charge(int bytes) {
     heapBytes += bytes;
     if (heapBytes > MAX_HEAP_BYTES) {
-      throw new InvalidRequestException(
-          "Decoding needs more than " + MAX_HEAP_BYTES + " bytes. Split the request");
+      long limit =
+          Math.min(budgetBytes, MAX_HEAP_BYTES + (long) HEAP_BYTES_PER_RESOURCE * resources());
+      if (heapBytes > limit) {
+        throw new InvalidRequestException(
+            "Decoding needs more than %d bytes. %s"
+                .formatted(
+                    limit,
+                    limit == budgetBytes ? "Raise network.request.bytes" : "Split the request"));
+      }
     }
   }
 }

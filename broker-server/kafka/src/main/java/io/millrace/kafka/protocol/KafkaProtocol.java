@@ -11,7 +11,6 @@ import io.millrace.broker.common.Meters;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.net.OrderedProtocol;
 import io.millrace.broker.net.OrderedProtocol.Exchange;
-import io.millrace.kafka.protocol.BoundedReader.ArrayLimits;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Map;
@@ -20,6 +19,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.IntSupplier;
 import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.errors.UnsupportedVersionException;
 import org.apache.kafka.common.message.ApiVersionsResponseData;
@@ -59,6 +59,7 @@ public final class KafkaProtocol implements OrderedProtocol {
   private final ApiTable apis;
   private final KafkaLogin login;
   private final SharedBudget budget;
+  private final IntSupplier clusterSize;
   private final MeterRegistry meters;
   private final Map<ApiKeys, Timer> timers = new ConcurrentHashMap<>();
   private final DeduplicatingErrorLog errors =
@@ -68,11 +69,18 @@ public final class KafkaProtocol implements OrderedProtocol {
    * Creates the protocol and adds ApiVersions and the SASL APIs to the table.
    *
    * @param budget limits the memory of decoded requests until their responses are sent
+   * @param clusterSize counts the partitions and groups, all of which one request may list
    */
-  public KafkaProtocol(ApiTable apis, KafkaLogin login, SharedBudget budget, MeterRegistry meters) {
+  public KafkaProtocol(
+      ApiTable apis,
+      KafkaLogin login,
+      SharedBudget budget,
+      IntSupplier clusterSize,
+      MeterRegistry meters) {
     this.apis = apis;
     this.login = login;
     this.budget = budget;
+    this.clusterSize = clusterSize;
     this.meters = meters;
     apis.add(ApiKeys.API_VERSIONS, 0, 4, request -> completedFuture(withFeatures(apis.describe())));
     login.register(apis);
@@ -83,26 +91,27 @@ public final class KafkaProtocol implements OrderedProtocol {
     if (login.expectsBareToken(connection)) {
       return exchangeBareToken(connection, bytes);
     }
-    Caller caller;
+    ApiKeys key = null;
+    Caller caller = null;
     BoundedReader in;
     RequestHeader header;
     AbstractRequest request;
     try {
-      ApiKeys key = ApiKeys.forId(bytes.getShort(bytes.position()));
+      key = ApiKeys.forId(bytes.getShort(bytes.position()));
       caller = login.identify(connection, key); // Before spending any work on decoding.
       short version = bytes.getShort(bytes.position() + Short.BYTES);
       boolean supported = apis.find(key, version) != null;
-      in = new BoundedReader(bytes, supported ? ArrayLimits.of(key) : ArrayLimits.UNSUPPORTED);
+      in = new BoundedReader(bytes, key, version, supported, clusterSize, budget.maxShare());
       short headerVersion = key.requestHeaderVersion(version);
       header = new RequestHeader(new RequestHeaderData(in, headerVersion), headerVersion);
       if (key == ApiKeys.API_VERSIONS && !supported) {
         return offerOlderVersions(header);
       }
-      request = AbstractRequest.parseRequest(key, version, in).request;
-    } catch (CloseConnectionException e) {
-      return close(connection, "Unauthenticated Kafka request", e.getMessage());
+      request = in.readBody();
     } catch (RuntimeException e) {
-      return close(connection, "Invalid Kafka request", e.toString());
+      return caller == null && e instanceof CloseConnectionException
+          ? close(connection, "Unauthenticated Kafka request", e.getMessage())
+          : close(connection, "Invalid Kafka request", (key == null ? "" : key.name + ": ") + e);
     }
     return serve(connection, caller, header, request, in.heapBytes());
   }
@@ -216,6 +225,7 @@ public final class KafkaProtocol implements OrderedProtocol {
     return handler;
   }
 
+  /** A handler whose response has long {@link HashTables} must build its error response itself. */
   private static ApiMessage errorResponse(AbstractRequest request, Throwable failure) {
     if (failure instanceof ApiException && !isOneWay(request)) {
       return request.getErrorResponse(ApiErrors.of(failure).exception()).data();

@@ -19,6 +19,7 @@ import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.BudgetedResponse;
 import io.millrace.kafka.protocol.Futures;
 import io.millrace.kafka.protocol.GroupSettings;
+import io.millrace.kafka.protocol.HashTables;
 import io.millrace.kafka.protocol.Ids;
 import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.kafka.protocol.KafkaRequest;
@@ -40,13 +41,11 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 import java.util.stream.IntStream;
-import org.apache.kafka.common.TopicIdPartition;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.message.ShareAcknowledgeRequestData;
 import org.apache.kafka.common.message.ShareAcknowledgeResponseData;
 import org.apache.kafka.common.message.ShareAcknowledgeResponseData.ShareAcknowledgeTopicResponse;
-import org.apache.kafka.common.message.ShareAcknowledgeResponseData.ShareAcknowledgeTopicResponseCollection;
 import org.apache.kafka.common.message.ShareFetchRequestData;
 import org.apache.kafka.common.message.ShareFetchResponseData;
 import org.apache.kafka.common.message.ShareFetchResponseData.AcquiredRecords;
@@ -159,7 +158,7 @@ final class ShareFetchApis {
 
     // The queue's thread runs these in order, so they usually share one entry in the log.
     CompletableFuture<List<ApiError>> settled = settle(worker, acknowledgements, epoch);
-    Map<TopicIdPartition, PartitionData> results = new LinkedHashMap<>();
+    Map<Uuid, Map<Integer, PartitionData>> results = new LinkedHashMap<>();
     List<Integer> led = ledPartitions(worker, partitions, results);
     boolean wantsRecords = epoch != FINAL_EPOCH && data.maxRecords() > 0 && !data.isRenewAck();
     CompletableFuture<Received> received =
@@ -190,7 +189,7 @@ final class ShareFetchApis {
   private List<Integer> ledPartitions(
       Worker worker,
       Map<Uuid, List<Integer>> partitions,
-      Map<TopicIdPartition, PartitionData> results) {
+      Map<Uuid, Map<Integer, PartitionData>> results) {
     List<Integer> led = new ArrayList<>();
     partitions.forEach(
         (topicId, indexes) -> {
@@ -279,32 +278,34 @@ final class ShareFetchApis {
   }
 
   private static PartitionData resultOf(
-      Map<TopicIdPartition, PartitionData> results, Uuid topicId, int index) {
-    return results.computeIfAbsent(
-        new TopicIdPartition(topicId, index, null),
-        absent -> {
-          var result = new PartitionData().setPartitionIndex(index).setRecords(MemoryRecords.EMPTY);
-          result.currentLeader().setLeaderId(NO_LEADER).setLeaderEpoch(NO_LEADER);
-          return result;
-        });
+      Map<Uuid, Map<Integer, PartitionData>> results, Uuid topicId, int index) {
+    return results
+        .computeIfAbsent(topicId, absent -> new LinkedHashMap<>())
+        .computeIfAbsent(
+            index,
+            absent -> {
+              var result =
+                  new PartitionData().setPartitionIndex(index).setRecords(MemoryRecords.EMPTY);
+              result.currentLeader().setLeaderId(NO_LEADER).setLeaderEpoch(NO_LEADER);
+              return result;
+            });
   }
 
   private static ShareFetchResponseData toResponse(
-      Worker worker, Received received, Map<TopicIdPartition, PartitionData> results) {
+      Worker worker, Received received, Map<Uuid, Map<Integer, PartitionData>> results) {
     if (!received.batches().isEmpty()) {
       Uuid topicId = Ids.toKafka(Uuids.of(worker.queue.getTopicId()));
       addRecords(resultOf(results, topicId, received.header().getPartition()), received);
     }
     var response = new FetchResponse(received.release());
+    List<ShareFetchableTopicResponse> topics = new ArrayList<>();
     results.forEach(
-        (partition, result) -> {
-          if (response.responses().find(partition.topicId()) == null) {
-            response
-                .responses()
-                .add(new ShareFetchableTopicResponse().setTopicId(partition.topicId()));
-          }
-          response.responses().find(partition.topicId()).partitions().add(result);
-        });
+        (id, partitions) ->
+            topics.add(
+                new ShareFetchableTopicResponse()
+                    .setTopicId(id)
+                    .setPartitions(List.copyOf(partitions.values()))));
+    HashTables.fill(response.responses(), topics);
     return response.setAcquisitionLockTimeoutMs((int) worker.leaseMillis());
   }
 
@@ -348,11 +349,10 @@ final class ShareFetchApis {
   private static ShareAcknowledgeResponseData toResponse(
       Worker worker, ShareAcknowledgeRequestData request, Iterator<ApiError> errors) {
     var response = new ShareAcknowledgeResponseData();
-    // Avoid a resize, which takes cubic time if keys collide.
-    response.setResponses(new ShareAcknowledgeTopicResponseCollection(request.topics().size() + 1));
+    List<ShareAcknowledgeTopicResponse> topics = new ArrayList<>();
     for (var topic : request.topics()) {
       var results = new ShareAcknowledgeTopicResponse().setTopicId(topic.topicId());
-      response.responses().add(results);
+      topics.add(results);
       for (var partition : topic.partitions()) {
         ApiError error = errors.next();
         var result =
@@ -364,6 +364,7 @@ final class ShareFetchApis {
         results.partitions().add(result);
       }
     }
+    HashTables.fill(response.responses(), topics);
     return response.setAcquisitionLockTimeoutMs((int) worker.leaseMillis());
   }
 

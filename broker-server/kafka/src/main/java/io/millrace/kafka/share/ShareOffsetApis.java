@@ -9,6 +9,7 @@ import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.Futures;
 import io.millrace.kafka.protocol.GroupSettings;
+import io.millrace.kafka.protocol.HashTables;
 import io.millrace.kafka.protocol.Ids;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.message.QueueInfo;
@@ -27,7 +28,6 @@ import org.apache.kafka.common.message.AlterShareGroupOffsetsRequestData.AlterSh
 import org.apache.kafka.common.message.AlterShareGroupOffsetsResponseData;
 import org.apache.kafka.common.message.AlterShareGroupOffsetsResponseData.AlterShareGroupOffsetsResponsePartition;
 import org.apache.kafka.common.message.AlterShareGroupOffsetsResponseData.AlterShareGroupOffsetsResponseTopic;
-import org.apache.kafka.common.message.AlterShareGroupOffsetsResponseData.AlterShareGroupOffsetsResponseTopicCollection;
 import org.apache.kafka.common.message.DeleteShareGroupOffsetsRequestData;
 import org.apache.kafka.common.message.DeleteShareGroupOffsetsResponseData;
 import org.apache.kafka.common.message.DeleteShareGroupOffsetsResponseData.DeleteShareGroupOffsetsResponseTopic;
@@ -166,10 +166,8 @@ record ShareOffsetApis(
           request.caller().audit("reset share group " + group);
           return Futures.oneAtATime(
                   request.data().topics(), topic -> alterTopic(request.caller(), group, topic))
-              .thenApply(
-                  topics ->
-                      response.setResponses(
-                          new AlterShareGroupOffsetsResponseTopicCollection(topics.iterator())));
+              .thenAccept(topics -> HashTables.fill(response.responses(), topics))
+              .thenApply(done -> response);
         },
         error -> response.setErrorCode(error.error().code()).setErrorMessage(error.message()));
   }

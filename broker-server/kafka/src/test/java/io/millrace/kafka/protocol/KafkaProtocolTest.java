@@ -21,10 +21,9 @@ import net.jqwik.api.Example;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
-import org.apache.kafka.common.message.AlterConfigsRequestData;
-import org.apache.kafka.common.message.AlterConfigsRequestData.AlterConfigsResource;
-import org.apache.kafka.common.message.AlterConfigsRequestData.AlterableConfig;
-import org.apache.kafka.common.message.AlterConfigsRequestData.AlterableConfigCollection;
+import org.apache.kafka.common.message.AlterReplicaLogDirsRequestData;
+import org.apache.kafka.common.message.AlterReplicaLogDirsRequestData.AlterReplicaLogDir;
+import org.apache.kafka.common.message.AlterReplicaLogDirsRequestData.AlterReplicaLogDirTopic;
 import org.apache.kafka.common.message.ListOffsetsRequestData;
 import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsPartition;
 import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsTopic;
@@ -63,6 +62,7 @@ class KafkaProtocolTest {
           apis,
           new KafkaLogin(new Authorizer(false, null, null, null), null, null),
           budget,
+          () -> 0,
           new SimpleMeterRegistry());
 
   private final CompletableFuture<ApiMessage> result = new CompletableFuture<>();
@@ -82,20 +82,20 @@ class KafkaProtocolTest {
         .putShort(0, ApiKeys.PRODUCE.id)
         .putShort(2, (short) 3)
         .putShort(12, (short) 1)
-        .putInt(18, BoundedReader.MAX_TABLE_SIZE + 1);
+        .putInt(18, 8000);
     assertThat(assertBounded().response()).isCompletedExceptionally();
   }
 
   @Example
-  void nestedHashTablesShareOneLimit() {
-    var request = new AlterConfigsRequestData();
+  void nestedHashTablesOfAnUnsupportedRequestShareOneLimit() {
+    var request = new AlterReplicaLogDirsRequestData();
     for (int i = 0; i < 65; i++) {
-      var configs = new AlterableConfigCollection(200);
-      Stream.generate(AlterableConfig::new).limit(100).forEach(configs::add);
-      request.resources().add(new AlterConfigsResource().setConfigs(configs));
+      var directory = new AlterReplicaLogDir();
+      HashTables.fill(
+          directory.topics(), Stream.generate(AlterReplicaLogDirTopic::new).limit(100).toList());
+      request.dirs().add(directory);
     }
-    frame.put(encode(request)).flip();
-    assertThat(assertBounded().response()).isCompletedExceptionally();
+    assertThat(protocol.handle(CONNECTION, encode(request)).response()).isCompletedExceptionally();
   }
 
   @Example
@@ -105,8 +105,7 @@ class KafkaProtocolTest {
     assertThat(protocol.handle(CONNECTION, encode(acknowledging(List.of(partition)))).response())
         .isNotDone();
 
-    var colliding =
-        Stream.generate(AcknowledgePartition::new).limit(BoundedReader.MAX_TABLE_SIZE + 1);
+    var colliding = Stream.generate(AcknowledgePartition::new).limit(1001);
     assertThat(protocol.handle(CONNECTION, encode(acknowledging(colliding.toList()))).response())
         .isCompletedExceptionally();
   }

@@ -62,6 +62,17 @@ class KafkaAdminIT {
   }
 
   @Test
+  void everyTopicOfALongRequestGetsItsResult() throws Exception {
+    var topics =
+        IntStream.range(0, 1000).mapToObj(i -> new NewTopic("many" + i, 1, (short) 1)).toList();
+    admin.createTopics(topics, new CreateTopicsOptions().validateOnly(true)).all().get();
+    var deletions = admin.deleteTopics(topics.stream().map(NewTopic::name).toList());
+    for (var result : deletions.topicNameValues().values()) {
+      assertFails(result, UnknownTopicOrPartitionException.class);
+    }
+  }
+
+  @Test
   void createsGrowsAndDeletesTopic() throws Exception {
     admin
         .createTopics(List.of(topic("life")), new CreateTopicsOptions().validateOnly(true))
