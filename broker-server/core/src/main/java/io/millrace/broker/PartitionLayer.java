@@ -14,6 +14,7 @@ import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.fetch.FetchCoordinator;
 import io.millrace.broker.growth.BarrierProgress;
+import io.millrace.broker.growth.EmptyTopicCheck;
 import io.millrace.broker.growth.GrowthDriver;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
@@ -146,6 +147,7 @@ final class PartitionLayer {
     reconcilerLoop = new ControlLoop(executors, "reconciler", reconciler::runPass);
     raft.metadataGroup.addListener(reconcilerLoop::wake);
     barriers = new BarrierProgress(local, cluster.leaderCaller);
+    metadata.setKeyCheck(new EmptyTopicCheck(barriers));
     growthLoop =
         new ControlLoop(executors, "growth", new GrowthDriver(metadata, local, barriers)::pass);
     raft.metadataGroup.addListener(growthLoop::wake);

@@ -3,6 +3,7 @@ package io.millrace.kafka;
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.message.PartitionAssignment;
+import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
@@ -292,7 +293,7 @@ record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
             broker,
             request.data().topics(),
             CreatePartitionsTopic::name,
-            Errors.INVALID_PARTITIONS,
+            Errors.POLICY_VIOLATION,
             topic -> grow(request.caller(), topic, request.data()),
             (topic, error) ->
                 response
@@ -309,9 +310,12 @@ record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
       Caller caller, CreatePartitionsTopic target, CreatePartitionsRequestData request) {
     TopicEntry topic = require(caller, Permission.TOPIC_ALTER, target.name());
     int added = target.count() - topic.settings().getPartitions();
-    if (added == 0) {
+    // Spring takes this error for a race with another instance and hides it. So it is only for a
+    // topic that is large enough, and all other rejections are POLICY_VIOLATION.
+    if (added == 0 || target.count() < topic.partitions().size()) {
       throw new InvalidPartitionsException(
-          "The topic already has " + target.count() + " partitions");
+          "The topic already has %d partitions, and cannot shrink. Ask for more than that, not %d"
+              .formatted(topic.partitions().size(), target.count()));
     }
     TopicChanges changes = TopicChanges.newBuilder().setPartitions(target.count()).build();
     TopicSettingsRules.checkChanges(topic.overrides(), changes);
@@ -340,7 +344,11 @@ record TopicApis(BrokerServices broker, BrokerConfigs brokerConfigs) {
       int timeoutMillis) {
     if (validateOnly) {
       TopicSettingsRules.checkChanges(topic.overrides(), changes);
-      return Changes.NOTHING_TO_DO;
+      return broker
+          .metadata()
+          .keyCheck()
+          .check(topic, changes, false)
+          .thenApply(result -> MetadataResults.toContext(result).build());
     }
     caller.audit("alter topic " + topic.name());
     var request =

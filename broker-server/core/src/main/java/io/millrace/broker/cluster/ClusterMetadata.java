@@ -11,6 +11,7 @@ import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.common.Uuids;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
@@ -53,6 +54,10 @@ public final class ClusterMetadata implements MetadataService {
   private final CommandSubmitter submitter;
   private final Map<CompletableFuture<Boolean>, BooleanSupplier> waiters =
       new ConcurrentHashMap<>();
+  private volatile KeyCheck keyCheck =
+      (topic, changes, binding) ->
+          CompletableFuture.completedFuture(
+              MetadataResults.error(ErrorCode.NOT_READY, "the broker is starting"));
 
   /**
    * Creates the service, which runs until the scheduler is closed.
@@ -207,8 +212,49 @@ public final class ClusterMetadata implements MetadataService {
     long deadline = deadline(request.getContext());
     int partitions = request.getChanges().getPartitions();
     return submitAndApply(command.build(), deadline)
+        .thenCompose(result -> retryWithKeyCheck(command, result, deadline))
         .thenCompose(result -> awaitPartitions(name, partitions, result, deadline))
         .thenApply(result -> alterResponse(name, partitions, result));
+  }
+
+  /** Sets the check, which needs the partitions and so is created after this service. */
+  public void setKeyCheck(KeyCheck keyCheck) {
+    this.keyCheck = keyCheck;
+  }
+
+  public KeyCheck keyCheck() {
+    return keyCheck;
+  }
+
+  /**
+   * Repeats a change that the metadata log has rejected, after a {@link KeyCheck}. The first
+   * attempt goes without one, because the local state may be too old to tell that it is needed.
+   */
+  private CompletableFuture<MetadataResult> retryWithKeyCheck(
+      MetadataCommand.Builder command, MetadataResult first, long deadline) {
+    if (MetadataResults.code(first) != ErrorCode.INVALID_SETTING || first.getIndex() == 0) {
+      return CompletableFuture.completedFuture(first);
+    }
+    var alter = command.getAlterTopicBuilder();
+    return await(() -> state().index() >= first.getIndex(), deadline)
+        .thenCompose(
+            caughtUp -> {
+              TopicEntry topic = state().topic(alter.getName());
+              if (topic == null
+                  || !(alter.getId().isEmpty() || Uuids.of(alter.getId()).equals(topic.id()))) {
+                return CompletableFuture.completedFuture(first);
+              }
+              alter
+                  .setId(Uuids.toBytes(topic.id()))
+                  .setCheckedSeal(topic.needsKeyCheck(alter.getChanges()) ? topic.nextSeal() : 0);
+              return keyCheck
+                  .check(topic, alter.getChanges(), true)
+                  .thenCompose(
+                      check ->
+                          MetadataResults.isDone(check)
+                              ? submitAndApply(command.build(), deadline)
+                              : CompletableFuture.completedFuture(check));
+            });
   }
 
   private CompletableFuture<MetadataResult> awaitPartitions(

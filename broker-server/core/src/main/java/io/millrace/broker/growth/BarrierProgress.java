@@ -10,6 +10,8 @@ import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionLookup;
+import io.millrace.broker.partition.Status;
+import io.millrace.broker.state.Barriers;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
@@ -45,17 +47,27 @@ public record BarrierProgress(PartitionLookup partitions, LeaderCaller leaders) 
       return completedFuture(failed(partitions.explainMissing(topicId, number)));
     }
     // A deposed leader could report the progress from before an offset reset.
-    return partition
-        .confirmLeader()
-        .thenApply(
-            status -> {
-              if (status instanceof PartitionError error) {
-                return failed(Errors.info(error.code(), error.message()));
-              }
-              int reached =
-                  partition.holds().barriers().reachedAt(firstUnprocessed(partition, request));
-              return Result.newBuilder().setReached(reached).build();
-            });
+    CompletableFuture<Status> confirmed =
+        request.getSeal() == 0 ? partition.confirmLeader() : seal(partition, request.getSeal());
+    return confirmed.thenApply(
+        status -> {
+          if (status instanceof PartitionError error) {
+            return failed(Errors.info(error.code(), error.message()));
+          }
+          Barriers barriers = partition.holds().barriers();
+          long start = partition.replicatedLogStartOffset();
+          return Result.newBuilder()
+              .setReached(barriers.reachedAt(firstUnprocessed(partition, request)))
+              .setHasRecords(start < partition.highWatermark())
+              .setHasRecordsBeforeBarrier(barriers.precedesNewest(start))
+              .build();
+        });
+  }
+
+  private static CompletableFuture<Status> seal(Partition partition, long seal) {
+    CompletableFuture<Status> applied = new CompletableFuture<>();
+    partition.maintenance().appendSeal(seal, applied::complete);
+    return applied;
   }
 
   private static Result failed(ErrorInfo error) {
@@ -75,15 +87,7 @@ public record BarrierProgress(PartitionLookup partitions, LeaderCaller leaders) 
   /** Asks all leaders of a topic. The result omits the partitions whose leader did not respond. */
   CompletableFuture<Map<Integer, Integer>> collect(
       TopicEntry topic, BarrierProgressRequest request) {
-    var kind =
-        new LeaderCaller.Batched<>(
-            batch -> requestFor(batch, request),
-            BarrierProgressResponse::getResultsList,
-            Result::getError,
-            BarrierProgress::failed);
-    return Futures.byKey(
-            leaders.callEach(
-                topic.partitionKeys(), kind, LeaderCaller.Policy.noRetry(TIMEOUT_MILLIS)))
+    return askLeaders(topic, request, LeaderCaller.Policy.noRetry(TIMEOUT_MILLIS))
         .thenApply(
             results ->
                 results.entrySet().stream()
@@ -92,6 +96,17 @@ public record BarrierProgress(PartitionLookup partitions, LeaderCaller leaders) 
                         Collectors.toMap(
                             each -> each.getKey().partition(),
                             each -> each.getValue().getReached())));
+  }
+
+  CompletableFuture<Map<PartitionKey, Result>> askLeaders(
+      TopicEntry topic, BarrierProgressRequest request, LeaderCaller.Policy policy) {
+    var kind =
+        new LeaderCaller.Batched<>(
+            batch -> requestFor(batch, request),
+            BarrierProgressResponse::getResultsList,
+            Result::getError,
+            BarrierProgress::failed);
+    return Futures.byKey(leaders.callEach(topic.partitionKeys(), kind, policy));
   }
 
   private LeaderCaller.Request<BarrierProgressResponse> requestFor(

@@ -30,6 +30,7 @@ public record GrowthDriver(
   private static final Logger LOG = LoggerFactory.getLogger(GrowthDriver.class);
 
   private static final long INTERVAL_MILLIS = 100;
+  private static final long IDLE_MILLIS = 1000;
   private static final long COMMAND_MILLIS = 5000;
 
   /** Takes the next steps, and returns the delay until the next pass in milliseconds. */
@@ -48,7 +49,22 @@ public record GrowthDriver(
       }
       checkHolds(topic, led);
     }
-    return grown.isEmpty() ? Long.MAX_VALUE : INTERVAL_MILLIS;
+    liftBlockingSeals();
+    return grown.isEmpty() ? IDLE_MILLIS : INTERVAL_MILLIS;
+  }
+
+  /** Cancels each {@link EmptyTopicCheck} that holds up a producer. Its broker may have crashed. */
+  private void liftBlockingSeals() throws InterruptedException {
+    for (Partition partition : partitions.all()) {
+      long seal = partition.rules().blockingSeal();
+      TopicEntry topic = seal == 0 ? null : metadata.state().topic(partition.id().topicId());
+      if (topic != null && seal > topic.liftedSeal() && topic.pendingPartitions() == 0) {
+        // The next pass repeats this if it fails.
+        metadata.submitAndWait(
+            MetadataCommands.publishPartitions(topic.id(), topic.partitions().size(), seal),
+            COMMAND_MILLIS);
+      }
+    }
   }
 
   private void appendBarriers(TopicEntry topic, List<Partition> led) {
@@ -68,7 +84,8 @@ public record GrowthDriver(
     }
     String error =
         metadata.submitAndWait(
-            MetadataCommands.publishPartitions(topic.id(), count), COMMAND_MILLIS);
+            MetadataCommands.publishPartitions(topic.id(), count, topic.nextSeal()),
+            COMMAND_MILLIS);
     if (!error.isEmpty()) {
       LOG.info("Failed to finish adding partitions to {}; will retry: {}", topic.name(), error);
     }

@@ -11,6 +11,7 @@ import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.TopicSetting;
 import java.nio.ByteBuffer;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -27,6 +28,9 @@ public final class AppendRules {
   private final Supplier<Barriers> barriers;
   private final PartitionTransactions transactions;
   private final AtomicInteger proposedBarrier = new AtomicInteger();
+  private final AtomicLong proposedSeal = new AtomicLong();
+  private volatile long liftedSeal;
+  private volatile long blockingSeal;
   private volatile TopicSettings topic;
 
   AppendRules(
@@ -94,6 +98,11 @@ public final class AppendRules {
 
   /** Checks the conditions that depend on earlier entries, just before the batch is proposed. */
   Status admit(ByteBuffer batch, @Nullable BatchId batchId, AppendOptions options) {
+    long seal = Math.max(proposedSeal.get(), barriers.get().seal());
+    if (seal > liftedSeal) {
+      blockingSeal = seal;
+      return id.error(ErrorCode.NOT_READY, "the topic is growing");
+    }
     Status routed = checkRouting(options);
     return batchId == null || !routed.isOk()
         ? routed
@@ -106,6 +115,21 @@ public final class AppendRules {
    */
   void barrierProposed(int partitionCount) {
     proposedBarrier.accumulateAndGet(partitionCount, Math::max);
+  }
+
+  /** Like {@link #barrierProposed}, for a seal, which rejects all batches. */
+  void sealProposed(long seal) {
+    proposedSeal.accumulateAndGet(seal, Math::max);
+  }
+
+  /** Sets the highest seal that the metadata has lifted. */
+  public void setLiftedSeal(long seal) {
+    liftedSeal = seal;
+  }
+
+  /** Returns the last seal that has rejected a batch, or 0. */
+  public long blockingSeal() {
+    return blockingSeal;
   }
 
   /**

@@ -293,7 +293,7 @@ public final class Partition implements ReplicaStateMachine {
       logStartOffset = state.logStartOffset();
       transactions.applyLogStart(logStartOffset);
     } else if (entry instanceof ControlEntry.Barrier barrier) {
-      state.addBarrier(barrier.partitionCount());
+      state.addBarrier(barrier.partitionCount(), barrier.seal());
     } else if (entry instanceof ControlEntry.Clean clean) {
       state.advanceCleanPoint(clean.point());
       maintenance.cleanPointApplied(state.cleanPoint(), index, appliedTerm);
@@ -518,7 +518,7 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   /** Returns the log start offset that the replicas have agreed on. */
-  long replicatedLogStartOffset() {
+  public long replicatedLogStartOffset() {
     return logStartOffset;
   }
 

@@ -163,6 +163,13 @@ public final class PartitionMaintenance {
     sequencer.appendControl(ControlBatch.encode(ControlType.BARRIER, barrier), this::logIfFailed);
   }
 
+  /** On the leader, appends a seal. No batch is accepted until the metadata has lifted it. */
+  public void appendSeal(long seal, Consumer<Status> done) {
+    partition.rules().sealProposed(seal);
+    BarrierEntry entry = BarrierEntry.newBuilder().setSeal(seal).build();
+    sequencer.appendControl(ControlBatch.encode(ControlType.BARRIER, entry), done);
+  }
+
   // Compaction
 
   /** On the leader, tells all replicas to compact up to a point at or below the high watermark. */

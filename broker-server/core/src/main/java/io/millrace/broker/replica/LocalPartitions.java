@@ -229,6 +229,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
               TopicEntry current = state.topic(id.topicId());
               TopicSettings latest = current == null ? topic : current.settings();
               applyLimits(partition, latest);
+              partition.rules().setLiftedSeal(current == null ? 0 : current.liftedSeal());
               // An old checkpoint may have a weaker policy than the topic has by now.
               if (!caughtUp.test(state) || logConfig(latest).fsync() == FsyncPolicy.ALWAYS) {
                 log.setFsync(FsyncPolicy.ALWAYS, 0);

@@ -142,7 +142,9 @@ public final class RetentionManager implements AutoCloseable {
     }
     for (TopicEntry topic : applied.topics()) {
       TopicEntry before = previous.topic(topic.id());
-      if (before != null && !before.overrides().equals(topic.overrides())) {
+      if (before != null
+          && (!before.overrides().equals(topic.overrides())
+              || before.liftedSeal() != topic.liftedSeal())) {
         for (int partition = 0; partition < topic.partitions().size(); partition++) {
           check(ReplicaId.raftGroupName(topic.id(), partition));
         }
@@ -231,6 +233,7 @@ public final class RetentionManager implements AutoCloseable {
     TopicSettings settings = topic.settings();
     setSegmentLimits(replica.log(), settings);
     LocalPartitions.applyLimits(partition, settings);
+    partition.rules().setLiftedSeal(topic.liftedSeal());
     partition.maintenance().reclaimProducerMemory();
     boolean settingsAreCurrent = caughtUp.test(state);
     if (settingsAreCurrent) {

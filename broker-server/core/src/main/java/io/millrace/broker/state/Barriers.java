@@ -9,10 +9,11 @@ import java.util.List;
  * the new partition count. The records after it were routed with that count. Immutable.
  *
  * @param list the barriers, oldest first
+ * @param seal the highest seal in the log, or 0. It stops all writes until the metadata lifts it.
  */
-public record Barriers(List<BarrierImage> list) {
+public record Barriers(List<BarrierImage> list, long seal) {
 
-  public static final Barriers NONE = new Barriers(List.of());
+  public static final Barriers NONE = new Barriers(List.of(), 0);
 
   /** Adds a barrier before the record at {@code offset}, unless its count is not new. */
   public Barriers with(int partitionCount, long offset) {
@@ -21,7 +22,11 @@ public record Barriers(List<BarrierImage> list) {
     }
     List<BarrierImage> all = new ArrayList<>(list);
     all.add(BarrierImage.newBuilder().setPartitionCount(partitionCount).setOffset(offset).build());
-    return new Barriers(List.copyOf(all));
+    return new Barriers(List.copyOf(all), seal);
+  }
+
+  Barriers withSeal(long added) {
+    return new Barriers(list, Math.max(seal, added));
   }
 
   /** Returns the count of the newest barrier, or 0 if the topic has never grown. */
@@ -38,6 +43,11 @@ public record Barriers(List<BarrierImage> list) {
       }
     }
     return count;
+  }
+
+  /** Returns whether the record at {@code offset} is older than the newest barrier. */
+  public boolean precedesNewest(long offset) {
+    return reachedAt(offset) < newest();
   }
 
   /** Returns the offset of the first barrier with a larger count, or {@link Long#MAX_VALUE}. */

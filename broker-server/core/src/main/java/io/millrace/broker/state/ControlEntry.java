@@ -25,8 +25,8 @@ public sealed interface ControlEntry {
   /** Advances the log start offset. A smaller value has no effect. */
   record LogStart(long logStartOffset) implements ControlEntry {}
 
-  /** Adds one of the {@link Barriers}. */
-  record Barrier(int partitionCount) implements ControlEntry {}
+  /** Adds one of the {@link Barriers}, or a seal. */
+  record Barrier(int partitionCount, long seal) implements ControlEntry {}
 
   /** Removes the producers whose last batch is older than the given log time. */
   record ProducerExpire(long idleSinceBeforeMillis) implements ControlEntry {}
@@ -57,7 +57,10 @@ public sealed interface ControlEntry {
       return switch (record.type()) {
         case TIME -> new Time(TimeEntry.parseFrom(record.value()).getLogTimeMillis());
         case LOG_START -> new LogStart(LogStartEntry.parseFrom(record.value()).getLogStartOffset());
-        case BARRIER -> new Barrier(BarrierEntry.parseFrom(record.value()).getPartitionCount());
+        case BARRIER -> {
+          BarrierEntry entry = BarrierEntry.parseFrom(record.value());
+          yield new Barrier(entry.getPartitionCount(), entry.getSeal());
+        }
         case PRODUCER_EXPIRE ->
             new ProducerExpire(
                 ProducerExpireEntry.parseFrom(record.value()).getIdleSinceBeforeMillis());

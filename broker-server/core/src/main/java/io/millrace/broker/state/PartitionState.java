@@ -59,8 +59,8 @@ public final class PartitionState<H> {
     return baseOffset;
   }
 
-  public void addBarrier(int partitionCount) {
-    barriers = barriers.with(partitionCount, nextOffset);
+  public void addBarrier(int partitionCount, long seal) {
+    barriers = barriers.with(partitionCount, nextOffset).withSeal(seal);
   }
 
   /** Returns the applied barriers. Any thread may call this. */
@@ -116,6 +116,7 @@ public final class PartitionState<H> {
         .setVersion(IMAGE_VERSION)
         .setNextOffset(nextOffset)
         .addAllBarriers(barriers.list())
+        .setSeal(barriers.seal())
         .setLogStartOffset(logStartOffset)
         .setLogTimeMillis(logTime)
         .addAllProducers(producers.toImage())
@@ -141,7 +142,7 @@ public final class PartitionState<H> {
               .formatted(image.getVersion(), IMAGE_VERSION));
     }
     nextOffset = image.getNextOffset();
-    barriers = new Barriers(image.getBarriersList());
+    barriers = new Barriers(image.getBarriersList(), image.getSeal());
     logStartOffset = image.getLogStartOffset();
     logTime = image.getLogTimeMillis();
     cleanPoint = image.getCleanPoint();

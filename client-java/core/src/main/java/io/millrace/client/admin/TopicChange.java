@@ -72,8 +72,9 @@ public final class TopicChange {
      * Grows the topic to this many partitions. Keys move, but keep their order for producers,
      * consumer groups and ordered queue groups.
      *
-     * <p>The change fails with the code INVALID_SETTING if the topic has more partitions or is
-     * compacted. After IN_PROGRESS, the brokers finish it by themselves. Repeating it is safe.
+     * <p>The change fails with the code INVALID_SETTING if the topic has more partitions, or is
+     * compacted and has records. After IN_PROGRESS, the brokers finish it by themselves. Repeating
+     * it is safe.
      */
     public Builder partitions(int partitions) {
       this.partitions = partitions;

@@ -84,6 +84,7 @@ class KafkaAdminIT {
     grow("life", 3).get();
     assertFails(grow("life", 3), InvalidPartitionsException.class);
     assertFails(grow("life", 2), InvalidPartitionsException.class);
+    assertFails(grow("life", 1001), PolicyViolationException.class);
     var byId = TopicCollection.ofTopicIds(List.of(id));
     assertThat(admin.describeTopics(byId).allTopicIds().get().get(id).partitions()).hasSize(3);
 

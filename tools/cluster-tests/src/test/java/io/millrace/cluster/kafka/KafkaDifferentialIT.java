@@ -146,7 +146,11 @@ class KafkaDifferentialIT {
         difference("Kafka's internal topics", t -> List.of(metadata("__consumer_offsets", false))),
         difference(
             "Growing a compacted topic",
-            t -> List.of(create(t, "cleanup.policy", "compact"), grow(t, 2, null))),
+            t ->
+                List.of(
+                    create(t, "cleanup.policy", "compact"),
+                    produce(t, new Row(now, "k", 1)),
+                    grow(t, 2, null))),
         difference(
             "Defaults of a topic",
             t ->

@@ -4,6 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.broker.cluster.ClusterMetadata;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.common.Uuids;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.QueueSpec;
@@ -16,6 +19,7 @@ import io.millrace.cluster.groups.ConsumerTestBase;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.GroupView;
+import io.millrace.protocol.message.TopicChanges;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -153,6 +157,49 @@ class GrowthIT extends ConsumerTestBase {
     assertThatThrownBy(() -> grow(0)).hasMessageContaining("from 2 to 0");
     assertThatThrownBy(() -> grow(1001)).hasMessageContaining("2 to 1000");
     grow(2);
+  }
+
+  @Test
+  void compactedTopicGrowsOnlyWhileItIsEmpty() throws Exception {
+    createTopic(1);
+    compact();
+    grow(2);
+    grow(3);
+    updateAllKeys(client.producer());
+    assertThatThrownBy(() -> grow(4)).hasMessageContaining("is compacted and has records");
+  }
+
+  @Test
+  void grownTopicIsCompactedOnceItsOlderRecordsAreGone() throws Exception {
+    produceWhileGrowing(1, 2);
+    assertThatThrownBy(this::compact).hasMessageContaining("has records from before it grew");
+    client.admin().deleteRecords(new TopicPartition(topic, 0), KEYS).join();
+    compact();
+  }
+
+  @Test
+  void producerCancelsAGrowthThatHasOnlySealedItsTopic() throws Exception {
+    createTopic(1);
+    compact();
+    var metadata = (ClusterMetadata) cluster.broker(cluster.leaderOf(topic, 0)).metadata();
+    await().until(() -> metadata.state().topic(topic).settings().getEverCompacted());
+    var entry = metadata.state().topic(topic);
+    var changes = TopicChanges.newBuilder().setPartitions(2).build();
+    assertThat(metadata.keyCheck().check(entry, changes, true).join().getErrorText()).isEmpty();
+
+    updateAllKeys(client.producer());
+
+    var growth = MetadataCommands.alterTopic(topic, Uuids.toBytes(entry.id()), changes).toBuilder();
+    growth.getAlterTopicBuilder().setCheckedSeal(entry.nextSeal());
+    assertThat(metadata.submit(growth.build(), Integer.MAX_VALUE).join().getErrorText())
+        .contains("is being written to");
+  }
+
+  private void compact() {
+    client
+        .admin()
+        .alterTopic(topic, TopicChange.builder().set("cleanup-policy", "compact").build())
+        .join();
   }
 
   private List<String> why() {

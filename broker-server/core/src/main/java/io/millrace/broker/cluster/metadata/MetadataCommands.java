@@ -225,9 +225,12 @@ public final class MetadataCommands {
     return MetadataCommand.newBuilder().setAlterTopic(alter).build();
   }
 
-  public static MetadataCommand publishPartitions(UUID topicId, int count) {
+  public static MetadataCommand publishPartitions(UUID topicId, int count, long liftedSeal) {
     var publish =
-        PublishPartitions.newBuilder().setTopicId(Uuids.toBytes(topicId)).setPartitionCount(count);
+        PublishPartitions.newBuilder()
+            .setTopicId(Uuids.toBytes(topicId))
+            .setPartitionCount(count)
+            .setLiftedSeal(liftedSeal);
     return MetadataCommand.newBuilder().setPublishPartitions(publish).build();
   }
 

@@ -105,7 +105,8 @@ final class MetadataImages {
             .setId(Uuids.toBytes(topic.id()))
             .setOverrides(topic.overrides())
             .setCreatedIndex(topic.createdIndex())
-            .addAllPreviousCounts(topic.previousCounts());
+            .addAllPreviousCounts(topic.previousCounts())
+            .setLiftedSeal(topic.liftedSeal());
     for (PartitionEntry partition : topic.partitions()) {
       image.addPartitions(toImage(partition));
     }
@@ -160,7 +161,8 @@ final class MetadataImages {
         image.getOverrides(),
         partitions,
         image.getCreatedIndex(),
-        image.getPreviousCountsList());
+        image.getPreviousCountsList(),
+        image.getLiftedSeal());
   }
 
   private static ReplicaImage toImage(ReplicaEntry replica) {

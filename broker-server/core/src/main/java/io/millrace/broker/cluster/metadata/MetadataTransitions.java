@@ -21,7 +21,6 @@ import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.TopicSettings;
-import io.millrace.protocol.topic.TopicSetting;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
@@ -98,7 +97,7 @@ final class MetadataTransitions {
           "topic %s has %d partitions but assignments for %d",
           name, settings.getPartitions(), partitions.size());
     }
-    draft.putTopic(TopicEntry.of(name, id, settings, partitions, draft.index, List.of()));
+    draft.putTopic(TopicEntry.of(name, id, settings, partitions, draft.index, List.of(), 0));
     return command.getId();
   }
 
@@ -139,17 +138,19 @@ final class MetadataTransitions {
     if (topic == null || !Uuids.toBytes(topic.id()).equals(command.getId())) {
       throw RejectedException.unknownTopic(command.getName());
     }
+    boolean checked =
+        command.getCheckedSeal() == topic.nextSeal() && topic.pendingPartitions() == 0;
+    if (!checked && topic.needsKeyCheck(command.getChanges())) {
+      throw new RejectedException(
+          ErrorCode.INVALID_SETTING,
+          "topic %s is being written to or is still growing, so compaction could keep old values of"
+              + " moved keys; stop its producers and retry",
+          topic.name());
+    }
     if (command.getChanges().hasPartitions()) {
       topic = grow(state, topic, command.getChanges().getPartitions(), command);
     }
     TopicSettings settings = TopicSettingsRules.changed(topic.overrides(), command.getChanges());
-    if (TopicSetting.isCompacted(settings) && !topic.previousCounts().isEmpty()) {
-      throw new RejectedException(
-          ErrorCode.INVALID_SETTING,
-          "topic %s cannot be compacted, because it has grown and moved keys would keep their old"
-              + " values; copy the records to a new topic instead",
-          topic.name());
-    }
     draft.putTopic(topic.with(settings));
     if (command.hasResized()) {
       ReassignmentTransitions.setTargets(state, draft, command.getResized());
@@ -183,7 +184,7 @@ final class MetadataTransitions {
     int count = command.getPartitionCount();
     // A delayed duplicate must not finish a later growth.
     if (topic != null && topic.partitions().size() == count) {
-      draft.putTopic(topic.with(topic.overrides().toBuilder().setPartitions(count).build()));
+      draft.putTopic(topic.published(command.getLiftedSeal()));
     }
   }
 

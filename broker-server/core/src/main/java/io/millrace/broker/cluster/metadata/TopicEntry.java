@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.RejectedException;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.topic.TopicSetting;
 import java.util.ArrayList;
@@ -21,6 +22,8 @@ import org.jspecify.annotations.Nullable;
  * @param partitions includes the partitions that are still being added
  * @param createdIndex metadata index at which it was created
  * @param previousCounts the partition count before each growth, oldest first
+ * @param liftedSeal partitions accept writes unless their log has a higher seal. Each growth raises
+ *     it.
  */
 public record TopicEntry(
     String name,
@@ -29,7 +32,8 @@ public record TopicEntry(
     TopicSettings settings,
     List<PartitionEntry> partitions,
     long createdIndex,
-    List<Integer> previousCounts) {
+    List<Integer> previousCounts,
+    long liftedSeal) {
 
   public TopicEntry {
     partitions = List.copyOf(partitions);
@@ -43,14 +47,28 @@ public record TopicEntry(
       TopicSettings overrides,
       List<PartitionEntry> partitions,
       long createdIndex,
-      List<Integer> previousCounts) {
+      List<Integer> previousCounts,
+      long liftedSeal) {
     TopicSettings settings = TopicSetting.effective(overrides);
-    return new TopicEntry(name, id, overrides, settings, partitions, createdIndex, previousCounts);
+    return new TopicEntry(
+        name, id, overrides, settings, partitions, createdIndex, previousCounts, liftedSeal);
   }
 
   /** Returns the number of added partitions that clients cannot see yet. */
   public int pendingPartitions() {
     return partitions.size() - settings.getPartitions();
+  }
+
+  /** Returns the lowest seal that stops writes. */
+  public long nextSeal() {
+    return liftedSeal + 1;
+  }
+
+  /** Returns whether changes make a compacted topic grow, or a grown topic compacted. */
+  public boolean needsKeyCheck(TopicChanges changes) {
+    return TopicSetting.isCompacted(TopicSettingsRules.changed(overrides, changes))
+        && (changes.getPartitions() > partitions.size()
+            || (!previousCounts.isEmpty() && !TopicSetting.isCompacted(settings)));
   }
 
   /** Returns the partition, or null. */
@@ -72,13 +90,19 @@ public record TopicEntry(
   }
 
   TopicEntry with(TopicSettings changedOverrides) {
-    return of(name, id, changedOverrides, partitions, createdIndex, previousCounts);
+    return of(name, id, changedOverrides, partitions, createdIndex, previousCounts, liftedSeal);
   }
 
   TopicEntry with(int number, PartitionEntry changed) {
     List<PartitionEntry> copy = new ArrayList<>(partitions);
     copy.set(number, changed);
-    return new TopicEntry(name, id, overrides, settings, copy, createdIndex, previousCounts);
+    return new TopicEntry(
+        name, id, overrides, settings, copy, createdIndex, previousCounts, liftedSeal);
+  }
+
+  TopicEntry published(long seal) {
+    TopicSettings all = overrides.toBuilder().setPartitions(partitions.size()).build();
+    return of(name, id, all, partitions, createdIndex, previousCounts, Math.max(liftedSeal, seal));
   }
 
   TopicEntry withAdded(List<PartitionEntry> added) {
@@ -86,7 +110,7 @@ public record TopicEntry(
     all.addAll(added);
     List<Integer> counts = new ArrayList<>(previousCounts);
     counts.add(partitions.size());
-    return new TopicEntry(name, id, overrides, settings, all, createdIndex, counts);
+    return new TopicEntry(name, id, overrides, settings, all, createdIndex, counts, liftedSeal);
   }
 
   /** Returns the keys of all partitions, including those that are being added. */

@@ -166,11 +166,6 @@ public final class TopicSettingsRules {
           settings.getPartitions(), partitions);
     }
     checkPartitions(partitions, settings.getPartitions());
-    if (partitions > settings.getPartitions() && TopicSetting.isCompacted(settings)) {
-      throw invalid(
-          "a compacted topic cannot grow, because moved keys would keep their old values;"
-              + " copy the records to a new topic instead");
-    }
   }
 
   /** Returns the overrides after the changes. Growth is a separate step. */

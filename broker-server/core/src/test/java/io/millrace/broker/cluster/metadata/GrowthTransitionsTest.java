@@ -35,28 +35,54 @@ class GrowthTransitionsTest {
 
   @Test
   void delayedCommandsDoNotAffectALaterGrowth() {
-    apply(MetadataCommands.publishPartitions(ID, 2));
+    apply(MetadataCommands.publishPartitions(ID, 2, 1));
     assertThat(addOne(4)).isEqualTo(ErrorCode.NOT_READY);
     addOne(3);
-    apply(MetadataCommands.publishPartitions(ID, 2));
+    apply(MetadataCommands.publishPartitions(ID, 2, 1));
     assertThat(state.topic(ID).pendingPartitions()).isEqualTo(1);
     assertThat(state.topic(ID).previousCounts()).containsExactly(1, 2);
   }
 
   @Test
-  void grownTopicCannotBeCompacted() {
-    var compact =
-        TopicChanges.newBuilder()
-            .setSet(TopicSettings.newBuilder().setCleanupPolicy(CleanupPolicy.CLEANUP_COMPACT));
-    assertThat(apply(Commands.alter("t", ID, compact.build())))
-        .isEqualTo(ErrorCode.INVALID_SETTING);
+  void grownTopicIsCompactedOnlyAfterACheckThatFollowsTheGrowth() {
+    assertThat(compact(1)).isEqualTo(ErrorCode.INVALID_SETTING);
+    apply(MetadataCommands.publishPartitions(ID, 2, 1));
+    assertThat(compact(0)).isEqualTo(ErrorCode.INVALID_SETTING);
+    assertThat(compact(1)).isEqualTo(ErrorCode.INVALID_SETTING);
+    assertThat(compact(2)).isEqualTo(ErrorCode.NONE);
+    assertThat(compact(0)).as("later changes need no check").isEqualTo(ErrorCode.NONE);
+  }
+
+  @Test
+  void eitherASealIsLiftedOrItsGrowthBegins() {
+    apply(MetadataCommands.publishPartitions(ID, 2, 1));
+    compact(2);
+    apply(MetadataCommands.publishPartitions(ID, 2, 2));
+    assertThat(addOne(3, 2)).isEqualTo(ErrorCode.INVALID_SETTING);
+
+    assertThat(addOne(3, 3)).isEqualTo(ErrorCode.NONE);
+    apply(MetadataCommands.publishPartitions(ID, 2, 3));
+    assertThat(state.topic(ID).liftedSeal()).isEqualTo(2);
+  }
+
+  private ErrorCode compact(long checkedSeal) {
+    var compact = TopicSettings.newBuilder().setCleanupPolicy(CleanupPolicy.CLEANUP_COMPACT);
+    var command =
+        Commands.alter("t", ID, TopicChanges.newBuilder().setSet(compact).build()).toBuilder();
+    command.getAlterTopicBuilder().setCheckedSeal(checkedSeal);
+    return apply(command.build());
   }
 
   private ErrorCode addOne(int total) {
+    return addOne(total, 0);
+  }
+
+  private ErrorCode addOne(int total, long checkedSeal) {
     var command =
         Commands.alter("t", ID, TopicChanges.newBuilder().setPartitions(total).build()).toBuilder();
     command
         .getAlterTopicBuilder()
+        .setCheckedSeal(checkedSeal)
         .addAddedBuilder()
         .addAllReplicas(MetadataCommands.assign(state, List.of(1)));
     return apply(command.build());
