@@ -12,7 +12,7 @@ public final class DeadLetterNames {
 
   /** Returns the topic for the records of {@code topic} that a consumer group or queue gave up. */
   public static String topic(String topic, String group) {
-    return topic + "." + group + SUFFIX;
+    return topic + "." + QueueNames.groupOf(group) + SUFFIX;
   }
 
   public static boolean isDeadLetterTopic(String topic) {

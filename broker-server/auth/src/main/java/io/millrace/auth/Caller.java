@@ -11,6 +11,7 @@ import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.QueueNames;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
@@ -129,11 +130,17 @@ final class Caller implements Scope {
       String name,
       io.millrace.protocol.message.RequestContext context,
       long id) {
-    require(permission, name);
+    require(permission, QueueNames.groupOf(name));
     if (state.index() < Math.max(context.getMetadataIndex(), id)) {
       throw new RejectedException(ErrorCode.NOT_READY, "The broker is loading metadata");
     }
-    String topic = state.parts().group(name).orElseThrow(() -> noQueue(name)).topic();
+    String topic =
+        state
+            .parts()
+            .group(name)
+            .filter(group -> group.type().equals("queue"))
+            .orElseThrow(() -> noQueue(name))
+            .topic();
     queue = QueueInfo.newBuilder().setName(name).setTopic(topic).build();
     return queue;
   }

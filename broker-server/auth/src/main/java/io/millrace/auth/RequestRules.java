@@ -10,6 +10,7 @@ import static io.millrace.auth.Permission.TOPIC_READ;
 import static io.millrace.auth.Permission.TOPIC_WRITE;
 import static io.millrace.auth.Permission.TRANSACTION_ADMIN;
 import static io.millrace.auth.Permission.TRANSACTION_WRITE;
+import static io.millrace.common.QueueNames.groupOf;
 
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
@@ -129,12 +130,18 @@ public record RequestRules(
       case GROUP_ERASE -> needs(GROUP_ADMIN, GroupEraseRequest.parser(), r -> r.getGroup());
 
       case QUEUE_CREATE -> rule(QueueCreateRequest.parser(), RequestRules::createQueue);
-      case QUEUE_ALTER -> needs(GROUP_ADMIN, QueueAlterRequest.parser(), r -> r.getQueue());
-      case QUEUE_DELETE -> needs(GROUP_ADMIN, QueueDeleteRequest.parser(), r -> r.getQueue());
-      case QUEUE_PURGE -> needs(GROUP_ADMIN, QueuePurgeRequest.parser(), r -> r.getQueue());
-      case QUEUE_RESET -> needs(GROUP_ADMIN, QueueResetRequest.parser(), r -> r.getQueue());
+      case QUEUE_ALTER ->
+          needs(GROUP_ADMIN, QueueAlterRequest.parser(), r -> groupOf(r.getQueue()));
+      case QUEUE_DELETE ->
+          needs(GROUP_ADMIN, QueueDeleteRequest.parser(), r -> groupOf(r.getQueue()));
+      case QUEUE_PURGE ->
+          needs(GROUP_ADMIN, QueuePurgeRequest.parser(), r -> groupOf(r.getQueue()));
+      case QUEUE_RESET ->
+          needs(GROUP_ADMIN, QueueResetRequest.parser(), r -> groupOf(r.getQueue()));
       case QUEUE_LIST ->
-          rule(QueueListRequest.parser(), (c, r) -> c.requireIfNamed(GROUP_DESCRIBE, r.getQueue()));
+          rule(
+              QueueListRequest.parser(),
+              (c, r) -> c.requireIfNamed(GROUP_DESCRIBE, groupOf(r.getQueue())));
       case QUEUE_DESCRIBE ->
           rule(
               QueueDescribeRequest.parser(),
@@ -227,7 +234,7 @@ public record RequestRules(
   }
 
   private static void createQueue(Caller caller, QueueCreateRequest request) {
-    caller.require(GROUP_ADMIN, request.getQueue());
+    caller.require(GROUP_ADMIN, groupOf(request.getQueue()));
     var queue =
         QueueInfo.newBuilder().setName(request.getQueue()).setTopic(request.getTopic()).build();
     String deadLetters = DeadLetterNames.topic(queue.getTopic(), queue.getName());

@@ -10,6 +10,7 @@ import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.QueueNames;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.BrokerStatusResponse;
@@ -25,7 +26,6 @@ import io.millrace.protocol.message.OffsetFetchResponse;
 import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.protocol.message.PossibleLoss;
 import io.millrace.protocol.message.QueueDescribeResponse;
-import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueListResponse;
 import io.millrace.protocol.message.QueueWhereResponse;
 import io.millrace.protocol.message.ReplicaStatus;
@@ -132,7 +132,8 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
   }
 
   private Message filterQueues(QueueListResponse list) {
-    var queues = visible(list.getQueuesList(), GROUP_DESCRIBE, QueueInfo::getName);
+    var queues =
+        visible(list.getQueuesList(), GROUP_DESCRIBE, queue -> QueueNames.groupOf(queue.getName()));
     return list.toBuilder().clearQueues().addAllQueues(queues).build();
   }
 

@@ -116,9 +116,22 @@ final class Changes {
         .submit(command, millis)
         .thenCompose(
             result ->
-                broker
-                    .metadata()
-                    .awaitIndex(result.getIndex(), millis)
-                    .thenApply(applied -> MetadataResults.toContext(result).build()));
+                whenApplied(broker, MetadataResults.toContext(result).build(), timeoutMillis));
+  }
+
+  /** Returns the result of a change once this broker has applied it. */
+  static CompletableFuture<ResponseContext> whenApplied(
+      BrokerServices broker, ResponseContext result, int timeoutMillis) {
+    return broker
+        .metadata()
+        .awaitIndex(result.getMetadataIndex(), Deadlines.millisFor(context(timeoutMillis)))
+        .thenApply(applied -> result);
+  }
+
+  /** Starts a second change if the first succeeds. */
+  static CompletableFuture<ResponseContext> andThen(
+      CompletableFuture<ResponseContext> first,
+      Supplier<CompletableFuture<ResponseContext>> second) {
+    return first.thenCompose(result -> result.getError().getCode() == 0 ? second.get() : first);
   }
 }

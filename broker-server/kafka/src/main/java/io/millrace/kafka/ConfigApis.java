@@ -269,14 +269,14 @@ record ConfigApis(
           }
         });
     boolean group = resource.type() == ConfigResource.Type.GROUP;
-    if (group) {
-      groupConfigs.checkChanges(resource.name(), changes);
-    }
     if (validateOnly || changes.isEmpty()) {
       return Changes.NOTHING_TO_DO;
     }
     caller.audit("alter the configs of " + resource.type() + " " + resource.name());
-    return Changes.submit(broker, DynamicConfigs.command(group, resource.name(), changes), 0);
+    var stored = Changes.submit(broker, DynamicConfigs.command(group, resource.name(), changes), 0);
+    return group
+        ? Changes.andThen(stored, () -> groupConfigs.alterQueues(resource.name(), changes))
+        : stored;
   }
 
   /**

@@ -9,9 +9,12 @@ import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataPart;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.limit.Limit;
+import io.millrace.common.QueueNames;
 import io.millrace.kafka.message.DynamicConfig;
 import io.millrace.kafka.message.DynamicConfigsCommand;
 import io.millrace.kafka.message.DynamicConfigsImage;
+import io.millrace.queue.message.AlterQueue;
+import io.millrace.queue.message.QueueCommand;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -98,7 +101,22 @@ record DynamicConfigs(NavigableSet<DynamicConfig> configs) implements MetadataPa
   @Override
   public DynamicConfigs apply(
       MetadataCommand command, MetadataState next, MetadataResult.Builder result) {
-    return with(changesIn(command));
+    AlterQueue alter = MetadataCommands.toPart(command, QueueCommand.parser()).getAlterQueue();
+    return alter.getChanges().hasLeaseMillis() ? afterNewLease(alter) : with(changesIn(command));
+  }
+
+  /** Deletes the group config that would override the lease which a queue has just been given. */
+  private DynamicConfigs afterNewLease(AlterQueue alter) {
+    String group = QueueNames.groupOf(alter.getName());
+    String lease = String.valueOf(alter.getChanges().getLeaseMillis());
+    var deletion =
+        DynamicConfig.newBuilder()
+            .setGroup(true)
+            .setResource(group)
+            .setName(GroupConfigs.LOCK_DURATION);
+    return lease.equals(valuesOf(true, group).get(deletion.getName()))
+        ? this
+        : with(List.of(deletion.build()));
   }
 
   @Override

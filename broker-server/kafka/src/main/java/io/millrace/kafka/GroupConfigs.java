@@ -5,13 +5,18 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.kafka.protocol.GroupSettings;
+import io.millrace.protocol.message.QueueAlterRequest;
+import io.millrace.protocol.message.QueueChanges;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueSettings;
+import io.millrace.protocol.message.ResponseContext;
 import io.millrace.queue.QueueApis;
+import io.millrace.queue.QueueExtension;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import org.apache.kafka.common.config.ConfigDef;
 import org.apache.kafka.common.config.ConfigDef.Importance;
 import org.apache.kafka.common.config.ConfigDef.Range;
@@ -29,7 +34,7 @@ record GroupConfigs(BrokerServices broker) {
   private static final String CONSUMER_HEARTBEAT = "consumer.heartbeat.interval.ms";
   private static final String SHARE_SESSION = "share.session.timeout.ms";
   private static final String SHARE_HEARTBEAT = "share.heartbeat.interval.ms";
-  private static final String LOCK_DURATION = "share.record.lock.duration.ms";
+  static final String LOCK_DURATION = "share.record.lock.duration.ms";
   private static final String DELIVERY_LIMIT = "share.delivery.count.limit";
   private static final String OFFSET_RESET = "share.auto.offset.reset";
   private static final String RENEWAL = "share.renew.acknowledge.enable";
@@ -66,7 +71,7 @@ record GroupConfigs(BrokerServices broker) {
         "latest",
         ConfigDef.CaseInsensitiveValidString.in("earliest", "latest"),
         Importance.MEDIUM,
-        "Where a new share group starts.");
+        "Where a share group starts in a topic that it has not read.");
     DEFINITIONS.define(
         RENEWAL, Type.BOOLEAN, true, Importance.LOW, "Whether share consumers may renew a lease.");
     Configs.defineStored(
@@ -101,7 +106,9 @@ record GroupConfigs(BrokerServices broker) {
         new ConfigKey<>("group." + name, ConfigKey.integer(min, max), config -> fallback, doc));
   }
 
-  /** Returns the configs of a group. A queue's own settings replace the broker's defaults. */
+  /**
+   * Returns the configs of a group. The settings of its first queue replace the broker's defaults.
+   */
   Configs of(String name) {
     String problem = GroupNames.validateFreeForm(name);
     if (problem != null) {
@@ -115,12 +122,15 @@ record GroupConfigs(BrokerServices broker) {
           }
         });
     MetadataState state = broker.metadata().state();
-    QueueInfo queue = QueueApis.definitions(state).get(name);
+    QueueInfo queue = QueueApis.queuesOf(state, name).findFirst().orElse(null);
+    Map<String, String> own = new HashMap<>(DynamicConfigs.of(state).valuesOf(true, name));
+    if (queue != null) {
+      own.replace(DELIVERY_LIMIT, String.valueOf(queue.getSettings().getMaxAttempts()));
+    }
     return new Configs(
         DEFINITIONS,
         List.of(
-            new Configs.Layer(
-                ConfigSource.GROUP_CONFIG, DynamicConfigs.of(state).valuesOf(true, name)),
+            new Configs.Layer(ConfigSource.GROUP_CONFIG, own),
             new Configs.Layer(
                 ConfigSource.GROUP_CONFIG,
                 queue == null ? Map.of() : configsOf(queue.getSettings())),
@@ -131,26 +141,44 @@ record GroupConfigs(BrokerServices broker) {
   private static Map<String, String> configsOf(QueueSettings queue) {
     return Map.of(
         LOCK_DURATION, String.valueOf(queue.getLeaseMillis()),
-        DELIVERY_LIMIT, String.valueOf(queue.getMaxAttempts()),
-        OFFSET_RESET, queue.getStartAtLatest() ? "latest" : "earliest");
+        DELIVERY_LIMIT, String.valueOf(queue.getMaxAttempts()));
   }
 
   /**
-   * Throws if a change of the delivery limit could not take effect. As in Kafka, the offset reset
-   * can be set at any time, and does not move a group that has started.
+   * Passes changes of the lease and the delivery limit on to all queues of a group. A deleted
+   * config gives them the broker's default. Returns the first error, after which the request can be
+   * repeated.
    */
-  void checkChanges(String name, Map<String, String> changes) {
-    QueueInfo queue = QueueApis.definitions(broker.metadata().state()).get(name);
-    String limit = changes.get(DELIVERY_LIMIT);
-    if (queue != null
-        && limit != null
-        && Integer.parseInt(limit) != queue.getSettings().getMaxAttempts()) {
-      throw Configs.invalid(
-          DELIVERY_LIMIT,
-          limit,
-          "queue %s was created with %s attempts. Set it before the first consumer joins"
-              .formatted(name, queue.getSettings().getMaxAttempts()));
+  CompletableFuture<ResponseContext> alterQueues(String group, Map<String, String> configs) {
+    var changes = QueueChanges.newBuilder();
+    if (configs.containsKey(LOCK_DURATION)) {
+      changes.setLeaseMillis(valueOrDefault(configs, LOCK_DURATION));
     }
+    if (configs.containsKey(DELIVERY_LIMIT)) {
+      changes.setMaxAttempts(valueOrDefault(configs, DELIVERY_LIMIT));
+    }
+    CompletableFuture<ResponseContext> result = Changes.NOTHING_TO_DO;
+    if (changes.hasLeaseMillis() || changes.hasMaxAttempts()) {
+      for (QueueInfo queue : QueueApis.queuesOf(broker.metadata().state(), group).toList()) {
+        var request =
+            QueueAlterRequest.newBuilder().setQueue(queue.getName()).setChanges(changes).build();
+        result = Changes.andThen(result, () -> alter(request));
+      }
+    }
+    return result;
+  }
+
+  private CompletableFuture<ResponseContext> alter(QueueAlterRequest request) {
+    return broker
+        .extension(QueueExtension.class)
+        .apis()
+        .alter(request)
+        .thenCompose(response -> Changes.whenApplied(broker, response.getContext(), 0));
+  }
+
+  private int valueOrDefault(Map<String, String> configs, String name) {
+    String value = configs.get(name);
+    return value == null ? broker.config().get(BROKER_DEFAULTS.get(name)) : Integer.parseInt(value);
   }
 
   /** Returns the values in effect. Kafka redelivers a released record without a backoff. */
@@ -166,6 +194,7 @@ record GroupConfigs(BrokerServices broker) {
             .setInitialBackoffMillis(0)
             .setMaxBackoffMillis(0)
             .build(),
+        configs.own().containsKey(LOCK_DURATION),
         Boolean.parseBoolean(configs.get(RENEWAL)));
   }
 

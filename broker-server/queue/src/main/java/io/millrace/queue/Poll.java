@@ -31,6 +31,10 @@ final class Poll {
 
   private final MetadataService metadata;
   private final List<Dispatcher> dispatchers;
+
+  /** Shared by the polls of one request for several queues. Only the first to end may lease. */
+  private final CompletableFuture<Poll> winner;
+
   private Runnable cancelTriggers = () -> {};
   private boolean taken;
 
@@ -38,23 +42,27 @@ final class Poll {
       QueueReceiveRequest request,
       boolean ascending,
       MetadataService metadata,
-      List<Dispatcher> dispatchers) {
+      List<Dispatcher> dispatchers,
+      CompletableFuture<Poll> winner) {
+    this.winner = winner;
     this.metadata = metadata;
     this.request = request;
     this.ascending = ascending;
     this.dispatchers = dispatchers;
   }
 
-  void start(QueueThread thread, Connection connection, int maxWaitMillis) {
+  /** Serves the poll, or else leaves it at its dispatchers and returns true. */
+  boolean serveOrWait() {
     serveIfReady();
-    if (taken) {
-      return;
+    for (int i = 0; i < dispatchers.size() && !taken; i++) {
+      dispatchers.get(i).addPoll(this);
     }
-    for (Dispatcher dispatcher : dispatchers) {
-      dispatcher.addPoll(this);
-      if (taken) {
-        return;
-      }
+    return !taken;
+  }
+
+  void start(QueueThread thread, Connection connection, int maxWaitMillis) {
+    if (!serveOrWait()) {
+      return;
     }
     Future<?> timeout =
         thread.schedule(Math.min(maxWaitMillis, MAX_WAIT_MILLIS), this::respondEmpty);
@@ -77,7 +85,7 @@ final class Poll {
       return;
     }
     int wanted = Math.min(request.getMaxRecords(), MAX_RESPONSE_RECORDS);
-    if (wanted == 0) {
+    if (wanted == 0 || !winner.complete(this)) {
       respondEmpty();
     } else {
       // All consumers list a broker's partitions in the same order, so they share one chooser.
@@ -91,6 +99,7 @@ final class Poll {
   /** Withdraws the poll from all dispatchers. The caller must respond. */
   void take() {
     taken = true;
+    winner.complete(this);
     cancelTriggers.run();
     dispatchers.forEach(dispatcher -> dispatcher.removePoll(this));
   }

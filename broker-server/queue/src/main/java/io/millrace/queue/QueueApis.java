@@ -51,12 +51,14 @@ import io.netty.buffer.ByteBufUtil;
 import io.netty.buffer.Unpooled;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
+import java.util.stream.Stream;
 
 /**
  * Validates the requests of {@code queue.proto}, and passes them to the metadata or to dispatchers.
@@ -92,6 +94,16 @@ public record QueueApis(
   /** Returns the definitions of all queues by name. */
   public static Map<String, QueueInfo> definitions(MetadataState state) {
     return Queues.of(state).byName();
+  }
+
+  /** Returns the queues of a share group, sorted by name. */
+  public static Stream<QueueInfo> queuesOf(MetadataState state, String group) {
+    return Queues.of(state).ofGroup(group);
+  }
+
+  /** Returns a share group's queue on a topic, or null. */
+  public static QueueInfo queueOf(MetadataState state, String group, String topic) {
+    return Queues.of(state).find(group, topic);
   }
 
   private void create(RequestContext request, Responder responder) {
@@ -228,7 +240,8 @@ public record QueueApis(
                   .distinct()
                   .map(number -> service.dispatcher(queue, number))
                   .toList();
-          var poll = new Poll(header, false, service.metadata, dispatchers);
+          var poll =
+              new Poll(header, false, service.metadata, dispatchers, new CompletableFuture<>());
           poll.response
               .thenAccept(received -> respond(responder, received))
               .exceptionally(
@@ -249,34 +262,75 @@ public record QueueApis(
     }
   }
 
+  /** A valid request for the records of one queue. */
+  public record Source(QueueInfo queue, QueueReceiveRequest request) {}
+
+  /** The records of one of several sources, or none. */
+  public record Delivery(Source source, Received received) {}
+
   /**
-   * Like QUEUE_RECEIVE, for a valid request of another listener. The records are in offset order. A
-   * partition that cannot serve yet is left out, and shortens the wait so that it is soon asked
-   * again.
+   * Like QUEUE_RECEIVE, for another listener and several queues. The records come from the first
+   * queue that has any, and are in offset order. A partition that cannot serve yet is left out, and
+   * shortens the wait so that it is soon asked again.
    *
+   * @param sources at least one
    * @param connection ends the wait when it closes
    * @return a future that fails with a {@link RejectedException} if leadership ends
    */
-  public CompletableFuture<Received> receiveAscending(
-      QueueInfo queue, QueueReceiveRequest request, Connection connection) {
-    QueueThread thread = threadOf(queue);
-    return CompletableFuture.completedFuture(request.getPartitionsList())
-        .thenComposeAsync(
-            partitions -> {
-              List<Dispatcher> open = new ArrayList<>();
-              int waitMillis = request.getMaxWaitMillis();
-              for (int partition : partitions) {
-                try {
-                  open.add(service.dispatcher(queue, partition));
-                } catch (RejectedException notOpen) {
-                  waitMillis = Math.min(waitMillis, RETRY_MILLIS);
+  public CompletableFuture<Delivery> receiveAscending(
+      List<Source> sources, int maxWaitMillis, Connection connection) {
+    CompletableFuture<Delivery> result = new CompletableFuture<>();
+    startPolls(sources.iterator(), maxWaitMillis, connection, new CompletableFuture<>(), result);
+    return result;
+  }
+
+  /**
+   * Starts a poll on its queue's thread, and then that of the next source. The last one has the
+   * timer.
+   */
+  private void startPolls(
+      Iterator<Source> sources,
+      int maxWaitMillis,
+      Connection connection,
+      CompletableFuture<Poll> winner,
+      CompletableFuture<Delivery> result) {
+    Source source = sources.next();
+    QueueThread thread = threadOf(source.queue);
+    Runnable start =
+        () -> {
+          List<Dispatcher> open = new ArrayList<>();
+          int waitMillis = maxWaitMillis;
+          for (int partition : source.request.getPartitionsList()) {
+            try {
+              open.add(service.dispatcher(source.queue, partition));
+            } catch (RejectedException notOpen) {
+              waitMillis = Math.min(waitMillis, RETRY_MILLIS);
+            }
+          }
+          var poll = new Poll(source.request, true, service.metadata, open, winner);
+          winner.thenAccept(
+              first -> {
+                if (poll.equals(first)) {
+                  poll.response
+                      .thenApply(received -> result.complete(new Delivery(source, received)))
+                      .exceptionally(result::completeExceptionally);
+                } else {
+                  thread.execute(poll::take);
                 }
-              }
-              var poll = new Poll(request, true, service.metadata, open);
-              poll.start(thread, connection, waitMillis);
-              return poll.response;
-            },
-            thread);
+              });
+          if (!sources.hasNext()) {
+            poll.start(thread, connection, waitMillis);
+          } else if (poll.serveOrWait()) {
+            startPolls(sources, waitMillis, connection, winner, result);
+          }
+        };
+    CompletableFuture.runAsync(start, thread)
+        .exceptionally(
+            failure -> {
+              winner.complete(null); // Withdraws the earlier polls.
+              result.completeExceptionally(failure);
+              return null;
+            });
   }
 
   private void settle(RequestContext request, Responder responder) {

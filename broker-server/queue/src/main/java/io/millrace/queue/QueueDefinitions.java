@@ -5,6 +5,7 @@ import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueHeaders;
+import io.millrace.common.QueueNames;
 import io.millrace.protocol.message.OffsetRange;
 import io.millrace.protocol.message.QueueChanges;
 import io.millrace.protocol.message.QueueCreateRequest;
@@ -45,7 +46,9 @@ final class QueueDefinitions {
   static QueueInfo define(MetadataState state, QueueCreateRequest request) {
     String name = request.getQueue();
     String topic = request.getTopic();
-    String invalidName = GroupNames.validate(name);
+    String group = QueueNames.groupOf(name);
+    String invalidName =
+        GroupNames.validate(name.equals(QueueNames.of(group, topic)) ? group : name);
     if (invalidName != null) {
       throw new RejectedException(ErrorCode.INVALID_GROUP_NAME, "%s", invalidName);
     }

@@ -15,6 +15,7 @@ import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.limit.Limit;
 import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.QueueNames;
 import io.millrace.protocol.message.QueueChanges;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.queue.message.AlterQueue;
@@ -28,6 +29,7 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /**
  * The definitions of all queues, which are this module's part of the cluster metadata. The state of
@@ -57,6 +59,25 @@ record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPart {
   static List<QueueInfo> ofTopic(MetadataState state, UUID topicId) {
     ByteString id = Uuids.toBytes(topicId);
     return of(state).byName.values().stream().filter(each -> each.getTopicId().equals(id)).toList();
+  }
+
+  /** Returns the queues of a group, sorted by name. See {@link QueueNames}. */
+  Stream<QueueInfo> ofGroup(String group) {
+    String prefix = QueueNames.of(group, "");
+    return Stream.concat(
+            Stream.ofNullable(byName.get(group)),
+            byName.subMap(prefix, prefix + Character.MAX_VALUE).values().stream())
+        .filter(queue -> QueueNames.groupOf(queue.getName()).equals(group));
+  }
+
+  /** Returns a group's queue on a topic, or null. */
+  QueueInfo find(String group, String topic) {
+    QueueInfo queue = byName.getOrDefault(QueueNames.of(group, topic), byName.get(group));
+    return queue != null
+            && queue.getTopic().equals(topic)
+            && QueueNames.groupOf(queue.getName()).equals(group)
+        ? queue
+        : null;
   }
 
   /** Returns an existing queue. */
@@ -160,11 +181,16 @@ record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPart {
 
   /** The checks that are repeated when the command is applied. They must never change. */
   static void checkConflicts(MetadataState state, String name, String topic) {
-    QueueInfo existing = of(state).byName.get(name);
+    String group = QueueNames.groupOf(name);
+    QueueInfo existing = of(state).byName.getOrDefault(name, of(state).find(group, topic));
     if (existing != null) {
       throw new RejectedException(
-          ErrorCode.QUEUE_EXISTS, "queue %s already exists on topic %s", name, existing.getTopic());
+          ErrorCode.QUEUE_EXISTS,
+          "queue %s already exists on topic %s",
+          existing.getName(),
+          existing.getTopic());
     }
+    checkNotConsumerGroup(state, group);
     checkNotConsumerGroup(state, name);
     if (state.topic(topic) == null) {
       throw RejectedException.unknownTopic(topic);
@@ -224,6 +250,10 @@ record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPart {
 
   @Override
   public Optional<Group> group(String name) {
-    return Optional.ofNullable(byName.get(name)).map(queue -> new Group("queue", queue.getTopic()));
+    return Optional.ofNullable(byName.get(name))
+        .map(queue -> new Group("queue", queue.getTopic()))
+        .or(
+            () ->
+                ofGroup(name).findFirst().map(queue -> new Group("share group", queue.getTopic())));
   }
 }

@@ -78,6 +78,18 @@ class QueuesTest {
   }
 
   @Test
+  void groupHasOneQueueOnATopicAndNoOtherGroupCanReachIt() {
+    QueueInfo queue = Queues.created(commit(create("q@a")));
+
+    assertThat(MetadataResults.code(commit(create("q")))).isEqualTo(ErrorCode.QUEUE_EXISTS);
+    assertThat(Queues.of(state).ofGroup("q")).containsExactly(queue);
+    assertThat(Queues.of(state).group("q")).as("reserved name").isPresent();
+    assertThat(Queues.of(state).ofGroup("q@a")).isEmpty();
+    assertThat(Queues.of(state).find("q@a", "a")).isNull();
+    assertThat(Queues.deadLetterTopic(queue)).isEqualTo("a.q.dlq");
+  }
+
+  @Test
   void rejectingACommandOfTheCoreUndoesAllOfIt() {
     commit(create("q"));
     var compact = TopicSettings.newBuilder().setCleanupPolicy(CleanupPolicy.CLEANUP_COMPACT);

@@ -9,8 +9,10 @@ import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.common.Uuids;
+import io.millrace.broker.state.GroupNames;
 import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
+import io.millrace.common.QueueNames;
 import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.protocol.frame.ApiKind;
@@ -25,18 +27,22 @@ import io.millrace.protocol.message.QueueSettings;
 import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.ResponseContext;
 import io.millrace.queue.QueueApis;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
-import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.protocol.Errors;
 
 /** Administers the queues behind share groups, and translates their errors. Thread-safe. */
 record QueueCalls(BrokerServices broker, QueueApis apis) {
 
-  /** Returns a queue's definition, or null. */
-  QueueInfo find(String name) {
-    return QueueApis.definitions(broker.metadata().state()).get(name);
+  /** Returns a group's queue on a topic, or null. */
+  QueueInfo find(String group, String topic) {
+    return QueueApis.queueOf(broker.metadata().state(), group, topic);
+  }
+
+  List<QueueInfo> ofGroup(String group) {
+    return QueueApis.queuesOf(broker.metadata().state(), group).toList();
   }
 
   /**
@@ -48,30 +54,47 @@ record QueueCalls(BrokerServices broker, QueueApis apis) {
     caller.require(Permission.TOPIC_WRITE, DeadLetterNames.topic(topic, name));
   }
 
-  static ApiException otherTopic(QueueInfo queue, String topic) {
-    return Errors.INVALID_REQUEST.exception(
-        "Share group %s is a queue on topic %s, so it cannot read %s. Use another group.id, or delete the group"
-            .formatted(queue.getName(), queue.getTopic(), topic));
-  }
-
   /** Creates a queue unless it exists, if the user could do that with {@code queue create}. */
   CompletableFuture<Void> ensureExists(
-      Caller caller, String name, String topic, QueueSettings settings) {
-    if (find(name) != null) {
+      Caller caller, String group, String topic, QueueSettings settings) {
+    if (find(group, topic) != null) {
       return completedFuture(null);
     }
-    String deadLetters = DeadLetterNames.topic(topic, name);
-    if (!caller.authorize(Permission.GROUP_ADMIN, name)
+    requireValidName(group);
+    if (!ofGroup(group).isEmpty()) {
+      return create(caller, QueueNames.of(group, topic), topic, settings);
+    }
+    // A member with another topic may take the group's own name first.
+    return create(caller, group, topic, settings)
+        .thenCompose(
+            done ->
+                find(group, topic) != null
+                    ? completedFuture(null)
+                    : create(caller, QueueNames.of(group, topic), topic, settings));
+  }
+
+  static void requireValidName(String group) {
+    String problem = GroupNames.validate(group);
+    if (problem != null) {
+      throw Errors.INVALID_GROUP_ID.exception(problem + ", because a share group is a queue");
+    }
+  }
+
+  private CompletableFuture<Void> create(
+      Caller caller, String name, String topic, QueueSettings settings) {
+    String group = QueueNames.groupOf(name);
+    String deadLetters = DeadLetterNames.topic(topic, group);
+    if (!caller.authorize(Permission.GROUP_ADMIN, group)
         || (broker.metadata().state().topic(deadLetters) == null
             && !caller.authorize(Permission.TOPIC_ADMIN, deadLetters))) {
       throw Errors.GROUP_AUTHORIZATION_FAILED.exception(
-          "Creating queue %s needs admin access to that group and to topic %s. Ask for it, or for `millrace queue create %s --topic %s`"
-              .formatted(name, deadLetters, name, topic));
+          "Creating queue %s needs admin access to group %s and to topic %s. Ask for it, or for `millrace queue create %s --topic %s`"
+              .formatted(name, group, deadLetters, name, topic));
     }
     caller.audit("create queue " + name);
     var request = QueueCreateRequest.newBuilder().setQueue(name).setTopic(topic);
     return changeDefinitions(
-        "Cannot create a queue for share group " + name,
+        "Cannot create a queue for share group " + group,
         () -> apis.create(request.setSettings(settings).build()).thenApply(r -> r.getContext()),
         ErrorCode.QUEUE_EXISTS);
   }

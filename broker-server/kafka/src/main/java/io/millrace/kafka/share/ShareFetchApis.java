@@ -24,12 +24,15 @@ import io.millrace.kafka.protocol.Ids;
 import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.message.AcquiredRange;
+import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.protocol.message.QueueReceiveResponse;
 import io.millrace.protocol.message.SettleAction;
 import io.millrace.protocol.message.Settlement;
 import io.millrace.queue.QueueApis;
+import io.millrace.queue.QueueApis.Delivery;
+import io.millrace.queue.QueueApis.Source;
 import io.millrace.queue.Received;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -73,19 +76,19 @@ final class ShareFetchApis {
 
   private static final int NO_LEADER = -1;
 
-  private static final Received NOTHING =
-      new Received(QueueReceiveResponse.getDefaultInstance(), List.of(), () -> {});
+  private static final Delivery NOTHING =
+      new Delivery(
+          null, new Received(QueueReceiveResponse.getDefaultInstance(), List.of(), () -> {}));
 
-  /**
-   * The sender of a request.
-   *
-   * @param queue null if this broker does not know it
-   */
-  private record Worker(
-      KafkaRequest<?> request, ShareSessions.Key key, QueueInfo queue, GroupSettings settings) {
+  /** The sender of a request. */
+  private record Worker(KafkaRequest<?> request, ShareSessions.Key key, GroupSettings settings) {
 
     long leaseMillis() {
       return settings.queue().getLeaseMillis();
+    }
+
+    long leaseMillis(QueueInfo queue) {
+      return settings.overridesLease() ? leaseMillis() : queue.getSettings().getLeaseMillis();
     }
 
     /** A name-based UUID has version bits in its first half, so this is never 0. */
@@ -113,13 +116,14 @@ final class ShareFetchApis {
   private final QueueCalls queues;
   private final QueueApis queueApis;
   private final Function<String, GroupSettings> settings;
-  private final ShareSessions sessions = new ShareSessions();
+  private final ShareSessions sessions;
 
   ShareFetchApis(QueueCalls queues, Function<String, GroupSettings> settings) {
     this.broker = queues.broker();
     this.queues = queues;
     this.queueApis = queues.apis();
     this.settings = settings;
+    this.sessions = new ShareSessions(broker.server().requestBudget());
   }
 
   void register(ApiTable apis) {
@@ -133,8 +137,7 @@ final class ShareFetchApis {
     }
     request.caller().require(Permission.GROUP_READ, group);
     Ids.check("MemberId", member, GroupNames.MAX_CHARS);
-    return new Worker(
-        request, new ShareSessions.Key(group, member), queues.find(group), settings.apply(group));
+    return new Worker(request, new ShareSessions.Key(group, member), settings.apply(group));
   }
 
   private CompletableFuture<ShareFetchResponseData> fetch(
@@ -159,9 +162,9 @@ final class ShareFetchApis {
     // The queue's thread runs these in order, so they usually share one entry in the log.
     CompletableFuture<List<ApiError>> settled = settle(worker, acknowledgements, epoch);
     Map<Uuid, Map<Integer, PartitionData>> results = new LinkedHashMap<>();
-    List<Integer> led = ledPartitions(worker, partitions, results);
+    List<Source> led = sources(worker, data, partitions, results);
     boolean wantsRecords = epoch != FINAL_EPOCH && data.maxRecords() > 0 && !data.isRenewAck();
-    CompletableFuture<Received> received =
+    CompletableFuture<Delivery> received =
         wantsRecords
             ? receive(worker, data, led, !results.isEmpty(), backoff)
             : completedFuture(NOTHING);
@@ -180,22 +183,25 @@ final class ShareFetchApis {
         .whenComplete(
             (response, failure) -> {
               if (failure != null) {
-                received.thenAccept(records -> records.release().run());
+                received.thenAccept(records -> records.received().release().run());
               }
             });
   }
 
   /** Returns the partitions that can be fetched here, and adds an error for each of the others. */
-  private List<Integer> ledPartitions(
+  private List<Source> sources(
       Worker worker,
+      ShareFetchRequestData data,
       Map<Uuid, List<Integer>> partitions,
       Map<Uuid, Map<Integer, PartitionData>> results) {
-    List<Integer> led = new ArrayList<>();
+    List<Source> sources = new ArrayList<>();
     partitions.forEach(
         (topicId, indexes) -> {
+          QueueInfo queue = null;
+          List<Integer> led = new ArrayList<>();
           for (int index : indexes) {
             try {
-              checkPartition(worker, topicId, index);
+              queue = checkPartition(worker, topicId, index);
               led.add(index);
             } catch (ApiException e) {
               resultOf(results, topicId, index)
@@ -203,12 +209,34 @@ final class ShareFetchApis {
                   .setErrorMessage(ApiErrors.of(e).message());
             }
           }
+          if (queue != null) {
+            sources.add(source(worker, data, queue, led));
+          }
         });
-    return led;
+    return sources;
   }
 
-  /** Throws unless the partition belongs to the queue, is led here, and the user may consume it. */
-  private void checkPartition(Worker worker, Uuid topicId, int index) {
+  private static Source source(
+      Worker worker, ShareFetchRequestData data, QueueInfo queue, List<Integer> partitions) {
+    String client = worker.request.clientId();
+    var request =
+        QueueReceiveRequest.newBuilder()
+            .addAllPartitions(partitions)
+            .setConsumer(
+                client.substring(0, Math.min(client.length(), QueueApis.MAX_CONSUMER_CHARS)))
+            .setLease(worker.lease())
+            .setLeaseMillis(worker.leaseMillis(queue))
+            .setMaxRecords(data.maxRecords())
+            .setMaxBytes(data.maxBytes());
+    return new Source(queue, request.build());
+  }
+
+  private static Uuid topicIdOf(Delivery delivery) {
+    return Ids.toKafka(Uuids.of(delivery.source().queue().getTopicId()));
+  }
+
+  /** Returns a partition's queue. Throws unless it is led here, and the user may consume it. */
+  private QueueInfo checkPartition(Worker worker, Uuid topicId, int index) {
     TopicEntry topic = broker.metadata().state().topic(Ids.fromKafka(topicId));
     if (topic == null) {
       throw Errors.UNKNOWN_TOPIC_ID.exception();
@@ -217,15 +245,17 @@ final class ShareFetchApis {
     if (topic.partition(index) == null) {
       throw Errors.UNKNOWN_TOPIC_OR_PARTITION.exception();
     }
+    QueueInfo queue = queues.find(worker.key.group(), topic.name());
     // Either this broker has yet to learn of a new queue, or the next heartbeat creates it or
     // fails.
-    if (worker.queue == null || !Uuids.of(worker.queue.getTopicId()).equals(topic.id())) {
+    if (queue == null || !Uuids.of(queue.getTopicId()).equals(topic.id())) {
       throw Errors.NOT_LEADER_OR_FOLLOWER.exception(
           "This broker knows no such queue on this topic");
     }
     if (!leads(topic.id(), index)) {
       throw Errors.NOT_LEADER_OR_FOLLOWER.exception();
     }
+    return queue;
   }
 
   private boolean leads(UUID topicId, int index) {
@@ -237,38 +267,30 @@ final class ShareFetchApis {
    * Leases records from one of the partitions. If the queue fails the poll, the response is empty
    * and delayed, because the client would repeat it at once. The next fetch reports a new leader.
    */
-  private CompletableFuture<Received> receive(
+  private CompletableFuture<Delivery> receive(
       Worker worker,
       ShareFetchRequestData data,
-      List<Integer> partitions,
+      List<Source> sources,
       boolean hasErrors,
       DeliveryBackoff backoff) {
     int waitMillis = Math.max(0, data.maxWaitMs());
     int shortWaitMillis = Math.min(waitMillis, ERROR_WAIT_MILLIS);
-    if (partitions.isEmpty()
+    if (sources.isEmpty()
         || data.maxBytes() <= 0
         || !backoff.allowsDelivery(broker.scheduler().nowMillis(), worker.leaseMillis())) {
       return queues.pause(shortWaitMillis).thenApply(done -> NOTHING);
     }
-    String clientId = worker.request.clientId();
-    var request =
-        QueueReceiveRequest.newBuilder()
-            .addAllPartitions(partitions)
-            .setConsumer(
-                clientId.substring(0, Math.min(clientId.length(), QueueApis.MAX_CONSUMER_CHARS)))
-            .setLease(worker.lease())
-            .setLeaseMillis(worker.leaseMillis())
-            .setMaxRecords(data.maxRecords())
-            .setMaxBytes(data.maxBytes())
-            .setMaxWaitMillis(hasErrors ? shortWaitMillis : waitMillis);
     return queueApis
-        .receiveAscending(worker.queue, request.build(), worker.request.connection())
+        .receiveAscending(
+            sources, hasErrors ? shortWaitMillis : waitMillis, worker.request.connection())
         .thenApply(
-            received -> {
-              if (!received.batches().isEmpty()) {
-                backoff.delivered(broker.scheduler().nowMillis(), worker.leaseMillis());
+            delivery -> {
+              if (!delivery.received().batches().isEmpty()) {
+                backoff.delivered(
+                    broker.scheduler().nowMillis(), delivery.received().header().getLeaseMillis());
+                sessions.served(worker.key, topicIdOf(delivery));
               }
-              return received;
+              return delivery;
             })
         .exceptionallyCompose(
             failure ->
@@ -292,10 +314,13 @@ final class ShareFetchApis {
   }
 
   private static ShareFetchResponseData toResponse(
-      Worker worker, Received received, Map<Uuid, Map<Integer, PartitionData>> results) {
+      Worker worker, Delivery delivery, Map<Uuid, Map<Integer, PartitionData>> results) {
+    Received received = delivery.received();
+    long leaseMillis = worker.leaseMillis();
     if (!received.batches().isEmpty()) {
-      Uuid topicId = Ids.toKafka(Uuids.of(worker.queue.getTopicId()));
-      addRecords(resultOf(results, topicId, received.header().getPartition()), received);
+      leaseMillis = received.header().getLeaseMillis();
+      addRecords(
+          resultOf(results, topicIdOf(delivery), received.header().getPartition()), received);
     }
     var response = new FetchResponse(received.release());
     List<ShareFetchableTopicResponse> topics = new ArrayList<>();
@@ -306,7 +331,7 @@ final class ShareFetchApis {
                     .setTopicId(id)
                     .setPartitions(List.copyOf(partitions.values()))));
     HashTables.fill(response.responses(), topics);
-    return response.setAcquisitionLockTimeoutMs((int) worker.leaseMillis());
+    return response.setAcquisitionLockTimeoutMs((int) leaseMillis);
   }
 
   private static void addRecords(PartitionData result, Received received) {
@@ -386,16 +411,17 @@ final class ShareFetchApis {
   }
 
   private CompletableFuture<ApiError> settle(Worker worker, Acknowledgements acknowledgements) {
-    checkPartition(worker, acknowledgements.topicId(), acknowledgements.partition());
+    QueueInfo queue =
+        checkPartition(worker, acknowledgements.topicId(), acknowledgements.partition());
     List<Settlement> settlements =
-        acknowledgements.toSettlements(worker.lease(), worker.leaseMillis());
+        acknowledgements.toSettlements(worker.lease(), worker.leaseMillis(queue));
     if (!worker.settings.allowsRenewal()
         && settlements.stream().anyMatch(each -> each.getAction() == SettleAction.SETTLE_EXTEND)) {
       throw Errors.INVALID_RECORD_STATE.exception(
           "Group %s has share.renew.acknowledge.enable=false".formatted(worker.key.group()));
     }
     return queueApis
-        .settle(worker.queue, settlements)
+        .settle(queue, settlements)
         .thenApply(
             errors ->
                 errors.stream()
@@ -418,15 +444,21 @@ final class ShareFetchApis {
    * <p>The errors are of no use to a client that is closing. Its leases then run out instead.
    */
   private CompletableFuture<?> expireLeases(Worker worker) {
-    TopicEntry topic =
-        worker.queue == null ? null : broker.metadata().state().topic(worker.queue.getTopic());
+    return inOrder(
+        queues.ofGroup(worker.key.group()).stream()
+            .map(queue -> expireLeases(worker, queue))
+            .toList());
+  }
+
+  private CompletableFuture<List<ErrorInfo>> expireLeases(Worker worker, QueueInfo queue) {
+    TopicEntry topic = broker.metadata().state().topic(queue.getTopic());
     if (topic == null || !worker.request.caller().allows(Permission.TOPIC_READ, topic.name())) {
-      return completedFuture(null);
+      return completedFuture(List.of());
     }
     return inOrder(
         IntStream.range(0, topic.settings().getPartitions())
             .filter(index -> leads(topic.id(), index))
-            .mapToObj(index -> queueApis.expireLease(worker.queue, index, worker.lease()))
+            .mapToObj(index -> queueApis.expireLease(queue, index, worker.lease()))
             .toList());
   }
 }

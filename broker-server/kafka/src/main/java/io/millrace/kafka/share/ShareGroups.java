@@ -13,6 +13,7 @@ import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.GroupNames;
+import io.millrace.common.QueueNames;
 import io.millrace.kafka.protocol.ApiErrors;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
@@ -28,7 +29,6 @@ import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -60,36 +60,38 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
   /** The heap usage of a member and of its group, with the longest ids and names. */
   private static final long MEMBER_BYTES = 4096;
 
+  /** The heap usage of each of its topics after the first. */
+  private static final long TOPIC_BYTES = 512;
+
   private static final long EXPIRY_CHECK_MILLIS = 1000;
 
   /**
    * A member as of its last heartbeat.
    *
-   * @param topics the subscription, which has at most one topic
-   * @param assigned the queue whose partitions it was given, or null
-   * @param topicId the id that its topic had, or null if there was none
+   * @param topics the subscription, with what the member was given for each topic
    */
   private record Member(
       String rack,
       String clientId,
       String host,
       int epoch,
-      List<String> topics,
-      Assigned assigned,
-      UUID topicId,
+      Map<String, Assigned> topics,
       long expiryMillis,
       Quota.Charge memory) {
 
-    boolean isAssigned(TopicEntry topic) {
-      return assigned != null && topic.id().equals(topicId);
-    }
-
     boolean isOlderThan(TopicEntry topic) {
-      return topics.contains(topic.name()) && !topic.id().equals(topicId);
+      return topics.containsKey(topic.name())
+          && !topic.id().equals(topics.get(topic.name()).topicId);
     }
   }
 
-  private record Assigned(long queueId, String topic, int partitionCount) {
+  /**
+   * A member's share of one topic.
+   *
+   * @param topicId null if the topic did not exist
+   * @param queueId 0 if there was no queue, and so no partition to assign
+   */
+  private record Assigned(UUID topicId, long queueId, int partitionCount) {
 
     List<Integer> partitions() {
       return IntStream.range(0, partitionCount).boxed().toList();
@@ -185,8 +187,8 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
               .setMemberEpoch(LEAVE_GROUP_MEMBER_EPOCH));
     }
     List<String> topics = subscription(data);
-    CompletableFuture<Void> ready =
-        topics.isEmpty() ? completedFuture(null) : ensureQueue(request, topics.get(0));
+    topics.forEach(topic -> QueueCalls.requireConsumer(request.caller(), group, topic));
+    CompletableFuture<?> ready = Futures.oneAtATime(topics, topic -> ensureQueue(request, topic));
     return ready.thenCompose(
         done ->
             broker
@@ -198,7 +200,6 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
   private synchronized CompletableFuture<Void> ensureQueue(
       KafkaRequest<ShareGroupHeartbeatRequestData> request, String topicName) {
     String group = request.data().groupId();
-    QueueCalls.requireConsumer(request.caller(), group, topicName);
     MetadataState state = broker.metadata().state();
     TopicEntry topic = state.topic(topicName);
     QueueInfo queue = checkedQueue(request.data(), topicName, state);
@@ -232,17 +233,16 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
    */
   private QueueInfo checkedQueue(
       ShareGroupHeartbeatRequestData data, String topicName, MetadataState state) {
-    QueueInfo queue = QueueApis.definitions(state).get(data.groupId());
+    QueueInfo queue = QueueApis.queueOf(state, data.groupId(), topicName);
     TopicEntry topic = state.topic(topicName);
-    if (queue != null && !queue.getTopic().equals(topicName)) {
-      throw QueueCalls.otherTopic(queue, topicName);
-    }
     Member before = membersOf(data.groupId()).get(data.memberId());
-    boolean hadThisTopic = before != null && topic != null && before.isAssigned(topic);
-    if (hadThisTopic && (queue == null || queue.getId() != before.assigned.queueId)) {
+    Assigned had = before == null ? null : before.topics.get(topicName);
+    boolean hadThisTopic =
+        had != null && had.queueId != 0 && topic != null && topic.id().equals(had.topicId);
+    if (hadThisTopic && (queue == null || queue.getId() != had.queueId)) {
       throw Errors.GROUP_ID_NOT_FOUND.exception(
-          "Queue %s was deleted while this consumer was using it. Create it again, and start a new consumer"
-              .formatted(data.groupId()));
+          "The queue of %s on topic %s was deleted while this consumer was using it. Create it again, and start a new consumer"
+              .formatted(data.groupId(), topicName));
     }
     return queue;
   }
@@ -251,10 +251,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
     Ids.check("GroupId", data.groupId(), Integer.MAX_VALUE);
     Ids.check("MemberId", data.memberId(), GroupNames.MAX_CHARS);
     Ids.check("RackId", data.rackId(), GroupNames.MAX_CHARS);
-    String invalidName = GroupNames.validate(data.groupId());
-    if (invalidName != null) {
-      throw Errors.INVALID_GROUP_ID.exception(invalidName + ", because a share group is a queue");
-    }
+    QueueCalls.requireValidName(data.groupId());
     if (data.memberEpoch() < LEAVE_GROUP_MEMBER_EPOCH) {
       throw Errors.INVALID_REQUEST.exception("MemberEpoch is invalid.");
     }
@@ -274,13 +271,13 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
       if (known == null) {
         throw Errors.UNKNOWN_MEMBER_ID.exception();
       }
-      return known.topics;
+      return List.copyOf(known.topics.keySet());
     }
     List<String> topics = data.subscribedTopicNames().stream().distinct().toList();
-    if (topics.size() > 1) {
+    if (topics.size() > Limit.SUBSCRIBED_NAMES.max()) {
       throw Errors.INVALID_REQUEST.exception(
-          "Share group %s subscribes to %s topics, but it is a queue, which has one. Use a consumer and a group.id for each topic"
-              .formatted(data.groupId(), topics.size()));
+          "The member subscribes to %s topics, but the limit is %s. Use fewer topics"
+              .formatted(topics.size(), Limit.SUBSCRIBED_NAMES.max()));
     }
     return topics.stream().filter(Topic::isValid).toList();
   }
@@ -290,16 +287,20 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
     ShareGroupHeartbeatRequestData data = request.data();
     GroupSettings.Timeouts timeouts = settings.apply(data.groupId()).share();
     MetadataState state = broker.metadata().state();
-    // The queue is checked again, because the metadata may have changed since ensureQueue.
-    QueueInfo queue = topics.isEmpty() ? null : checkedQueue(data, topics.get(0), state);
-    TopicEntry topic = topics.isEmpty() ? null : state.topic(topics.get(0));
-    // Deleting a topic deletes its queues, so a queue has a topic in the same state.
-    Assigned assigned =
-        queue == null
-            ? null
-            : new Assigned(queue.getId(), topic.name(), topic.settings().getPartitions());
+    Map<String, Assigned> assigned = new TreeMap<>();
+    for (String name : topics) {
+      // The queue is checked again, because the metadata may have changed since ensureQueue.
+      QueueInfo queue = checkedQueue(data, name, state);
+      TopicEntry topic = state.topic(name);
+      // Deleting a topic deletes its queues, so a queue has a topic in the same state.
+      assigned.put(
+          name,
+          queue == null
+              ? new Assigned(topic == null ? null : topic.id(), 0, 0)
+              : new Assigned(topic.id(), queue.getId(), topic.settings().getPartitions()));
+    }
     Member before = membersOf(data.groupId()).get(data.memberId());
-    boolean changed = before == null || !Objects.equals(before.assigned, assigned);
+    boolean changed = before == null || !before.topics.equals(assigned);
     int epoch = Math.max(1, changed ? data.memberEpoch() + 1 : before.epoch);
     var member =
         new Member(
@@ -307,11 +308,9 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
             request.clientId(),
             request.connection().remote(),
             epoch,
-            topics,
             assigned,
-            topic == null ? null : topic.id(),
             broker.scheduler().nowMillis() + timeouts.sessionMillis(),
-            reserve(request, before));
+            reserve(request, before, topics.size()));
     groups.computeIfAbsent(data.groupId(), absent -> new TreeMap<>()).put(data.memberId(), member);
 
     var response =
@@ -321,28 +320,32 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
             .setHeartbeatIntervalMs(timeouts.heartbeatMillis());
     // Kafka omits an unchanged assignment, but the response that changed it may have been lost.
     response.setAssignment(new ShareGroupHeartbeatResponseData.Assignment());
-    if (assigned != null) {
-      var partitions =
-          new ShareGroupHeartbeatResponseData.TopicPartitions()
-              .setTopicId(Ids.toKafka(member.topicId))
-              .setPartitions(assigned.partitions());
-      response.assignment().topicPartitions().add(partitions);
+    for (Assigned each : assigned.values()) {
+      if (each.queueId != 0) {
+        var partitions =
+            new ShareGroupHeartbeatResponseData.TopicPartitions()
+                .setTopicId(Ids.toKafka(each.topicId))
+                .setPartitions(each.partitions());
+        response.assignment().topicPartitions().add(partitions);
+      }
     }
     return response;
   }
 
   /** Charges a member to the memory of all groups. */
   private Quota.Charge reserve(
-      KafkaRequest<ShareGroupHeartbeatRequestData> request, Member before) {
+      KafkaRequest<ShareGroupHeartbeatRequestData> request, Member before, int topics) {
     String group = request.data().groupId();
     try {
       Limit.CLIENT_ID_CHARS.check(request.clientId().length());
-      if (before != null) {
-        return before.memory;
+      if (before == null) {
+        Limit.GROUP_MEMBERS.check(membersOf(group).size() + 1);
       }
-      Limit.GROUP_MEMBERS.check(membersOf(group).size() + 1);
-      Quota.Charge memory = broker.groups().coordinator().memory().open(request.caller().user());
-      memory.resize(MEMBER_BYTES);
+      Quota.Charge memory =
+          before == null
+              ? broker.groups().coordinator().memory().open(request.caller().user())
+              : before.memory;
+      memory.resize(MEMBER_BYTES + TOPIC_BYTES * Math.max(0, topics - 1));
       return memory;
     } catch (LimitExceededException e) {
       throw Errors.GROUP_MAX_SIZE_REACHED.exception("Group " + group + ": " + e.text());
@@ -378,14 +381,14 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
     Map<String, GroupState> states = new TreeMap<>();
     QueueApis.definitions(broker.metadata().state())
         .keySet()
-        .forEach(name -> states.put(name, GroupState.EMPTY));
+        .forEach(name -> states.put(QueueNames.groupOf(name), GroupState.EMPTY));
     groups.keySet().forEach(name -> states.put(name, GroupState.STABLE));
     return states;
   }
 
   /** Returns whether a name is that of a queue, or of a share group that waits for its topic. */
   public synchronized boolean exists(String group) {
-    return queues.find(group) != null || groups.containsKey(group);
+    return !queues.ofGroup(group).isEmpty() || groups.containsKey(group);
   }
 
   /**
@@ -403,17 +406,19 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
     }
 
     long waitMillis = 2L * settings.apply(group).share().heartbeatMillis();
-    if (queues.find(group) != null
+    if (!queues.ofGroup(group).isEmpty()
         && broker.scheduler().nowMillis() < termStartMillis + waitMillis) {
       throw Errors.COORDINATOR_LOAD_IN_PROGRESS.exception();
     }
   }
 
-  /** Deletes the queue of a group without members. Its topic and its dead letters stay. */
+  /** Deletes the queues of a group without members. Their topics and dead letters stay. */
   public CompletableFuture<Void> delete(Caller caller, String group) {
     admit(caller, Permission.GROUP_DELETE, group);
     requireEmpty(group);
-    return queues.delete(caller, group);
+    return Futures.oneAtATime(
+            queues.ofGroup(group), queue -> queues.delete(caller, queue.getName()))
+        .thenAccept(done -> {});
   }
 
   private CompletableFuture<ShareGroupDescribeResponseData> describeAll(
@@ -463,16 +468,19 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
             .setMemberEpoch(member.epoch)
             .setClientId(member.clientId)
             .setClientHost(member.host)
-            .setSubscribedTopicNames(member.topics);
-    if (member.assigned != null) {
-      caller.require(Permission.TOPIC_DESCRIBE, member.assigned.topic);
-      var partitions =
-          new ShareGroupDescribeResponseData.TopicPartitions()
-              .setTopicId(Ids.toKafka(member.topicId))
-              .setTopicName(member.assigned.topic)
-              .setPartitions(member.assigned.partitions());
-      described.assignment().topicPartitions().add(partitions);
-    }
+            .setSubscribedTopicNames(List.copyOf(member.topics.keySet()));
+    member.topics.forEach(
+        (topic, assigned) -> {
+          if (assigned.queueId != 0) {
+            caller.require(Permission.TOPIC_DESCRIBE, topic);
+            var partitions =
+                new ShareGroupDescribeResponseData.TopicPartitions()
+                    .setTopicId(Ids.toKafka(assigned.topicId))
+                    .setTopicName(topic)
+                    .setPartitions(assigned.partitions());
+            described.assignment().topicPartitions().add(partitions);
+          }
+        });
     return described;
   }
 }

@@ -85,15 +85,16 @@ record ShareOffsetApis(
   private CompletableFuture<DescribeShareGroupOffsetsResponseGroup> describeGroup(
       Caller caller, DescribeShareGroupOffsetsRequestGroup group) {
     groups.admit(caller, Permission.GROUP_DESCRIBE, group.groupId());
-    QueueInfo queue = queues.find(group.groupId());
     return Futures.oneAtATime(
-            group.topics() == null ? allPartitions(caller, queue) : group.topics(),
+            group.topics() == null ? allPartitions(caller, group.groupId()) : group.topics(),
             topic ->
                 inOrder(
                         topic.partitions().stream()
                             .distinct()
                             .map(
-                                index -> describePartition(caller, queue, topic.topicName(), index))
+                                index ->
+                                    describePartition(
+                                        caller, group.groupId(), topic.topicName(), index))
                             .toList())
                     .thenApply(
                         new DescribeShareGroupOffsetsResponseTopic()
@@ -107,20 +108,21 @@ record ShareOffsetApis(
     return caller.allows(Permission.TOPIC_DESCRIBE, topic) ? idOf(topic) : Uuid.ZERO_UUID;
   }
 
-  private List<DescribeShareGroupOffsetsRequestTopic> allPartitions(
-      Caller caller, QueueInfo queue) {
-    TopicEntry topic = queue == null ? null : topic(queue.getTopic());
-    if (topic == null || !caller.allows(Permission.TOPIC_DESCRIBE, topic.name())) {
-      return List.of();
-    }
-    return List.of(
-        new DescribeShareGroupOffsetsRequestTopic()
-            .setTopicName(topic.name())
-            .setPartitions(IntStream.range(0, topic.settings().getPartitions()).boxed().toList()));
+  private List<DescribeShareGroupOffsetsRequestTopic> allPartitions(Caller caller, String group) {
+    return queues.ofGroup(group).stream()
+        .map(queue -> topic(queue.getTopic()))
+        .filter(topic -> topic != null && caller.allows(Permission.TOPIC_DESCRIBE, topic.name()))
+        .map(
+            topic ->
+                new DescribeShareGroupOffsetsRequestTopic()
+                    .setTopicName(topic.name())
+                    .setPartitions(
+                        IntStream.range(0, topic.settings().getPartitions()).boxed().toList()))
+        .toList();
   }
 
   private CompletableFuture<DescribeShareGroupOffsetsResponsePartition> describePartition(
-      Caller caller, QueueInfo queue, String topic, int index) {
+      Caller caller, String group, String topic, int index) {
     var result =
         new DescribeShareGroupOffsetsResponsePartition()
             .setPartitionIndex(index)
@@ -129,7 +131,8 @@ record ShareOffsetApis(
     return Futures.orError(
         () -> {
           caller.require(Permission.TOPIC_DESCRIBE, topic);
-          if (queue == null || !queue.getTopic().equals(topic) || !exists(topic, index)) {
+          QueueInfo queue = queues.find(group, topic);
+          if (queue == null || !exists(topic, index)) {
             return completedFuture(result);
           }
           return queues
@@ -214,17 +217,14 @@ record ShareOffsetApis(
 
   private CompletableFuture<?> reset(
       String group, String topic, AlterShareGroupOffsetsRequestPartition partition) {
-    QueueInfo queue = queues.find(group);
+    QueueInfo queue = queues.find(group, topic);
     if (queue == null || !exists(topic, partition.partitionIndex())) {
       throw Errors.UNKNOWN_TOPIC_OR_PARTITION.exception();
-    }
-    if (!queue.getTopic().equals(topic)) {
-      throw QueueCalls.otherTopic(queue, topic);
     }
     return queues.reset(queue, partition.partitionIndex(), partition.startOffset());
   }
 
-  /** A queue has one topic, so deleting the offsets of that topic deletes the queue. */
+  /** Deleting the offsets of a topic deletes the group's queue on it. */
   private CompletableFuture<DeleteShareGroupOffsetsResponseData> delete(
       KafkaRequest<DeleteShareGroupOffsetsRequestData> request) {
     String group = request.data().groupId();
@@ -233,20 +233,19 @@ record ShareOffsetApis(
         () -> {
           groups.admit(request.caller(), Permission.GROUP_DELETE, group);
           groups.requireEmpty(group);
-          QueueInfo queue = queues.find(group);
-          if (queue == null) {
+          if (queues.ofGroup(group).isEmpty()) {
             throw Errors.GROUP_ID_NOT_FOUND.exception("Group " + group + " not found.");
           }
           return Futures.oneAtATime(
                   request.data().topics(),
-                  topic -> deleteTopic(request.caller(), queue, topic.topicName()))
+                  topic -> deleteTopic(request.caller(), group, topic.topicName()))
               .thenApply(response::setResponses);
         },
         error -> response.setErrorCode(error.error().code()).setErrorMessage(error.message()));
   }
 
   private CompletableFuture<DeleteShareGroupOffsetsResponseTopic> deleteTopic(
-      Caller caller, QueueInfo queue, String topic) {
+      Caller caller, String group, String topic) {
     var result =
         new DeleteShareGroupOffsetsResponseTopic()
             .setTopicName(topic)
@@ -254,7 +253,8 @@ record ShareOffsetApis(
     return Futures.orError(
         () -> {
           caller.require(Permission.TOPIC_READ, topic);
-          if (!queue.getTopic().equals(topic)) {
+          QueueInfo queue = queues.find(group, topic);
+          if (queue == null) {
             throw Errors.UNKNOWN_TOPIC_OR_PARTITION.exception(
                 "There is no offset information to delete.");
           }

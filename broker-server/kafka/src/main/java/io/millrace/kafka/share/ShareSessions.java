@@ -2,8 +2,11 @@ package io.millrace.kafka.share;
 
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
+import io.millrace.broker.common.Account;
+import io.millrace.broker.common.SharedBudget;
 import java.util.BitSet;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import org.apache.kafka.common.Uuid;
@@ -22,11 +25,11 @@ import org.apache.kafka.common.requests.ShareRequestMetadata;
  */
 final class ShareSessions {
 
-  /**
-   * Bounds the memory of a session. A queue has one topic, but if that is deleted and created
-   * again, a client lists both ids for a while.
-   */
-  private static final int MAX_TOPICS = 4;
+  /** A session with more topics counts against the memory for requests. */
+  private static final int FREE_TOPICS = 4;
+
+  /** The heap usage of a partition that is the only one of its topic. */
+  private static final long PARTITION_BYTES = 256;
 
   /** Names a session. */
   record Key(String group, String member) {}
@@ -34,25 +37,36 @@ final class ShareSessions {
   private static final class Session {
     final Key key;
     final long connectionId;
-    final Map<Uuid, BitSet> partitions = new HashMap<>();
+    final Account account;
+
+    /** In the order of their turns. */
+    final Map<Uuid, BitSet> partitions = new LinkedHashMap<>();
+
     final DeliveryBackoff backoff = new DeliveryBackoff();
     Runnable stopWatchingConnection = () -> {};
     int nextEpoch = ShareRequestMetadata.INITIAL_EPOCH;
+    long chargedBytes;
 
-    Session(Key key, long connectionId) {
+    Session(Key key, Connection connection) {
       this.key = key;
-      this.connectionId = connectionId;
+      this.connectionId = connection.id();
+      this.account = connection.account();
     }
   }
 
   private final Map<Key, Session> byKey = new HashMap<>();
   private final Map<Long, Session> byConnection = new HashMap<>();
+  private final SharedBudget budget;
+
+  ShareSessions(SharedBudget budget) {
+    this.budget = budget;
+  }
 
   /** Starts a session, in place of the member's and the connection's previous ones. */
   synchronized void open(Key key, Connection connection) {
     close(byKey.get(key));
     close(byConnection.get(connection.id()));
-    var session = new Session(key, connection.id());
+    var session = new Session(key, connection);
     byKey.put(key, session);
     byConnection.put(connection.id(), session);
     session.stopWatchingConnection = connection.onClose(() -> close(session));
@@ -62,6 +76,7 @@ final class ShareSessions {
     if (session != null && byKey.remove(session.key, session)) {
       byConnection.remove(session.connectionId);
       session.stopWatchingConnection.run();
+      budget.release(session.account, session.chargedBytes);
     }
   }
 
@@ -105,13 +120,36 @@ final class ShareSessions {
       topic.partitions().stream().filter(ShareSessions::canExist).forEach(indexes::clear);
     }
     session.partitions.values().removeIf(BitSet::isEmpty);
-    if (session.partitions.size() > MAX_TOPICS) {
-      close(session);
-      throw Errors.INVALID_REQUEST.exception("A share group is a queue, and has one topic");
-    }
-    Map<Uuid, List<Integer>> all = new HashMap<>();
+    charge(session);
+    Map<Uuid, List<Integer>> all = new LinkedHashMap<>();
     session.partitions.forEach((id, indexes) -> all.put(id, indexes.stream().boxed().toList()));
     return all;
+  }
+
+  private void charge(Session session) {
+    long bytes =
+        session.partitions.size() <= FREE_TOPICS
+            ? 0
+            : PARTITION_BYTES
+                * session.partitions.values().stream().mapToLong(BitSet::cardinality).sum();
+    long added = bytes - session.chargedBytes;
+    if (added < 0) {
+      budget.release(session.account, -added);
+    } else if (added > 0 && !budget.tryAcquire(session.account, added)) {
+      close(session);
+      throw Errors.SHARE_SESSION_LIMIT_REACHED.exception(
+          "The session needs %d bytes: %s. Raise network.request.bytes"
+              .formatted(bytes, budget.describeUse(session.account)));
+    }
+    session.chargedBytes = bytes;
+  }
+
+  /** Gives a topic the last turn, so that its backlog does not hold up the other topics. */
+  synchronized void served(Key key, Uuid topicId) {
+    Session session = byKey.get(key);
+    if (session != null && session.partitions.containsKey(topicId)) {
+      session.partitions.put(topicId, session.partitions.remove(topicId));
+    }
   }
 
   private static boolean canExist(int partition) {

@@ -4,9 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.broker.api.Connection;
+import io.millrace.broker.common.Account;
+import io.millrace.broker.common.SharedBudget;
 import java.lang.reflect.Proxy;
 import org.apache.kafka.common.Uuid;
-import org.apache.kafka.common.errors.InvalidRequestException;
+import org.apache.kafka.common.errors.ShareSessionLimitReachedException;
 import org.apache.kafka.common.errors.ShareSessionNotFoundException;
 import org.apache.kafka.common.message.ShareFetchRequestData;
 import org.junit.jupiter.api.Test;
@@ -17,16 +19,18 @@ class ShareSessionsTest {
 
   @Test
   void sessionThatKeepsAddingTopicsIsClosed() {
-    var sessions = new ShareSessions();
+    var budget = new SharedBudget(10 * 256, 0, 1);
+    var sessions = new ShareSessions(budget);
     sessions.open(KEY, connection());
-    for (int topic = 1; topic <= 4; topic++) {
+    for (int topic = 1; topic <= 10; topic++) {
       assertThat(sessions.update(KEY, fetchOf(topic))).hasSize(topic);
     }
 
-    assertThatThrownBy(() -> sessions.update(KEY, fetchOf(5)))
-        .isInstanceOf(InvalidRequestException.class);
+    assertThatThrownBy(() -> sessions.update(KEY, fetchOf(11)))
+        .isInstanceOf(ShareSessionLimitReachedException.class);
     assertThatThrownBy(() -> sessions.update(KEY, fetchOf(1)))
         .isInstanceOf(ShareSessionNotFoundException.class);
+    assertThat(budget.used()).isZero();
   }
 
   private static ShareFetchRequestData fetchOf(int topicId) {
@@ -37,13 +41,18 @@ class ShareSessionsTest {
     return request;
   }
 
-  /** Returns a connection that supports only {@code id} and {@code onClose}. */
+  /** Returns a connection that supports only {@code id}, {@code account} and {@code onClose}. */
   private static Connection connection() {
     Runnable stopWatching = () -> {};
     return (Connection)
         Proxy.newProxyInstance(
             Connection.class.getClassLoader(),
             new Class<?>[] {Connection.class},
-            (proxy, method, arguments) -> method.getName().equals("id") ? 1L : stopWatching);
+            (proxy, method, arguments) ->
+                switch (method.getName()) {
+                  case "id" -> 1L;
+                  case "account" -> Account.NEW_CONNECTIONS;
+                  default -> stopWatching;
+                });
   }
 }

@@ -39,7 +39,7 @@ public record QueueSpec(
   public record Filter(String header, List<String> patterns) {}
 
   public QueueSpec {
-    Checks.groupName(name);
+    Checks.queueName(name);
     Checks.topicName(topic);
     Checks.millis("lease", lease, 100);
     Checks.atLeast("maxAttempts", maxAttempts, 1);

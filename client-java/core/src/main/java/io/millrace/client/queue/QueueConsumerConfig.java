@@ -21,7 +21,7 @@ public record QueueConsumerConfig(
     ErrorListener errorListener) {
 
   public QueueConsumerConfig {
-    Checks.groupName(queue);
+    Checks.queueName(queue);
     Checks.between("workers", workers, 1, 10_000);
     Checks.notNull("executor", executor);
     Checks.between("prefetch", prefetch, 1, 100_000);

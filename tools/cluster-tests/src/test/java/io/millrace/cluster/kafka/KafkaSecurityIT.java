@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.admin.Acl;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.SecurityAdmin;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.embedded.ClusterFixture;
@@ -267,6 +268,15 @@ class KafkaSecurityIT {
         security.grant(needed).join();
       }
     }
+
+    secure.client().admin().createTopic(TopicSpec.of("texts", 1, 1)).join();
+    join.setSubscribedTopicNames(List.of("jobs", "texts"));
+    assertThat(errors(user, join)).containsExactly(Errors.TOPIC_AUTHORIZATION_FAILED);
+    security.grant(Acl.topic(user, READ, "texts")).join();
+    security.grant(Acl.topic(user, WRITE, "texts.mailer.dlq")).join();
+    assertThat(call(user, join).toString()).contains("queue create mailer@texts --topic texts");
+    secure.client().admin().queues().create(QueueSpec.of("mailer@texts", "texts")).join();
+    assertThat(errors(user, join)).isEmpty();
   }
 
   @Test

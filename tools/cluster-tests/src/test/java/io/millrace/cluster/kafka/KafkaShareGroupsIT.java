@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.QueueAdmin;
+import io.millrace.client.admin.QueueChange;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.queue.QueueConsumerConfig;
@@ -148,8 +149,117 @@ class KafkaShareGroupsIT {
       consumer.acknowledge(record, AcknowledgeType.RELEASE);
     }
     pollUntil(consumer, () -> describeQueue().counts().deadLettered() == 1);
-    assertThatThrownBy(() -> configure("share.delivery.count.limit", "3"))
-        .hasMessageContaining("was created with 2 attempts");
+  }
+
+  @Test
+  void groupConfigsAndQueueAlterChangeTheSameSettings() throws Exception {
+    createQueue(1, builder -> {});
+    String second = name + "@" + createSecondTopic();
+    client.admin().queues().create(QueueSpec.of(second, name + "-b")).get();
+
+    configure("share.delivery.count.limit", "3");
+    configure("share.record.lock.duration.ms", "4000");
+    awaitConfigOnAllBrokers("3");
+    for (String queue : List.of(name, second)) {
+      await()
+          .untilAsserted(
+              () ->
+                  assertThat(client.admin().queues().describe(queue).get().spec())
+                      .returns(3, QueueSpec::maxAttempts)
+                      .returns(Duration.ofSeconds(4), QueueSpec::lease));
+    }
+
+    var change = QueueChange.builder().maxAttempts(11).lease(Duration.ofSeconds(77)).build();
+    client.admin().queues().alter(name, change).get();
+    awaitConfigOnAllBrokers("11");
+    awaitConfigOnAllBrokers("77000");
+    send("job");
+    var consumer = consumer(Map.of());
+    take(consumer, 1);
+    assertThat(consumer.acquisitionLockTimeoutMs()).contains(77_000);
+  }
+
+  @Test
+  void groupReadsSeveralTopicsAndToolsSeeOneGroup() throws Exception {
+    configure("share.auto.offset.reset", "earliest");
+    createQueue(1, builder -> {});
+    var first = new TopicPartition(name, 0);
+    var second = new TopicPartition(createSecondTopic(), 0);
+    var consumer = consumer(EXPLICIT);
+    consumer.subscribe(List.of(name, second.topic()));
+    for (String topic : List.of(name, second.topic(), name)) {
+      producer.send(new ProducerRecord<>(topic, "job")).get();
+      var record = take(consumer, 1).get(0);
+      assertThat(record.topic()).isEqualTo(topic);
+      consumer.acknowledge(record, AcknowledgeType.REJECT);
+    }
+    consumer.commitSync();
+    String queue = name + "@" + second.topic();
+    await().until(() -> client.admin().queues().describe(queue).get().counts().deadLettered() == 1);
+    assertThat(client.admin().listTopics().get()).contains(second.topic() + "." + name + ".dlq");
+    assertThat(listed()).containsKey(name).doesNotContainKey(queue);
+    assertThat(describe().members())
+        .flatMap(member -> member.assignment().topicPartitions())
+        .containsOnly(first, second);
+    closeConsumers();
+
+    admin.alterShareGroupOffsets(name, Map.of(second, 0L)).all().get();
+    assertThat(offsets().get(second).lag()).contains(1L);
+    admin.deleteShareGroupOffsets(name, Set.of(second.topic())).all().get();
+    assertThat(offsets()).containsOnlyKeys(first);
+    admin.alterShareGroupOffsets(name, Map.of(second, 0L)).all().get();
+    admin.deleteShareGroups(List.of(name)).all().get();
+    assertThat(listed()).doesNotContainKey(name);
+  }
+
+  @Test
+  void topicsOfOneLeaderTakeTurnsAndAnyOfThemEndsAWait() throws Exception {
+    List<String> topics = List.of(name + "-a", name + "-b", name + "-c");
+    var opening = fetch(Uuid.ZERO_UUID, 0, 0);
+    opening.topics().clear();
+    List<Uuid> ids = new ArrayList<>();
+    for (String topic : topics) {
+      Uuid id =
+          admin
+              .createTopics(List.of(new NewTopic(topic, Map.of(0, List.of(1)))))
+              .topicId(topic)
+              .get();
+      ids.add(id);
+      opening.topics().add(fetch(id, 0, 0).topics().find(id).duplicate());
+      await().until(() -> client.admin().listTopics().get().contains(topic));
+      var queue = QueueSpec.builder(name + "@" + topic, topic).lease(Duration.ofHours(1)).build();
+      client.admin().queues().create(queue).get();
+      producer.send(new ProducerRecord<>(topic, "first"));
+      producer.send(new ProducerRecord<>(topic, "second"));
+      await()
+          .until(() -> client.admin().queues().describe(queue.name()).get().counts().ready() == 2);
+    }
+    try (var socket = new KafkaSocket(cluster, 1)) {
+      socket.call(opening, 2);
+      for (int turn = 0; turn < 12; turn++) {
+        // After the backlog, each record is delayed, so that the fetch has to wait for it.
+        int topic = turn < 6 ? turn % 3 : 2 - turn % 3;
+        if (turn >= 6) {
+          var record = new ProducerRecord<String, String>(topics.get(topic), "later");
+          record
+              .headers()
+              .add(
+                  "queue-deliver-at",
+                  String.valueOf(System.currentTimeMillis() + 50).getBytes(UTF_8));
+          producer.send(record);
+        }
+        var response =
+            (ShareFetchResponseData) socket.call(fetch(ids.get(0), turn + 1, 1), 2).data();
+        assertThat(response.responses())
+            .map(each -> each.topicId())
+            .containsExactly(ids.get(topic));
+      }
+    }
+  }
+
+  private String createSecondTopic() throws Exception {
+    client.admin().createTopic(TopicSpec.of(name + "-b", 1, 3)).get();
+    return name + "-b";
   }
 
   @Test
@@ -221,7 +331,9 @@ class KafkaShareGroupsIT {
         .untilAsserted(
             () -> {
               var configs = admin.describeConfigs(List.of(group)).all().get().get(group);
-              assertThat(configs.get("share.auto.offset.reset").value()).isEqualTo("earliest");
+              assertThat(configs.get("share.auto.offset.reset").value())
+                  .as("for further topics")
+                  .isEqualTo("latest");
               assertThat(configs.get("share.delivery.count.limit").value()).isEqualTo("7");
             });
   }
@@ -584,20 +696,12 @@ class KafkaShareGroupsIT {
   void whatAQueueCannotDoFailsWithTheRemedy() throws Exception {
     createTopic(1, Map.of("cleanup.policy", "compact"));
     assertFails(name, List.of(name), InvalidRequestException.class, "use separate topics");
-    assertFails(
-        name, List.of(name, "b"), InvalidRequestException.class, "a group.id for each topic");
     assertFails("a b", List.of(name), InvalidGroupIdException.class, "only letters");
 
     String group = name + "-consumers";
     var offsets = Map.of(new TopicPartition(name, 0), new OffsetAndMetadata(0));
     admin.alterConsumerGroupOffsets(group, offsets).all().get();
     assertFails(group, List.of(name), GroupIdNotFoundException.class, "Use another group.id");
-
-    String other = name + "-other";
-    admin.createTopics(List.of(new NewTopic(other, 1, (short) 3))).all().get();
-    client.admin().queues().create(QueueSpec.of(other, other)).get();
-    assertFails(
-        other, List.of(name), InvalidRequestException.class, "is a queue on topic " + other);
   }
 
   private void assertFails(String group, List<String> topics, Class<?> error, String text) {

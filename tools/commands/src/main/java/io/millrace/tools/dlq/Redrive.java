@@ -196,8 +196,9 @@ final class Redrive {
   boolean isForged(ConsumerRecord<byte[], byte[]> letter) {
     FailureHeaders headers = FailureHeaders.of(letter);
     return headers != null
-        && !ConsumerConfig.deadLetterTopic(headers.originTopic(), headers.group())
-            .equals(letters.topic());
+        && (headers.group() == null
+            || !ConsumerConfig.deadLetterTopic(headers.originTopic(), headers.group())
+                .equals(letters.topic()));
   }
 
   /** Returns the topic to which a dead letter is sent, unless it is forged. */

@@ -103,7 +103,7 @@ final class QueueAdminImpl implements QueueAdmin {
   public CompletableFuture<QueueSpec> alter(String queue, QueueChange change) {
     var request =
         QueueAlterRequest.newBuilder()
-            .setQueue(Checks.groupName(queue))
+            .setQueue(Checks.queueName(queue))
             .setChanges(QueueConversions.changes(Checks.notNull("change", change)));
     Deadline deadline = context.newDeadline();
     return admin.deliver(
@@ -182,7 +182,7 @@ final class QueueAdminImpl implements QueueAdmin {
 
   @Override
   public CompletableFuture<Void> delete(String queue) {
-    var request = QueueDeleteRequest.newBuilder().setQueue(Checks.groupName(queue));
+    var request = QueueDeleteRequest.newBuilder().setQueue(Checks.queueName(queue));
     return admin.deliver(
         admin
             .toAnyBroker(
@@ -194,7 +194,7 @@ final class QueueAdminImpl implements QueueAdmin {
       String queue, BiFunction<QueueInfo, Deadline, CompletableFuture<T>> operation) {
     Deadline deadline = context.newDeadline();
     return admin.deliver(
-        find(Checks.groupName(queue), deadline)
+        find(Checks.queueName(queue), deadline)
             .thenCompose(found -> operation.apply(found.get(0), deadline)));
   }
 

@@ -1,6 +1,7 @@
 package io.millrace.client.internal.util;
 
 import io.millrace.client.errors.InvalidDelayException;
+import io.millrace.common.QueueNames;
 import java.time.Duration;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -97,6 +98,15 @@ public final class Checks {
   /** Group names follow the rules for topics, because dead-letter topics are named after groups. */
   public static String groupName(String name) {
     return name("group name", name);
+  }
+
+  /** Accepts a group's name, or {@code GROUP@TOPIC}. */
+  public static String queueName(String name) {
+    String group = groupName(name == null ? null : QueueNames.groupOf(name));
+    if (!group.equals(name)) {
+      topicName(name.substring(group.length() + 1));
+    }
+    return name;
   }
 
   /** Also allows the free-form name of a group of Kafka clients. The broker checks its limits. */
