@@ -83,7 +83,7 @@ final class RaftLayer {
                 knownPeers::registrationIndex),
             addresses,
             new NameResolver(
-                task -> context.executors.newThread("resolve", task), InetAddress::getByName),
+                task -> context.executors.newThread("resolve", task), InetAddress::getAllByName),
             knownPeers,
             context.credentials,
             peerLoops,

@@ -58,6 +58,7 @@ public final class ClientConfig {
 
   /**
    * Starts a configuration. One reachable broker is enough, since the client discovers the others.
+   * If a host name has several IP addresses, the client tries them in turn.
    *
    * @param bootstrapServers {@code host:port} addresses, or comma-separated lists of them
    */

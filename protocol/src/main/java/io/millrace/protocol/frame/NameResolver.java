@@ -3,6 +3,7 @@ package io.millrace.protocol.frame;
 import io.netty.util.NetUtil;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -26,14 +27,15 @@ import java.util.concurrent.ThreadFactory;
  */
 public final class NameResolver {
 
-  /** A blocking lookup, normally {@link InetAddress#getByName}. */
+  /** A blocking lookup, normally {@link InetAddress#getAllByName}. */
   public interface Lookup {
-    InetAddress byName(String host) throws UnknownHostException;
+    InetAddress[] byName(String host) throws UnknownHostException;
   }
 
   private final ThreadFactory threads;
   private final Lookup lookup;
-  private final Map<String, CompletableFuture<InetAddress>> pending = new ConcurrentHashMap<>();
+  private final Map<String, CompletableFuture<List<InetAddress>>> pending =
+      new ConcurrentHashMap<>();
 
   /** The threads should be daemons, because a lookup cannot be interrupted. */
   public NameResolver(ThreadFactory threads, Lookup lookup) {
@@ -42,16 +44,16 @@ public final class NameResolver {
   }
 
   /**
-   * Returns the address of a host, or fails with {@link UnknownHostException}. The future completes
-   * on the lookup's thread, or at once if the host is an IP address.
+   * Returns all addresses of a host, or fails with {@link UnknownHostException}. The future
+   * completes on the lookup's thread, or at once if the host is an IP address.
    */
-  public CompletableFuture<InetAddress> resolve(String host) {
+  public CompletableFuture<List<InetAddress>> resolve(String host) {
     InetAddress literal = NetUtil.createInetAddressFromIpAddressString(host);
     if (literal != null) {
-      return CompletableFuture.completedFuture(literal);
+      return CompletableFuture.completedFuture(List.of(literal));
     }
-    var result = new CompletableFuture<InetAddress>();
-    CompletableFuture<InetAddress> shared = pending.putIfAbsent(host, result);
+    var result = new CompletableFuture<List<InetAddress>>();
+    CompletableFuture<List<InetAddress>> shared = pending.putIfAbsent(host, result);
     if (shared != null) {
       return shared;
     }
@@ -59,9 +61,9 @@ public final class NameResolver {
     return result;
   }
 
-  private void lookUp(String host, CompletableFuture<InetAddress> result) {
+  private void lookUp(String host, CompletableFuture<List<InetAddress>> result) {
     try {
-      result.complete(lookup.byName(host));
+      result.complete(List.of(lookup.byName(host)));
     } catch (UnknownHostException e) {
       result.completeExceptionally(e);
     } finally {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.net.InetAddress;
 import java.net.UnknownHostException;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingDeque;
 import org.junit.jupiter.api.Test;
@@ -21,12 +22,12 @@ class NameResolverTest {
     return thread;
   }
 
-  private InetAddress lookUp(String host) throws UnknownHostException {
+  private InetAddress[] lookUp(String host) throws UnknownHostException {
     if (host.equals("removed")) {
       dnsTimeout.join();
       throw new UnknownHostException(host);
     }
-    return InetAddress.getLoopbackAddress();
+    return new InetAddress[] {InetAddress.getLoopbackAddress()};
   }
 
   @Test
@@ -35,7 +36,7 @@ class NameResolverTest {
     var second = resolver.resolve("removed");
     assertThat(threads).hasSize(1);
 
-    assertThat(resolver.resolve("running").join().isLoopbackAddress()).isTrue();
+    assertThat(resolver.resolve("running").join().get(0).isLoopbackAddress()).isTrue();
 
     dnsTimeout.complete(null);
     assertThatThrownBy(first::join).hasCauseInstanceOf(UnknownHostException.class);
@@ -55,8 +56,8 @@ class NameResolverTest {
   @Test
   void anIpAddressNeedsNoThread() throws UnknownHostException {
     assertThat(resolver.resolve("127.0.0.2"))
-        .isCompletedWithValue(InetAddress.getByName("127.0.0.2"));
-    assertThat(resolver.resolve("::1")).isCompletedWithValue(InetAddress.getByName("::1"));
+        .isCompletedWithValue(List.of(InetAddress.getByName("127.0.0.2")));
+    assertThat(resolver.resolve("::1")).isCompletedWithValue(List.of(InetAddress.getByName("::1")));
     assertThat(threads).isEmpty();
   }
 }

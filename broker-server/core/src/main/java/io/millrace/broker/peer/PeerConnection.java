@@ -268,12 +268,12 @@ final class PeerConnection {
         .names()
         .resolve(address.getHostString())
         .whenComplete(
-            (host, unknown) -> {
+            (hosts, unknown) -> {
               // After a shutdown, the event loop rejects this, and nothing is left to do.
               eventLoop.execute(
                   () -> {
                     if (unknown == null) {
-                      open(new InetSocketAddress(host, address.getPort()), secret);
+                      open(new InetSocketAddress(hosts.get(0), address.getPort()), secret);
                     } else {
                       connectFailed(unknown);
                     }

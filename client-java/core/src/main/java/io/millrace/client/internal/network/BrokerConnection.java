@@ -24,10 +24,13 @@ import io.netty.channel.ConnectTimeoutException;
 import io.netty.channel.EventLoop;
 import io.netty.util.concurrent.Future;
 import java.net.ConnectException;
+import java.net.InetAddress;
 import java.net.UnknownHostException;
+import java.util.ArrayDeque;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Queue;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -36,6 +39,9 @@ import org.slf4j.LoggerFactory;
  * The connection to one broker address. It opens on demand, matches responses to requests by
  * correlation id, and reconnects with backoff. During the backoff, requests fail as UNREACHABLE, or
  * as UNAUTHENTICATED after a failed login.
+ *
+ * <p>A host name can have several IP addresses, such as one for each broker. They are tried in turn
+ * until a handshake succeeds. Requests wait meanwhile, and the backoff begins after the last one.
  *
  * <p>The number of pending requests is bounded by the callers, for example by the producer's
  * memory.
@@ -51,7 +57,10 @@ final class BrokerConnection {
 
   /** Opens a channel that delivers frames to the handler. Tests supply one without a socket. */
   interface Connector {
-    Future<Channel> connect(BrokerAddress address, EventLoop loop, ChannelHandler handler);
+    Future<List<InetAddress>> resolve(String host, EventLoop loop);
+
+    Future<Channel> connect(
+        BrokerAddress address, InetAddress ip, EventLoop loop, ChannelHandler handler);
   }
 
   private enum State {
@@ -73,6 +82,16 @@ final class BrokerConnection {
 
   /** Requests by correlation id, in send order. They are written once the handshake completes. */
   private final Map<Integer, PendingRequest<?>> pending = new LinkedHashMap<>();
+
+  /** The IP addresses that the current attempt to connect has yet to try. */
+  private final Queue<InetAddress> untried = new ArrayDeque<>();
+
+  /**
+   * Why a handshake of the current attempt failed, or null. It is reported in place of later
+   * failures. Otherwise a wrong password at 127.0.0.1 would be hidden by a refused connection at
+   * ::1.
+   */
+  private String handshakeFailure;
 
   private Channel channel;
   private int brokerId;
@@ -141,9 +160,37 @@ final class BrokerConnection {
     if (state == State.IDLE && Ticks.now() >= notBeforeNanos) {
       state = State.CONNECTING;
       unauthenticated = false;
-      Future<Channel> connecting = connector.connect(address, loop, new InboundHandler());
-      connecting.addListener(done -> errors.run(() -> connected(connecting)));
+      Future<List<InetAddress>> lookup = connector.resolve(address.host(), loop);
+      lookup.addListener(done -> errors.run(() -> resolved(lookup)));
     }
+  }
+
+  private void resolved(Future<List<InetAddress>> lookup) {
+    if (!lookup.isSuccess()) {
+      onError(lookup.cause());
+    } else if (state != State.CLOSED) {
+      untried.addAll(lookup.getNow());
+      connectToNextAddress();
+    }
+  }
+
+  private void connectToNextAddress() {
+    state = State.CONNECTING;
+    // So far, only the handshake with the previous address can have been written.
+    for (PendingRequest<?> request : List.copyOf(pending.values())) {
+      if (request.write != null) {
+        pending.remove(request.correlation);
+        request.failConnection(address, lastFailure);
+      }
+    }
+    Future<Channel> connecting =
+        connector.connect(address, untried.remove(), loop, new InboundHandler());
+    connecting.addListener(done -> errors.run(() -> connected(connecting)));
+  }
+
+  private void endAttempt() {
+    untried.clear();
+    handshakeFailure = null;
   }
 
   private void connected(Future<Channel> connecting) {
@@ -194,6 +241,8 @@ final class BrokerConnection {
 
   private void ready() {
     state = State.READY;
+    unauthenticated = false;
+    endAttempt();
     liveness.reset();
     LOG.debug("Connected to broker {} at {}", brokerId, address);
     for (PendingRequest<?> request : List.copyOf(pending.values())) {
@@ -314,6 +363,7 @@ final class BrokerConnection {
 
   private void authenticationFailed(String reason) {
     unauthenticated = true;
+    handshakeFailure = reason;
     disconnect(reason);
   }
 
@@ -339,7 +389,7 @@ final class BrokerConnection {
     return cause.getMessage() == null ? cause.toString() : cause.getMessage();
   }
 
-  /** Closes the channel and fails all pending requests. */
+  /** Closes the channel. Tries the next IP address, or else fails all pending requests. */
   private void disconnect(String reason) {
     Channel closing = channel;
     channel = null;
@@ -347,9 +397,18 @@ final class BrokerConnection {
       // Closing fails the unfinished writes, which tells the requests whether they were sent.
       closing.close();
     }
-    lastFailure = reason;
+    if (state == State.HANDSHAKING && handshakeFailure == null) {
+      handshakeFailure = reason;
+    }
+    lastFailure = handshakeFailure != null ? handshakeFailure : reason;
     liveness.reset();
     writable = true;
+    if (!untried.isEmpty()) {
+      LOG.debug("Trying the next IP address of {}: {}", address, reason);
+      connectToNextAddress();
+      return;
+    }
+    endAttempt();
     if (state != State.CLOSED) {
       state = State.IDLE;
       notBeforeNanos = Ticks.now() + config.reconnectBackoff().nanos(failures++);
@@ -364,6 +423,7 @@ final class BrokerConnection {
   /** Fails pending requests and rejects new ones. */
   void shutdown(String reason) {
     state = State.CLOSED;
+    endAttempt();
     disconnect(reason);
   }
 

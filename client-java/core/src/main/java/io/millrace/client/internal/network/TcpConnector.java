@@ -17,8 +17,7 @@ import io.netty.util.concurrent.DefaultThreadFactory;
 import io.netty.util.concurrent.Future;
 import io.netty.util.concurrent.Promise;
 import java.net.InetAddress;
-import java.net.InetSocketAddress;
-import java.util.concurrent.RejectedExecutionException;
+import java.util.List;
 
 /** Opens TCP connections and installs the frame decoder. */
 final class TcpConnector implements BrokerConnection.Connector {
@@ -27,46 +26,38 @@ final class TcpConnector implements BrokerConnection.Connector {
   private static final int WRITE_HIGH_BYTES = 4 << 20;
 
   private final ClientSettings config;
-  private final FatalErrorHandler errors;
   private final NameResolver resolver;
 
   TcpConnector(ClientSettings config, FatalErrorHandler errors) {
-    this.errors = errors;
     this.config = config;
     var threads = new DefaultThreadFactory("millrace-resolve", true);
     this.resolver =
-        new NameResolver(task -> threads.newThread(() -> errors.run(task)), InetAddress::getByName);
+        new NameResolver(
+            task -> threads.newThread(() -> errors.run(task)), InetAddress::getAllByName);
   }
 
   @Override
-  public Future<Channel> connect(BrokerAddress address, EventLoop loop, ChannelHandler handler) {
-    Promise<Channel> promise = loop.newPromise();
+  public Future<List<InetAddress>> resolve(String host, EventLoop loop) {
+    Promise<List<InetAddress>> promise = loop.newPromise();
+    // If the client has closed meanwhile, the loop rejects the result, which nobody needs.
     resolver
-        .resolve(address.host())
-        .whenComplete(
-            (host, unknown) ->
-                errors.run(
-                    () -> {
-                      if (unknown != null) {
-                        promise.tryFailure(unknown);
-                        return;
-                      }
-                      var target = new InetSocketAddress(host, address.port());
-                      try {
-                        open(address, target, loop, handler, promise);
-                      } catch (RejectedExecutionException clientClosedDuringLookup) {
-                        promise.tryFailure(clientClosedDuringLookup);
-                      }
-                    }));
+        .resolve(host)
+        .whenCompleteAsync(
+            (found, unknown) -> {
+              if (unknown == null) {
+                promise.setSuccess(found);
+              } else {
+                promise.setFailure(unknown);
+              }
+            },
+            loop);
     return promise;
   }
 
-  private void open(
-      BrokerAddress address,
-      InetSocketAddress target,
-      EventLoop loop,
-      ChannelHandler handler,
-      Promise<Channel> promise) {
+  @Override
+  public Future<Channel> connect(
+      BrokerAddress address, InetAddress ip, EventLoop loop, ChannelHandler handler) {
+    Promise<Channel> promise = loop.newPromise();
     ChannelFuture connecting =
         new Bootstrap()
             .group(loop)
@@ -94,7 +85,7 @@ final class TcpConnector implements BrokerConnection.Connector {
                         .addLast(handler);
                   }
                 })
-            .connect(target);
+            .connect(ip, address.port());
     connecting.addListener(
         done -> {
           if (done.isSuccess()) {
@@ -103,5 +94,6 @@ final class TcpConnector implements BrokerConnection.Connector {
             promise.setFailure(done.cause());
           }
         });
+    return promise;
   }
 }

@@ -9,7 +9,6 @@ import io.millrace.client.Records;
 import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
-import io.millrace.protocol.frame.FrameDecoder;
 import io.millrace.protocol.frame.Frames;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
@@ -36,10 +35,7 @@ class BrokerConnectionTest {
           new BrokerAddress("localhost", 1),
           Records.settings(ClientConfig.of("localhost:1")),
           new Handshake(),
-          (address, loop, handler) -> {
-            channel.pipeline().addLast(new FrameDecoder(() -> 1 << 20)).addLast(handler);
-            return loop.newSucceededFuture(channel);
-          },
+          new FakeConnector(channel),
           channel.eventLoop(),
           new FatalErrorHandler(error -> this.outcomes.add("fatal " + error)),
           () -> {});
@@ -69,8 +65,7 @@ class BrokerConnectionTest {
     channel.finishAndReleaseAll();
   }
 
-  private static ByteBuf responseFrame(
-      Api<?> api, int correlation, Message header, int payloadBytes) {
+  static ByteBuf responseFrame(Api<?> api, int correlation, Message header, int payloadBytes) {
     ByteBuf frame =
         Frames.encode(
             Unpooled.buffer().alloc(),
