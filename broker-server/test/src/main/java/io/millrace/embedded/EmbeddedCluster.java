@@ -10,6 +10,7 @@ import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.io.PrivateFiles;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.broker.replica.BrokerStorage;
@@ -72,6 +73,12 @@ public final class EmbeddedCluster implements AutoCloseable {
   private static final long HEAP_PER_BROKER = 256L * 1024 * 1024;
   private static final long POLL_MILLIS = 10;
 
+  /**
+   * Stands in for the machine's boot id, which has no portable source. No JVM outlives a reboot, so
+   * no power loss goes unnoticed. A crash in an earlier JVM is treated as one too.
+   */
+  private static final String BOOT_ID = UUID.randomUUID().toString();
+
   /** How long to wait for the brokers. Far longer than they need, also on a busy machine. */
   static final long WAIT_MILLIS = 180_000;
 
@@ -97,7 +104,7 @@ public final class EmbeddedCluster implements AutoCloseable {
     private Path directory;
     private String adminUser;
     private String adminPassword;
-    private IntFunction<Disk> disks = id -> new LocalDisk();
+    private IntFunction<Disk> disks;
 
     private Builder() {}
 
@@ -118,8 +125,7 @@ public final class EmbeddedCluster implements AutoCloseable {
      *
      * <p>With stable leaders, the cluster does not balance leaders, and a silent broker counts as
      * alive for two minutes. A busy machine then causes no elections, so the result of {@link
-     * EmbeddedCluster#leaderOf} stays true. A stopped or killed broker is still replaced at once,
-     * because it refuses connections.
+     * EmbeddedCluster#leaderOf} stays true. A stopped or killed broker is still replaced at once.
      *
      * <p>Pass false to get a server's behavior, in which a leader that is {@linkplain
      * EmbeddedCluster#isolate isolated} is replaced after about a second. This option only chooses
@@ -209,7 +215,7 @@ public final class EmbeddedCluster implements AutoCloseable {
       try {
         cluster.format();
         if (adminUser != null) {
-          new AdminFile(disks.apply(1), cluster.dataDirectory(1))
+          new AdminFile(cluster.disks.apply(1), cluster.dataDirectory(1))
               .write(adminUser, adminPassword.toCharArray(), false);
         }
         for (int id : cluster.members) {
@@ -252,7 +258,7 @@ public final class EmbeddedCluster implements AutoCloseable {
     initialBrokers = builder.brokers;
     stableLeaders = builder.stableLeaders;
     overrides = Map.copyOf(builder.settings);
-    disks = builder.disks;
+    disks = builder.disks != null ? builder.disks : id -> newDisk();
     temporary = builder.directory == null;
     directory = temporary ? Files.createTempDirectory("millrace-embedded") : builder.directory;
   }
@@ -262,9 +268,14 @@ public final class EmbeddedCluster implements AutoCloseable {
     return new Builder();
   }
 
+  private LocalDisk newDisk() {
+    boolean posix = PrivateFiles.hasModes(directory);
+    return posix ? new LocalDisk(BOOT_ID) : new WindowsDisk(BOOT_ID, directory);
+  }
+
   private void format() throws IOException {
     Files.createDirectories(directory);
-    ClusterSecretFile.createIfMissing(secretFile());
+    ClusterSecretFile.createIfMissing(newDisk(), secretFile());
     members.addAll(ids());
     findEarlierBrokers();
     for (int id : ids()) {
@@ -370,8 +381,8 @@ public final class EmbeddedCluster implements AutoCloseable {
     Properties settings = new Properties();
     settings.setProperty("broker.id", String.valueOf(id));
     settings.setProperty("listen", HOST + ":0");
-    settings.setProperty("data.dir", String.valueOf(dataDirectory(id)));
-    settings.setProperty("cluster.secret.file", String.valueOf(secretFile()));
+    settings.put("data.dir", dataDirectory(id));
+    settings.put("cluster.secret.file", secretFile());
     settings.setProperty("append.inflight.bytes", String.valueOf(HEAP_PER_BROKER / 4));
     settings.setProperty(
         "raft.election.timeout.millis", String.valueOf(DEFAULT_ELECTION_TIMEOUT_MILLIS));
@@ -396,6 +407,7 @@ public final class EmbeddedCluster implements AutoCloseable {
       settings.putIfAbsent("cluster.brokers", id + "@" + address); // The others are introduced.
     }
     BrokerConfig config = BrokerConfig.of(settings, HEAP_PER_BROKER, Extensions.settings());
+    brokers.values().forEach(peer -> peer.faults().setStopped(id, false));
     Broker started = Broker.start(config, disk, this::fatal);
     brokers.put(id, started);
     ports.remember(id, started, config);
@@ -485,8 +497,7 @@ public final class EmbeddedCluster implements AutoCloseable {
   /** Shuts a broker down cleanly, after transferring its leaderships. */
   public void stop(int id) {
     broker(id).close();
-    brokers.remove(id);
-    ports.hold(id);
+    onStopped(id);
   }
 
   /** Starts a stopped broker on new ports, as if it had moved to another machine. */
@@ -498,7 +509,17 @@ public final class EmbeddedCluster implements AutoCloseable {
   /** Stops a broker abruptly, like a process crash. Data in the page cache survives. */
   public void kill(int id) {
     broker(id).kill();
+    onStopped(id);
+  }
+
+  /**
+   * Tells the other brokers that a broker has stopped. They cannot rely on its port to refuse them:
+   * on macOS, a held port is silent, and stable leaders would then be replaced only after two
+   * minutes.
+   */
+  private void onStopped(int id) {
     brokers.remove(id);
+    brokers.values().forEach(peer -> peer.faults().setStopped(id, true));
     ports.hold(id);
   }
 

@@ -18,8 +18,9 @@ import java.util.Properties;
  * Gives a restarted broker the ports that it had before. An application under test keeps its
  * bootstrap addresses, so it would never find a cluster whose brokers had all moved.
  *
- * <p>While a broker is down, a socket that does not listen holds each port. Clients are refused as
- * by a dead broker, but the kernel does not hand the port to another test. Not thread-safe.
+ * <p>While a broker is down, a socket that does not listen holds each port, so that the kernel does
+ * not hand it to another test. Linux refuses connections to such a port, and macOS ignores them.
+ * Not thread-safe.
  */
 final class StablePorts implements AutoCloseable {
 

@@ -370,7 +370,14 @@ public final class BrokerConfig {
         configured.put(name, properties.getProperty(name).trim());
       }
     }
-    keys.forEach((name, key) -> values.put(name, resolve(key)));
+    for (ConfigKey<?> key : keys.values()) {
+      if (properties.get(key.name()) instanceof Path path) {
+        configured.put(key.name(), path.toString());
+        values.put(key.name(), path.toAbsolutePath().normalize());
+      } else {
+        values.put(key.name(), resolve(key));
+      }
+    }
     checkConsistency();
   }
 
@@ -436,7 +443,8 @@ public final class BrokerConfig {
   }
 
   /**
-   * Creates a configuration from properties.
+   * Creates a configuration from properties. A file or directory may be given as a {@link Path}
+   * instead of text, so that it can be on another file system than the default one.
    *
    * @param maxHeapBytes the heap size from which default memory budgets are derived
    * @param moduleKeys the settings of the modules on the class path

@@ -41,6 +41,11 @@ public final class ClusterSecretFile {
    * did.
    */
   public static boolean createIfMissing(Path file) throws IOException {
+    return createIfMissing(new LocalDisk(), file);
+  }
+
+  /** Like {@link #createIfMissing(Path)}, but syncs the directory through the given disk. */
+  public static boolean createIfMissing(LocalDisk disk, Path file) throws IOException {
     if (Files.exists(file)) {
       read(file);
       return false;
@@ -62,7 +67,7 @@ public final class ClusterSecretFile {
         channel.force(true);
       }
       Files.move(temporary, file);
-      new LocalDisk().syncDirectory(directory);
+      disk.syncDirectory(directory);
       return true;
     } catch (FileAlreadyExistsException another) {
       read(file); // Another process created it first.

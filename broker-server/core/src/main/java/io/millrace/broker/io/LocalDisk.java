@@ -12,8 +12,8 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 
-/** The local file system. Thread-safe. */
-public final class LocalDisk implements Disk {
+/** The local file system of Linux or macOS. Thread-safe. */
+public class LocalDisk implements Disk {
 
   private static final Path LINUX_BOOT_ID = Path.of("/proc/sys/kernel/random/boot_id");
   private static final int BOOT_ID_WAIT_SECONDS = 5;
@@ -24,21 +24,34 @@ public final class LocalDisk implements Disk {
   private final boolean writable;
 
   public LocalDisk() {
-    this(true);
+    this(machineBootId());
+  }
+
+  /**
+   * Creates a disk that does not ask the operating system for its boot id. The given id must change
+   * at least with every reboot. If it changes more often, a crash is treated as a power loss.
+   */
+  public LocalDisk(String bootId) {
+    this(bootId, true);
   }
 
   /**
    * Returns a disk that rejects every modification, for tools that read a running broker's files.
    */
   public static LocalDisk readOnly() {
-    return new LocalDisk(false);
+    return new LocalDisk(machineBootId(), false);
   }
 
-  private LocalDisk(boolean writable) {
+  private LocalDisk(String bootId, boolean writable) {
+    this.bootId = bootId;
     this.writable = writable;
+  }
+
+  private static String machineBootId() {
     try {
-      bootId =
-          Files.isReadable(LINUX_BOOT_ID) ? Files.readString(LINUX_BOOT_ID).strip() : macBootId();
+      return Files.isReadable(LINUX_BOOT_ID)
+          ? Files.readString(LINUX_BOOT_ID).strip()
+          : macBootId();
     } catch (IOException e) {
       throw new UncheckedIOException("Cannot read the boot id of this machine", e);
     }

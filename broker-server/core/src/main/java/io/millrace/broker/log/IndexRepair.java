@@ -42,7 +42,8 @@ record IndexRepair(LogState state, LogSyncer syncer) {
         }
       }
     } catch (NoSuchFileException e) {
-      CorruptLogException corruption = corruptionIfMissing(Path.of(e.getFile()));
+      Path missing = state.directory.getFileSystem().getPath(e.getFile());
+      CorruptLogException corruption = corruptionIfMissing(missing);
       if (corruption != null) {
         throw corruption;
       }

@@ -3,8 +3,10 @@ package io.millrace.broker.peer;
 import java.util.Collections;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Set;
 import java.util.StringJoiner;
 import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.DoubleSupplier;
@@ -73,6 +75,7 @@ public final class NetworkFaults {
   }
 
   private final DoubleSupplier random;
+  private final Set<Integer> stopped = ConcurrentHashMap.newKeySet();
   private volatile Map<Integer, Link> links = Map.of();
   private volatile boolean isolatedFromAll;
   private volatile long clockSkewMillis;
@@ -107,6 +110,22 @@ public final class NetworkFaults {
   /** Drops every message to and from all current and future peers, to simulate a crash. */
   public void isolateFromAll() {
     isolatedFromAll = true;
+  }
+
+  /**
+   * Sets whether a peer in the same JVM is known to have stopped. New connections to it then count
+   * as refused without being attempted. {@link #heal} does not change this.
+   */
+  public void setStopped(int brokerId, boolean isStopped) {
+    if (isStopped) {
+      stopped.add(brokerId);
+    } else {
+      stopped.remove(brokerId);
+    }
+  }
+
+  public boolean isStopped(int brokerId) {
+    return stopped.contains(brokerId);
   }
 
   /** Removes all faults. Messages that are already delayed keep their delay. */

@@ -252,6 +252,10 @@ final class PeerConnection {
     if (state != State.DISCONNECTED) {
       return;
     }
+    if (shared.faults().isStopped(brokerId)) {
+      connectFailed(new ConnectException("it has stopped"));
+      return;
+    }
     ClusterSecret secret = shared.credentials().secret();
     if (secret == null) {
       retryLater("this broker has no cluster secret; set cluster.secret.file");
