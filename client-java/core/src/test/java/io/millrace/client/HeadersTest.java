@@ -7,6 +7,7 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.producer.MessageIds;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.StandardHeaders;
 import io.millrace.common.Header;
 import java.util.ArrayList;
@@ -115,5 +116,12 @@ class HeadersTest {
     FailureHeaders read = FailureHeaders.of(record(headers.addTo(List.of())));
     assertThat(read.reason()).hasSize(FailureHeaders.MAX_REASON_CHARS);
     assertThat(read.stack()).hasSize(FailureHeaders.MAX_STACK_CHARS);
+  }
+
+  @Test
+  void recordWithoutAKeyTakesItsKeyTypeFromItsUse() {
+    ProducerRecord<String, String> record =
+        ProducerRecord.of("t", "value").withPartition(1).withMessageId("id");
+    assertThat(record.key()).isNull();
   }
 }

@@ -159,6 +159,21 @@ class TransactionTest extends ConsumerFixture {
   }
 
   @Test
+  void anAbortIsRetriableIfTheTopicWasCreatedAgainButNotIfItIsGone() {
+    send("a");
+    cluster.deleteTopic("t");
+    cluster.createTopic("t", 6);
+    assertThat(assertThrows(TransactionAbortedException.class, () -> send("b")).retriable())
+        .isTrue();
+    send("b");
+    assertThat(cluster.values("t", 0)).containsExactly("b");
+
+    cluster.deleteTopic("t");
+    assertThat(assertThrows(TransactionAbortedException.class, () -> send("c")).retriable())
+        .isFalse();
+  }
+
+  @Test
   void aFailedSendAbortsEvenIfTheBodyHidesIt() {
     inject(PRODUCE, Fault.rejectEach(ErrorCode.RECORD_TOO_LARGE));
     var rejected =

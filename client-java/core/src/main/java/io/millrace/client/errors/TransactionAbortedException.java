@@ -49,6 +49,7 @@ public final class TransactionAbortedException extends MillraceException {
           DELIVERY_TIMEOUT,
           SERVER_ERROR ->
           true;
+      case UNKNOWN_TOPIC -> getCause() instanceof UnknownTopicException e && e.recreated();
       default -> reason.retriable();
     };
   }

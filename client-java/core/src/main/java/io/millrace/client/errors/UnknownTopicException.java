@@ -12,14 +12,26 @@ public final class UnknownTopicException extends RequestFailedException {
   private static final long serialVersionUID = 1L;
 
   private final String topic;
+  private final boolean recreated;
 
   public UnknownTopicException(String topic, String message) {
     this(ErrorCode.UNKNOWN_TOPIC, topic, message, Outcome.NOT_DONE);
   }
 
   public UnknownTopicException(ErrorCode code, String topic, String message, Outcome outcome) {
+    this(code, topic, message, outcome, false);
+  }
+
+  public UnknownTopicException(
+      ErrorCode code, String topic, String message, Outcome outcome, boolean recreated) {
     super(code, message, outcome, null);
     this.topic = topic;
+    this.recreated = recreated;
+  }
+
+  /** Returns whether a send failed because a new topic has the name. The next send goes there. */
+  public boolean recreated() {
+    return recreated;
   }
 
   public String topic() {

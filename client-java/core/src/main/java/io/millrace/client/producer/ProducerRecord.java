@@ -14,6 +14,11 @@ import java.util.Locale;
  * A record to send. Do not modify a {@code byte[]} key or value, or the headers, until the send
  * completes: the producer cannot copy them before it knows the topic's partitions.
  *
+ * <p>The {@code with} methods take their key type {@code T} from where the result is used. Java
+ * infers {@code Object} for the missing key in {@code of(topic, value).withMessageId(id)}, and a
+ * {@code Producer<String, String>} would not accept that. If there is a key, it must be a {@code
+ * T}.
+ *
  * @param partition null to choose by the key's hash, as Kafka's default partitioner does. Without a
  *     key, the message id is hashed. Records with neither go to one partition per batch (KIP-480).
  * @param key may be null
@@ -43,21 +48,21 @@ public record ProducerRecord<K, V>(
     return new ProducerRecord<>(topic, partition, key, value, List.of(), null);
   }
 
-  public ProducerRecord<K, V> withPartition(int partition) {
-    return new ProducerRecord<>(topic, partition, key, value, headers, timestampMillis);
+  public <T extends K> ProducerRecord<T, V> withPartition(int partition) {
+    return new ProducerRecord<>(topic, partition, inferredKey(), value, headers, timestampMillis);
   }
 
   /** Replaces all headers, including a delay, TTL, priority or message id. */
-  public ProducerRecord<K, V> withHeaders(List<Header> headers) {
-    return new ProducerRecord<>(topic, partition, key, value, headers, timestampMillis);
+  public <T extends K> ProducerRecord<T, V> withHeaders(List<Header> headers) {
+    return new ProducerRecord<>(topic, partition, inferredKey(), value, headers, timestampMillis);
   }
 
-  public ProducerRecord<K, V> withTimestamp(long timestampMillis) {
-    return new ProducerRecord<>(topic, partition, key, value, headers, timestampMillis);
+  public <T extends K> ProducerRecord<T, V> withTimestamp(long timestampMillis) {
+    return new ProducerRecord<>(topic, partition, inferredKey(), value, headers, timestampMillis);
   }
 
   /** Adds a header with a UTF-8 value, replacing any with the same name. */
-  public ProducerRecord<K, V> withHeader(String name, String text) {
+  public <T extends K> ProducerRecord<T, V> withHeader(String name, String text) {
     List<Header> all = new ArrayList<>(headers);
     all.removeIf(header -> header.key().equals(name));
     TextHeaders.add(all, name, Checks.notNull(name, text));
@@ -70,7 +75,7 @@ public record ProducerRecord<K, V>(
    *
    * @throws InvalidDelayException unless the delay is from 0 to 30 days and shorter than the TTL
    */
-  public ProducerRecord<K, V> withDelay(Duration delay) {
+  public <T extends K> ProducerRecord<T, V> withDelay(Duration delay) {
     long millis = Checks.delay("delay", delay, Duration.ZERO, QueueHeaders.MAX_DELAY);
     // The due time is more precise. The duration ends the delay if a clock is set back.
     return withDuration(QueueHeaders.DELAY, millis)
@@ -83,13 +88,13 @@ public record ProducerRecord<K, V>(
    *
    * @throws InvalidDelayException unless the time is positive and longer than the delay
    */
-  public ProducerRecord<K, V> withTtl(Duration ttl) {
+  public <T extends K> ProducerRecord<T, V> withTtl(Duration ttl) {
     return withDuration(
         QueueHeaders.TTL, Checks.delay("ttl", ttl, Duration.ofMillis(1), Checks.FOREVER));
   }
 
-  private ProducerRecord<K, V> withDuration(String header, long millis) {
-    var result = withHeader(header, Long.toString(millis));
+  private <T extends K> ProducerRecord<T, V> withDuration(String header, long millis) {
+    ProducerRecord<T, V> result = withHeader(header, Long.toString(millis));
     Long due = TextHeaders.number(result.headers, QueueHeaders.DELAY);
     Long expiry = TextHeaders.number(result.headers, QueueHeaders.TTL);
     if (due != null && expiry != null && expiry <= due) {
@@ -100,14 +105,19 @@ public record ProducerRecord<K, V>(
   }
 
   /** Sets the record's priority in queues. Key order takes precedence. Default: normal. */
-  public ProducerRecord<K, V> withPriority(Priority priority) {
+  public <T extends K> ProducerRecord<T, V> withPriority(Priority priority) {
     return withHeader(
         QueueHeaders.PRIORITY,
         Checks.notNull("priority", priority).name().toLowerCase(Locale.ROOT));
   }
 
   /** Sets the id by which a queue with a deduplication window recognizes a repeated record. */
-  public ProducerRecord<K, V> withMessageId(String id) {
+  public <T extends K> ProducerRecord<T, V> withMessageId(String id) {
     return withHeader(QueueHeaders.MESSAGE_ID, id);
+  }
+
+  @SuppressWarnings("unchecked") // T is K, or the key is null; see the class comment.
+  private <T extends K> T inferredKey() {
+    return (T) key;
   }
 }

@@ -192,11 +192,13 @@ final class RouteResolver {
   }
 
   private void fail(TopicRoute route, String message) {
+    boolean recreated = metadata.view().topic(route.topic()) != null;
     routes.remove(route.topic(), route);
     outcomes.failAll(
         route,
         budget,
         outcome ->
-            new UnknownTopicException(ErrorCode.UNKNOWN_TOPIC, route.topic(), message, outcome));
+            new UnknownTopicException(
+                ErrorCode.UNKNOWN_TOPIC, route.topic(), message, outcome, recreated));
   }
 }
