@@ -71,6 +71,7 @@
     <hdrhistogram.version>2.2.2</hdrhistogram.version>
     <gson.version>2.13.2</gson.version>
     <jackson.version>2.22.3</jackson.version>
+    <jackson3.version>3.3.0</jackson3.version>
     <postgresql.version>42.7.15</postgresql.version>
     <hikari.version>7.1.0</hikari.version>
     <spring.version>7.1.0</spring.version>

@@ -122,7 +122,7 @@
     <dependency>
       <groupId>tools.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
-      <version>3.3.0</version>
+      <version>${jackson3.version}</version>
       <scope>test</scope>
     </dependency>
   </dependencies>

@@ -37,22 +37,15 @@ public final class JsonSerde<T> implements Serde<T> {
   }
 
   /**
-   * Creates a serde with a default mapper. If both versions of Jackson are present, it uses 2.
+   * Creates a serde with a default mapper, which has the same settings in both versions of Jackson.
+   * It ignores unknown fields, leaves missing ones null or zero, and writes {@code java.time}
+   * values in ISO 8601. For those, Jackson 2 needs {@code jackson-datatype-jsr310}. If both
+   * versions are present, it uses 3.
    *
    * @throws IllegalStateException if neither is present
    */
   public static <T> JsonSerde<T> of(Class<T> type) {
-    var failure =
-        new IllegalStateException(
-            "JsonSerde needs Jackson 2 or 3; add jackson-databind as a dependency");
-    for (String name : MAPPER_CLASSES) {
-      try {
-        return new JsonSerde<>(Class.forName(name).getConstructor().newInstance(), type);
-      } catch (ReflectiveOperationException e) {
-        failure.addSuppressed(e);
-      }
-    }
-    throw failure;
+    return new JsonSerde<>(DefaultMappers.create(), type);
   }
 
   /**

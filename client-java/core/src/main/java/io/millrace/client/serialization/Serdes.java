@@ -41,6 +41,35 @@ public final class Serdes {
   }
 
   /**
+   * Returns the serde of a single value, such as a key. The encoding is Kafka's where Kafka has
+   * one, so a key reaches the same partition from both clients.
+   *
+   * <ul>
+   *   <li>{@code byte[]} is unchanged, and a {@code ByteBuffer} is its bytes from 0 to its limit.
+   *   <li>The primitive numbers and their wrappers are big-endian binary of their own size. A
+   *       boolean is one byte, 0 or 1.
+   *   <li>An enum constant is its name in UTF-8.
+   *   <li>{@code String}, {@code Character}, {@code UUID}, {@code BigInteger}, {@code BigDecimal},
+   *       and the dates, times and durations of {@code java.time} are their {@code toString()} in
+   *       UTF-8.
+   * </ul>
+   *
+   * @throws IllegalArgumentException for any other type
+   */
+  public static <T> Serde<T> scalar(Class<T> type) {
+    if (!isScalar(type)) {
+      throw new IllegalArgumentException(
+          type.getName() + " is not a scalar; use JsonSerde.of or Serdes.of");
+    }
+    return Scalars.find(type);
+  }
+
+  /** Returns whether {@link #scalar} accepts the type. */
+  public static boolean isScalar(Class<?> type) {
+    return Scalars.find(Checks.notNull("type", type)) != null;
+  }
+
+  /**
    * Combines two functions, neither of which is called with null. An exception from the
    * deserializer is rethrown as a {@link DeserializationException}.
    */
