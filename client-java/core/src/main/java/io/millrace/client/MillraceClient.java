@@ -4,7 +4,6 @@ import io.millrace.client.admin.Admin;
 import io.millrace.client.consumer.AsyncRecordHandler;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.consumer.GroupMember;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RecordHandler;
@@ -26,6 +25,7 @@ import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.client.internal.util.HandlerCall;
+import io.millrace.client.internal.util.StagedClose;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.TransactionalProducer;
@@ -33,13 +33,13 @@ import io.millrace.client.queue.AsyncQueueHandler;
 import io.millrace.client.queue.QueueConsumer;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueHandler;
-import io.millrace.client.queue.QueueMember;
 import io.millrace.client.queue.QueueSubscription;
 import io.millrace.client.serialization.Serde;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Properties;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -81,8 +81,7 @@ public final class MillraceClient implements AutoCloseable {
   private final Set<TransactionalProducerImpl<?, ?>> transactionalProducers =
       ConcurrentHashMap.newKeySet();
   private final Set<Reader<?, ?>> readers = ConcurrentHashMap.newKeySet();
-  private final Set<GroupMember> consumers = ConcurrentHashMap.newKeySet();
-  private final Set<QueueMember> queueMembers = ConcurrentHashMap.newKeySet();
+  private final Set<StagedClose> consumers = ConcurrentHashMap.newKeySet();
   private final AtomicInteger producerNumber = new AtomicInteger();
   private final AtomicBoolean closeBegun = new AtomicBoolean();
   private final CountDownLatch closeDone = new CountDownLatch(1);
@@ -312,7 +311,7 @@ public final class MillraceClient implements AutoCloseable {
     checkOpen();
     return register(
         new PollingQueueConsumer<>(
-            context, queueJobs, config, keySerde, valueSerde, queueMembers::remove));
+            context, queueJobs, config, keySerde, valueSerde, consumers::remove));
   }
 
   /** Consumes a queue and calls the handler with byte array records. */
@@ -354,11 +353,11 @@ public final class MillraceClient implements AutoCloseable {
     checkOpen();
     return register(
         new QueueWorkers<>(
-            context, queueJobs, config, keys, values, handler, blocks, queueMembers::remove));
+            context, queueJobs, config, keys, values, handler, blocks, consumers::remove));
   }
 
-  private <M extends QueueMember> M register(M member) {
-    queueMembers.add(member);
+  private <M extends StagedClose> M register(M member) {
+    consumers.add(member);
     if (closeBegun.get()) {
       member.close(Duration.ZERO);
       checkOpen();
@@ -387,7 +386,8 @@ public final class MillraceClient implements AutoCloseable {
    * Closes all consumers, producers, readers and connections, and aborts open transactions. May be
    * called from a callback, and more than once.
    *
-   * @param timeout the total time to wait for running handlers and unacknowledged records
+   * @param timeout the total time to wait for running handlers and unacknowledged records. If
+   *     brokers do not respond, the last requests of the consumers take about two seconds more.
    */
   public void close(Duration timeout) {
     long timeoutMillis = Checks.millis("timeout", timeout, 0);
@@ -397,8 +397,10 @@ public final class MillraceClient implements AutoCloseable {
     }
     Deadline deadline = Deadline.after(timeoutMillis);
     try {
-      consumers.forEach(member -> member.close(Duration.ofMillis(deadline.remainingMillis())));
-      queueMembers.forEach(member -> member.close(Duration.ofMillis(deadline.remainingMillis())));
+      List<StagedClose> members = List.copyOf(consumers);
+      members.forEach(StagedClose::beginClose);
+      members.forEach(member -> member.drain(deadline.remainingMillis()));
+      members.forEach(member -> member.close(Duration.ofMillis(deadline.remainingMillis())));
       producers.forEach(producer -> producer.close(Duration.ofMillis(deadline.remainingMillis())));
       transactionalProducers.forEach(p -> p.close(Duration.ofMillis(deadline.remainingMillis())));
       readers.forEach(Reader::close);

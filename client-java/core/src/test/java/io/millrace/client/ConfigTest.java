@@ -188,4 +188,18 @@ class ConfigTest {
   void addressErrorGivesExample(String text) {
     assertThatThrownBy(() -> ClientConfig.of(text)).hasMessageEndingWith("such as localhost:19801");
   }
+
+  @Test
+  void backoffKeysLeaveTheOtherDefaultsAlone() {
+    Properties properties = new Properties();
+    properties.put("failure.backoff.ms", 9_000);
+    Duration nine = Duration.ofSeconds(9);
+    assertThat(FailurePolicy.builder(properties).build())
+        .isEqualTo(FailurePolicy.builder().backoff(nine, nine).build());
+    properties.put("failure.backoff.max.ms", 10);
+    assertThatThrownBy(FailurePolicy.builder(properties)::build)
+        .hasMessageContaining("max backoff");
+    properties.remove("failure.backoff.ms");
+    assertThat(FailurePolicy.builder(properties).build().initialBackoff()).hasMillis(10);
+  }
 }

@@ -12,6 +12,7 @@ import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Prefetch;
+import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.fake.Fault;
 import io.millrace.client.producer.Producer;
@@ -55,6 +56,44 @@ class ConsumerTest extends ConsumerFixture {
     consumer.close();
     assertThat(cluster.isHeld("g", "one", 0)).isFalse();
     assertThat(cluster.members("g")).isEmpty();
+  }
+
+  @Test
+  void pauseCoversQueuedRecordsAndLaterPartitions() {
+    Subscription consumer = client.subscribe(config("later").build(), this::see);
+    consumer.pause();
+    await().until(() -> consumer.problem().orElse("").contains("'later' does not exist"));
+    cluster.createTopic("later", 1);
+    produce("later", 0, 0, 5);
+    await().until(() -> consumer.stats().unacknowledged() == 5);
+    assertThat(seen).isEmpty();
+    assertThat(consumer.health()).contains("paused by the application");
+
+    consumer.resume();
+    await().until(() -> committed("later", 0) == 5 && consumer.problem().isEmpty());
+    assertThat(seen).isEqualTo(numbers(0, 5));
+  }
+
+  @Test
+  void closingTheClientStopsAllMembersBeforeItWaitsForAny() throws Exception {
+    produce("one", 0, 0, 1);
+    var mayFinish = new CountDownLatch(1);
+    RecordHandler<byte[], byte[]> handler =
+        record -> {
+          see(record);
+          mayFinish.await();
+        };
+    Subscription first = client.subscribe(config("one").build(), handler);
+    Subscription second = client.subscribe(ConsumerConfig.builder("h", "one").build(), handler);
+    await().until(() -> seen.size() == 2);
+
+    Thread closing = new Thread(() -> client.close(Duration.ofHours(1)));
+    closing.start();
+    await().until(() -> first.assignment().isEmpty() && second.assignment().isEmpty());
+    mayFinish.countDown();
+    closing.join();
+    assertThat(committed("one", 0)).isOne();
+    assertThat(cluster.committed("h", "one", 0)).isOne();
   }
 
   @Test

@@ -106,8 +106,7 @@ public record ConsumerConfig(
    *       auto.commit.interval.ms}.
    *   <li>Named after builder methods: {@code ack.mode}, {@code ordering}, {@code workers}, {@code
    *       data.loss.policy}, {@code release.timeout.ms} and {@code handler.timeout.ms}.
-   *   <li>For the {@link FailurePolicy}: {@code failure.max.attempts} and {@code
-   *       failure.final.action}.
+   *   <li>The keys of {@link FailurePolicy#builder(Properties)}.
    *   <li>The keys of {@link Prefetch}.
    * </ul>
    */
@@ -116,7 +115,6 @@ public record ConsumerConfig(
     List<String> topics = new ArrayList<>();
     source.list("topics", topics::addAll);
     Builder builder = new Builder(source.required("group.id"), List.copyOf(topics));
-    FailurePolicy.Builder policy = FailurePolicy.builder();
     source
         .list("topic.patterns", patterns -> builder.patterns = patterns)
         .string("group.instance.id", builder::instanceId)
@@ -129,14 +127,14 @@ public record ConsumerConfig(
         .integer("workers", builder::workers)
         .enumValue("data.loss.policy", DataLossPolicy.class, builder::dataLossPolicy)
         .millis("release.timeout.ms", builder::releaseTimeout)
-        .millis("handler.timeout.ms", builder::handlerTimeout)
-        .integer("failure.max.attempts", policy::maxAttempts)
-        .enumValue("failure.final.action", FailurePolicy.Action.class, policy::finalAction);
+        .millis("handler.timeout.ms", builder::handlerTimeout);
     source
         .checkReadKeys()
         .reject("partition.assignment.strategy", "use group.remote.assignor")
         .bool("enable.auto.commit", enabled -> checkAutoCommit(enabled, builder.ackMode));
-    return builder.prefetch(Prefetch.from(source)).failurePolicy(policy.build());
+    return builder
+        .prefetch(Prefetch.from(source))
+        .failurePolicy(FailurePolicy.builder(properties).build());
   }
 
   /** Builds a configuration from the keys listed at {@link #builder(Properties)}. */

@@ -1,7 +1,9 @@
 package io.millrace.client.consumer;
 
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.ConfigProperties;
 import java.time.Duration;
+import java.util.Properties;
 import java.util.function.Function;
 
 /**
@@ -67,6 +69,28 @@ public record FailurePolicy(
   /** Returns a builder whose defaults retry in place and then write a dead letter. */
   public static Builder builder() {
     return new Builder();
+  }
+
+  /**
+   * Reads the keys {@code failure.max.attempts}, {@code failure.final.action}, {@code
+   * failure.backoff.ms} and {@code failure.backoff.max.ms}. If only one end of the backoff is set,
+   * the default of the other end moves as far as necessary.
+   */
+  public static Builder builder(Properties properties) {
+    Builder builder = builder();
+    ConfigProperties source =
+        new ConfigProperties(properties)
+            .integer("failure.max.attempts", builder::maxAttempts)
+            .enumValue("failure.final.action", Action.class, builder::finalAction)
+            .millis("failure.backoff.ms", initial -> builder.initialBackoff = initial)
+            .millis("failure.backoff.max.ms", max -> builder.maxBackoff = max);
+    boolean crossed = builder.initialBackoff.compareTo(builder.maxBackoff) > 0;
+    if (crossed && !source.has("failure.backoff.max.ms")) {
+      builder.maxBackoff = builder.initialBackoff;
+    } else if (crossed && !source.has("failure.backoff.ms")) {
+      builder.initialBackoff = builder.maxBackoff;
+    }
+    return builder;
   }
 
   /** Builds a {@link FailurePolicy}. Not thread-safe. */

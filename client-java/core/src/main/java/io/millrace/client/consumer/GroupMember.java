@@ -76,8 +76,9 @@ public interface GroupMember extends AutoCloseable {
   String health();
 
   /**
-   * Describes why the member currently cannot join, claim, fetch or commit. It is empty for a
-   * member that only waits for records or for its application. The format may change.
+   * Describes why the member currently cannot join, claim, fetch or commit, or names a subscribed
+   * topic that does not exist. It is empty for a member that only waits for records or for its
+   * application. The format may change.
    */
   Optional<String> problem();
 

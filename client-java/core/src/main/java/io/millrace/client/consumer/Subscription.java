@@ -1,7 +1,5 @@
 package io.millrace.client.consumer;
 
-import io.millrace.common.MillraceException;
-import java.time.Duration;
 
 /**
  * A consumer group member that calls a {@link RecordHandler} on its own worker threads or on an
@@ -24,19 +22,4 @@ import java.time.Duration;
  * error listener} and waits for a seek, while other partitions continue. A fatal error, including
  * an {@link Error} from the handler, is reported in the same way and terminates the subscription.
  */
-public interface Subscription extends GroupMember {
-
-  /**
-   * Blocks until the subscription has been closed or has failed.
-   *
-   * @throws MillraceException if a fatal error terminated the subscription
-   */
-  void awaitTermination() throws InterruptedException;
-
-  /**
-   * Like {@link #awaitTermination()}, with a timeout.
-   *
-   * @return false if the subscription is still running
-   */
-  boolean awaitTermination(Duration timeout) throws InterruptedException;
-}
+public interface Subscription extends GroupMember, SubscriptionControl {}

@@ -4,6 +4,7 @@ import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.ProducerFencedException;
 import io.millrace.client.errors.TransactionAbortedException;
 import io.millrace.client.errors.TransactionUnknownException;
+import java.time.Duration;
 import java.util.function.Consumer;
 
 /**
@@ -56,4 +57,7 @@ public interface TransactionalProducer<K, V> extends AutoCloseable {
    */
   @Override
   void close();
+
+  /** Like {@link #close()}, but waits at most {@code timeout} for the coordinator. */
+  void close(Duration timeout);
 }

@@ -1,5 +1,6 @@
 package io.millrace.client.queue;
 
+import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.errors.ErrorListener;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.ConfigProperties;
@@ -7,6 +8,7 @@ import java.time.Duration;
 import java.util.Optional;
 import java.util.Properties;
 import java.util.concurrent.Executor;
+import java.util.function.Function;
 
 /**
  * The settings of one consumer of a queue, documented by the {@link Builder}. Leases, retries and
@@ -18,6 +20,8 @@ public record QueueConsumerConfig(
     Optional<Executor> executor,
     int prefetch,
     Duration maxLeaseExtension,
+    boolean waitForQueue,
+    Function<Throwable, FailureKind> classifier,
     ErrorListener errorListener) {
 
   public QueueConsumerConfig {
@@ -26,10 +30,11 @@ public record QueueConsumerConfig(
     Checks.notNull("executor", executor);
     Checks.between("prefetch", prefetch, 1, 100_000);
     Checks.between("maxLeaseExtension", maxLeaseExtension, Duration.ZERO, Duration.ofDays(30));
+    Checks.notNull("classifier", classifier);
     Checks.notNull("errorListener", errorListener);
   }
 
-  /** Returns a builder for a consumer of an existing queue. */
+  /** Returns a builder for a consumer of a queue. */
   public static Builder builder(String queue) {
     return new Builder(queue);
   }
@@ -40,8 +45,8 @@ public record QueueConsumerConfig(
   }
 
   /**
-   * Reads the keys {@code queue} (required), {@code workers}, {@code prefetch.records} and {@code
-   * max.lease.extension.ms}. Unknown keys are logged once.
+   * Reads the keys {@code queue} (required), {@code workers}, {@code wait.for.queue}, {@code
+   * prefetch.records} and {@code max.lease.extension.ms}. Unknown keys are logged once.
    */
   public static Builder builder(Properties properties) {
     ConfigProperties source = new ConfigProperties(properties);
@@ -49,6 +54,7 @@ public record QueueConsumerConfig(
     source
         .checkReadKeys()
         .integer("workers", builder::workers)
+        .bool("wait.for.queue", builder::waitForQueue)
         .integer("prefetch.records", builder::prefetch)
         .millis("max.lease.extension.ms", builder::maxLeaseExtension);
     return builder;
@@ -61,6 +67,8 @@ public record QueueConsumerConfig(
     private Executor executor;
     private Integer prefetch;
     private Duration maxLeaseExtension = Duration.ofHours(1);
+    private boolean waitForQueue;
+    private Function<Throwable, FailureKind> classifier = FailureKind::of;
     private ErrorListener errorListener = error -> {};
 
     private Builder(String queue) {
@@ -110,6 +118,27 @@ public record QueueConsumerConfig(
       return this;
     }
 
+    /**
+     * Sets whether the consumer waits for a queue that does not exist or is deleted, and reports
+     * that as its {@link QueueMember#lastError}. Default: false, which stops the consumer with the
+     * code UNKNOWN_QUEUE.
+     */
+    public Builder waitForQueue(boolean waitForQueue) {
+      this.waitForQueue = waitForQueue;
+      return this;
+    }
+
+    /**
+     * Sets the function that classifies the exceptions of the handler and the serdes. A permanent
+     * failure rejects the record, and a postponed record returns after 5 s without using an
+     * attempt. Any other record is retried, also if the function throws or returns null. Default:
+     * {@link FailureKind#of}.
+     */
+    public Builder classifier(Function<Throwable, FailureKind> classifier) {
+      this.classifier = classifier;
+      return this;
+    }
+
     /** Sets a listener for a fatal error that stops the consumer. The error is also logged. */
     public Builder errorListener(ErrorListener errorListener) {
       this.errorListener = errorListener;
@@ -124,6 +153,8 @@ public record QueueConsumerConfig(
           Optional.ofNullable(executor),
           prefetch == null ? 2 * workers : prefetch,
           maxLeaseExtension,
+          waitForQueue,
+          classifier,
           errorListener);
     }
   }

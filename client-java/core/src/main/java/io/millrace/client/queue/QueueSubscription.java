@@ -1,7 +1,6 @@
 package io.millrace.client.queue;
 
-import io.millrace.common.MillraceException;
-import java.time.Duration;
+import io.millrace.client.consumer.SubscriptionControl;
 
 /**
  * A consumer of a queue that calls a {@link QueueHandler} on its own worker threads or on an
@@ -18,16 +17,4 @@ import java.time.Duration;
  * <p>Leases are extended automatically, so the queue's lease time only determines how soon the
  * records of a crashed process return. Broker failures and leader changes are retried internally.
  */
-public interface QueueSubscription extends QueueMember {
-
-  /**
-   * Blocks until the subscription has been closed or has failed. A failure does not interrupt the
-   * running jobs, so this waits for them. The error listener is told at once.
-   *
-   * @throws MillraceException after a fatal error, such as UNKNOWN_QUEUE or WRONG_GROUP_TYPE
-   */
-  void awaitTermination() throws InterruptedException;
-
-  /** Like {@link #awaitTermination()}, but returns false after the timeout. */
-  boolean awaitTermination(Duration timeout) throws InterruptedException;
-}
+public interface QueueSubscription extends QueueMember, SubscriptionControl {}

@@ -507,6 +507,27 @@ class QueueConsumerIT extends ConsumerTestBase {
   }
 
   @Test
+  void pausedSubscriptionLeavesItsRecordsToOthersWithoutUsingAnAttempt() throws Exception {
+    create(1, spec());
+    var paused =
+        client.subscribeQueue(
+            queueConfig().build(), Serdes.string(), Serdes.string(), job -> seen.add(job.value()));
+    produce(0, 1, 1);
+    awaitCounts(counts -> counts.acked() == 1);
+    paused.pause();
+    produce(1, 3, 3);
+    try (var other = consumer(10)) {
+      var records = poll(other, 3);
+      assertThat(records).allMatch(record -> record.deliveryCount() == 1);
+      ackAll(records);
+    }
+    produce(4, 1, 1);
+    paused.resume();
+    awaitCounts(counts -> counts.acked() == 5);
+    assertThat(seen).containsExactly("v0", "v4");
+  }
+
+  @Test
   void deletingTheTopicStopsItsConsumers() throws Exception {
     create(1, spec());
     var consumer = consumer(1);

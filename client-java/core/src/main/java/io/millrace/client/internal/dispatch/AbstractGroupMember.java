@@ -14,6 +14,7 @@ import io.millrace.client.internal.group.PendingRecord;
 import io.millrace.client.internal.group.SessionLock;
 import io.millrace.client.internal.group.TransactionAcks;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.StagedClose;
 import io.millrace.client.serialization.Serde;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
@@ -28,7 +29,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.stream.Stream;
 
 /** Implements the {@link GroupMember} operations that do not depend on the delivery style. */
-public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatcher {
+public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatcher, StagedClose {
 
   final ConsumerConfig config;
   final GroupSession session;

@@ -20,6 +20,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
@@ -72,6 +73,9 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   private final CountDownLatch terminated = new CountDownLatch(1);
   private int idleWorkers;
   private boolean leftOnTimeout;
+
+  /** Null unless the application has paused the subscription. */
+  private Stall pause;
 
   /**
    * @param blocks whether the handler does its work before it returns
@@ -161,7 +165,7 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   /** Returns a task, or waits until there may be one and returns null. */
   private Task startNextOrWait() {
     Task task = startNext();
-    if (task == null && !session.isStopped() && allWorkersBusy()) {
+    if (task == null && !session.isStopped() && !mayStart()) {
       lock.await(workAvailable, Ticks.NEVER);
     } else if (task == null && !session.isStopped()) {
       idleWorkers++;
@@ -175,13 +179,13 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
     return task;
   }
 
-  private boolean allWorkersBusy() {
-    return running.size() >= config.workers();
+  private boolean mayStart() {
+    return pause == null && running.size() < config.workers();
   }
 
   private Task startNext() {
     Thread.interrupted(); // An interrupt aimed at the previous record must not fail the next one.
-    Task task = session.isStopped() || allWorkersBusy() ? null : scheduler.next();
+    Task task = session.isStopped() || !mayStart() ? null : scheduler.next();
     if (task != null) {
       task.call = new HandlerCall(() -> callHandler(task));
       running.add(task);
@@ -259,6 +263,20 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
     session.commit(timeoutMillis);
   }
 
+  @Override
+  public void pause() {
+    lock.run(() -> pause = new Stall(Ticks.now(), "paused by the application"));
+  }
+
+  @Override
+  public void resume() {
+    lock.run(
+        () -> {
+          pause = null;
+          workAvailable.signalAll();
+        });
+  }
+
   /** Logs timed-out handlers and, if configured, stays out of the group until they return. */
   private void checkTimeouts() {
     if (session.isClosing()) {
@@ -296,7 +314,7 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
 
   @Override
   Stream<Stall> stalls() {
-    return Stream.concat(super.stalls(), scheduler.stall().stream());
+    return Stream.concat(super.stalls(), Optional.ofNullable(pause).or(scheduler::stall).stream());
   }
 
   @Override
@@ -332,11 +350,22 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   }
 
   @Override
+  public void beginClose() {
+    lock.run(session::beginClose);
+  }
+
+  @Override
+  public void drain(long timeoutMillis) {
+    if (!isInHandler()) {
+      session.drain(timeoutMillis);
+    }
+  }
+
+  @Override
   public void close(Duration timeout) {
     long timeoutMillis = Checks.millis("timeout", timeout, 0);
-    lock.run(session::beginClose);
-    if (threads.contains(Thread.currentThread())
-        || runningCalls().stream().anyMatch(HandlerCall::isOnCurrentThread)) {
+    beginClose();
+    if (isInHandler()) {
       // A handler cannot wait for itself.
       newThread("close", () -> close(timeout)).start();
       return;
@@ -344,6 +373,11 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
     session.finishClose(timeoutMillis);
     releaseResources();
     awaitHandlers();
+  }
+
+  private boolean isInHandler() {
+    return threads.contains(Thread.currentThread())
+        || runningCalls().stream().anyMatch(HandlerCall::isOnCurrentThread);
   }
 
   private List<HandlerCall> runningCalls() {

@@ -162,13 +162,23 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   }
 
   @Override
-  public void close(Duration timeout) {
-    long timeoutMillis = Checks.millis("timeout", timeout, 0);
+  public void beginClose() {
     lock.run(
         () -> {
           session.beginClose();
           lastPoll.forEach(session::abandon);
         });
+  }
+
+  @Override
+  public void drain(long timeoutMillis) {
+    session.drain(timeoutMillis);
+  }
+
+  @Override
+  public void close(Duration timeout) {
+    long timeoutMillis = Checks.millis("timeout", timeout, 0);
+    beginClose();
     session.finishClose(timeoutMillis);
     releaseResources();
   }

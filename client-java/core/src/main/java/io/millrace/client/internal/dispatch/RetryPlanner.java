@@ -2,6 +2,7 @@ package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.internal.util.Classifiers;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.function.DoubleSupplier;
@@ -33,16 +34,7 @@ final class RetryPlanner {
   }
 
   FailureKind classify(Exception failure) {
-    try {
-      FailureKind kind = policy.classifier().apply(failure);
-      return kind == null ? FailureKind.UNKNOWN : kind;
-    } catch (RuntimeException e) {
-      // The classifier may have rethrown its argument.
-      if (e != failure) {
-        failure.addSuppressed(e);
-      }
-      return FailureKind.UNKNOWN;
-    }
+    return Classifiers.classify(policy.classifier(), failure);
   }
 
   /**

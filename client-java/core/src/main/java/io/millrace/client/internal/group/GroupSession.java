@@ -623,14 +623,15 @@ public final class GroupSession {
     return lines;
   }
 
-  /** Returns the first line of {@link #health} that reports trouble with a broker. */
+  /** Returns the first line of {@link #health} that reports trouble with a broker or a topic. */
   public Optional<String> problem() {
     return coordinator.hasProblem()
         ? Optional.of(coordinator.health())
         : partitions.values().stream()
             .filter(AssignedPartition::hasProblem)
             .findFirst()
-            .map(AssignedPartition::health);
+            .map(AssignedPartition::health)
+            .or(() -> missingTopics.stream().findFirst().map(GroupSession::missingTopic));
   }
 
   List<MemberNote> notes() {
@@ -700,8 +701,8 @@ public final class GroupSession {
     fetcher.wakeup();
   }
 
-  /** Waits for the releases, then stops and leaves the group. Called without the lock. */
-  public void finishClose(long timeoutMillis) {
+  /** Waits for the releases, then stops and starts to leave the group. Called without the lock. */
+  public void drain(long timeoutMillis) {
     lock.run(
         () -> {
           if (!await(partitions::isEmpty, timeoutMillis)) {
@@ -712,6 +713,11 @@ public final class GroupSession {
           }
           stop();
         });
+  }
+
+  /** Like {@link #drain}, and waits until the member has left. */
+  public void finishClose(long timeoutMillis) {
+    drain(timeoutMillis);
     left.join();
   }
 

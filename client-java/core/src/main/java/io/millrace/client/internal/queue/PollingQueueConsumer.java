@@ -2,10 +2,10 @@ package io.millrace.client.internal.queue;
 
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.StagedClose;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.queue.QueueConsumer;
 import io.millrace.client.queue.QueueConsumerConfig;
-import io.millrace.client.queue.QueueMember;
 import io.millrace.client.queue.QueueRecord;
 import io.millrace.client.serialization.Serde;
 import io.millrace.common.MillraceException;
@@ -17,11 +17,11 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
 /** Implements {@link QueueConsumer} on the application's threads. */
-public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V> {
+public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, StagedClose {
 
   private final Serde<K> keySerde;
   private final Serde<V> valueSerde;
-  private final Consumer<QueueMember> onClose;
+  private final Consumer<StagedClose> onClose;
   private final QueueSession session;
 
   public PollingQueueConsumer(
@@ -30,7 +30,7 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V> {
       QueueConsumerConfig config,
       Serde<K> keySerde,
       Serde<V> valueSerde,
-      Consumer<QueueMember> onClose) {
+      Consumer<StagedClose> onClose) {
     this.keySerde = Checks.notNull("keySerde", keySerde);
     this.valueSerde = Checks.notNull("valueSerde", valueSerde);
     this.onClose = onClose;
@@ -66,6 +66,16 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V> {
   @Override
   public Optional<MillraceException> lastError() {
     return session.lastError();
+  }
+
+  @Override
+  public void beginClose() {
+    session.beginClose();
+  }
+
+  @Override
+  public void drain(long timeoutMillis) {
+    session.abandonTaken();
   }
 
   @Override

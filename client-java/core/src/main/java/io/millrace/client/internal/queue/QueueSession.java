@@ -10,6 +10,7 @@ import io.millrace.client.internal.metadata.RequestDriver;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.queue.Isolation.Stage;
 import io.millrace.client.internal.queue.Settler.Item;
+import io.millrace.client.internal.util.Classifiers;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.RateLimitedLog;
 import io.millrace.client.internal.util.Ticks;
@@ -60,6 +61,7 @@ final class QueueSession {
 
   private static final long LINGER_NANOS = TimeUnit.MILLISECONDS.toNanos(2);
   private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+  private static final long MISSING_RETRY_NANOS = TimeUnit.SECONDS.toNanos(1);
   private static final long MAX_CHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
   private static final long MIN_CLOSE_MILLIS = 2_000;
   private static final long POSTPONE_MILLIS = 5_000;
@@ -81,7 +83,7 @@ final class QueueSession {
   private final Set<Delivery> taken = new HashSet<>();
   private final List<Item> unsent = new ArrayList<>();
 
-  // Set once the queue's definition has arrived.
+  // Set when the queue's definition arrives, and replaced if the queue is created again.
   private Settler settler;
   private Receiver receiver;
   private long leaseNanos;
@@ -105,8 +107,13 @@ final class QueueSession {
   private int unmet;
 
   private boolean woken;
+  private boolean paused;
   private volatile boolean closing;
   private boolean closed;
+
+  /** Even a close without a timeout waits until this time for the last settlements. */
+  private long minCloseDeadlineNanos;
+
   private volatile MillraceException lookupError;
   private volatile MillraceException fatalError;
 
@@ -136,16 +143,43 @@ final class QueueSession {
             response -> lock.get(() -> start(response)))
         .exceptionally(
             failure -> {
-              lookupError = (MillraceException) failure;
-              boolean mayAppear =
-                  lookupError.code() == ErrorCode.UNKNOWN_QUEUE && grace.remainingMillis() > 0;
-              if (RequestDriver.isPermanent(lookupError) && !mayAppear) {
-                fail(failure);
-              } else if (!closing) {
-                context.schedule(() -> lookUp(grace), RETRY_NANOS);
-              }
+              onLookupFailed((MillraceException) failure, grace);
               return null;
             });
+  }
+
+  private void onLookupFailed(MillraceException error, Deadline grace) {
+    boolean unknown = error.code() == ErrorCode.UNKNOWN_QUEUE;
+    if (unknown && config.waitForQueue()) {
+      awaitQueue(error);
+      return;
+    }
+    lookupError = error;
+    if (RequestDriver.isPermanent(error) && !(unknown && grace.remainingMillis() > 0)) {
+      fail(error);
+    } else if (!closing) {
+      context.schedule(() -> lookUp(grace), RETRY_NANOS);
+    }
+  }
+
+  private void awaitQueue(MillraceException error) {
+    if (lookupError == null || lookupError.code() != error.code()) {
+      LOG.warn("Queue {} does not exist; waiting until it is created", config.queue());
+    }
+    lookupError = error;
+    if (!closing) {
+      context.schedule(() -> lookUp(Deadline.NONE), MISSING_RETRY_NANOS);
+    }
+  }
+
+  /** Handles the error that has stopped the receiver. */
+  void onReceiverStopped(MillraceException error) {
+    if (error.code() == ErrorCode.UNKNOWN_QUEUE && config.waitForQueue()) {
+      lock.run(() -> untaken().forEach(this::releaseUntaken));
+      awaitQueue(error);
+    } else {
+      fail(error);
+    }
   }
 
   private Void start(QueueListResponse response) {
@@ -153,10 +187,14 @@ final class QueueSession {
     context.metadata().advanceIndex(response.getContext().getMetadataIndex());
     context.metadata().track(queue.getTopic());
     context.metadata().refreshSoon();
+    boolean first = receiver == null;
+    lookupError = null;
     settler = new Settler(context, queue, this::onSettled);
     receiver = new Receiver(context, this, queue, settler);
     setLease(queue.getSettings().getLeaseMillis());
-    checkPace();
+    if (first) {
+      checkPace();
+    }
     return null;
   }
 
@@ -172,6 +210,7 @@ final class QueueSession {
     return lock.get(
         () -> {
           if (closing
+              || paused
               || isolation != null
               || Isolation.pauses(running)
               || buffered.bytes() >= MAX_BUFFERED_BYTES) {
@@ -199,12 +238,12 @@ final class QueueSession {
     }
   }
 
-  /** Buffers newly leased records, or returns false if the consumer is closing. */
+  /** Buffers newly leased records, or returns false if the consumer is closing or paused. */
   boolean add(List<Delivery> deliveries, long leaseMillis, boolean suspect) {
     long now = Ticks.now();
     return lock.get(
         () -> {
-          if (closing) {
+          if (closing || paused) {
             return false;
           }
           setLease(leaseMillis);
@@ -307,6 +346,23 @@ final class QueueSession {
       available.signalAll(); // Another consumer of this client may have stopped being in the way.
     }
     context.schedule(() -> lock.run(this::checkPace), ReadAhead.INTERVAL_NANOS);
+  }
+
+  /** Stops leasing. A request in flight may still lease records, which {@link #add} rejects. */
+  void pause() {
+    lock.run(
+        () -> {
+          paused = true;
+          untaken().forEach(this::releaseUntaken);
+        });
+  }
+
+  void resume() {
+    lock.run(
+        () -> {
+          paused = false;
+          receiveSoon();
+        });
   }
 
   void wakeup() {
@@ -417,7 +473,7 @@ final class QueueSession {
 
   /** Settles a record whose serde or handler has thrown. */
   void settleFailed(Delivery delivery, Exception cause) {
-    FailureKind kind = FailureKind.of(cause);
+    FailureKind kind = Classifiers.classify(config.classifier(), cause);
     if (kind == FailureKind.POSTPONED) {
       settleByDefault(delivery, Settler.releaseAfter(POSTPONE_MILLIS));
       return;
@@ -561,7 +617,10 @@ final class QueueSession {
 
   Optional<MillraceException> lastError() {
     return lock.get(
-        () -> receiver == null ? Optional.ofNullable(lookupError) : receiver.lastError());
+        () ->
+            receiver == null || lookupError != null
+                ? Optional.ofNullable(lookupError)
+                : receiver.lastError());
   }
 
   /** Stops delivery permanently and reports the cause. */
@@ -619,23 +678,35 @@ final class QueueSession {
   }
 
   /**
-   * Gives up the remaining records, and waits until the leaders have confirmed all settlements.
+   * Gives up the remaining records.
    *
    * <p>One of these records may be the reason for the close: its job threw out of a polling loop,
    * or called {@code System.exit}. A plain release would let it stop consumers forever.
    */
-  void finishClose(long timeoutMillis) {
-    long deadline =
-        Ticks.now() + TimeUnit.MILLISECONDS.toNanos(Math.max(timeoutMillis, MIN_CLOSE_MILLIS));
+  void abandonTaken() {
     lock.run(
         () -> {
-          closed = true;
-          if (settler == null) {
+          if (closed) {
             return;
           }
-          List.copyOf(taken).forEach(delivery -> enqueue(delivery, Settler.ABANDON));
-          flush();
-          while (!(receiver.isIdle() && settler.isIdle())
+          closed = true;
+          minCloseDeadlineNanos = Ticks.now() + TimeUnit.MILLISECONDS.toNanos(MIN_CLOSE_MILLIS);
+          if (settler != null) {
+            List.copyOf(taken).forEach(delivery -> enqueue(delivery, Settler.ABANDON));
+            flush();
+          }
+        });
+  }
+
+  /** Gives up the remaining records, and waits until the leaders have confirmed all settlements. */
+  void finishClose(long timeoutMillis) {
+    abandonTaken();
+    long requested = Ticks.now() + TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
+    lock.run(
+        () -> {
+          long deadline = Math.max(requested, minCloseDeadlineNanos);
+          while (settler != null
+              && !(receiver.isIdle() && settler.isIdle())
               && Ticks.now() < deadline
               && !Thread.currentThread().isInterrupted()) {
             lock.await(requestFinished, deadline);

@@ -4,10 +4,10 @@ import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.group.SessionLock;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.HandlerCall;
+import io.millrace.client.internal.util.StagedClose;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.queue.AsyncQueueHandler;
 import io.millrace.client.queue.QueueConsumerConfig;
-import io.millrace.client.queue.QueueMember;
 import io.millrace.client.queue.QueueSubscription;
 import io.millrace.client.serialization.Serde;
 import io.millrace.common.MillraceException;
@@ -33,7 +33,7 @@ import java.util.function.Consumer;
  * Otherwise, a single thread takes a record for each free worker and starts its call. The last
  * thread to exit waits for the calls and completes the close.
  */
-public final class QueueWorkers<K, V> implements QueueSubscription {
+public final class QueueWorkers<K, V> implements QueueSubscription, StagedClose {
 
   private static final long THREAD_EXIT_MILLIS = 5_000;
 
@@ -42,7 +42,7 @@ public final class QueueWorkers<K, V> implements QueueSubscription {
   private final Serde<V> valueSerde;
   private final QueueConsumerConfig config;
   private final AsyncQueueHandler<K, V> handler;
-  private final Consumer<QueueMember> onClose;
+  private final Consumer<StagedClose> onClose;
   private final QueueSession session;
   private final List<Thread> threads = new ArrayList<>();
   private final AtomicInteger liveThreads;
@@ -66,7 +66,7 @@ public final class QueueWorkers<K, V> implements QueueSubscription {
       Serde<V> valueSerde,
       AsyncQueueHandler<K, V> handler,
       boolean blocks,
-      Consumer<QueueMember> onClose) {
+      Consumer<StagedClose> onClose) {
     this.context = context;
     this.keySerde = Checks.notNull("keySerde", keySerde);
     this.valueSerde = Checks.notNull("valueSerde", valueSerde);
@@ -194,6 +194,21 @@ public final class QueueWorkers<K, V> implements QueueSubscription {
   }
 
   @Override
+  public void pause() {
+    session.pause();
+  }
+
+  @Override
+  public void resume() {
+    session.resume();
+  }
+
+  @Override
+  public Optional<String> problem() {
+    return lastError().map(MillraceException::getMessage);
+  }
+
+  @Override
   public Optional<MillraceException> lastError() {
     return session.lastError();
   }
@@ -211,19 +226,33 @@ public final class QueueWorkers<K, V> implements QueueSubscription {
   }
 
   @Override
-  public void close(Duration timeout) {
-    long timeoutMillis = Checks.millis("timeout", timeout, 0);
+  public void beginClose() {
     session.beginClose();
-    boolean inHandler =
-        threads.contains(Thread.currentThread())
-            || runningCalls().stream().anyMatch(HandlerCall::isOnCurrentThread);
-    if (!inHandler && !awaitWorkers(timeoutMillis)) {
+  }
+
+  @Override
+  public void drain(long timeoutMillis) {
+    if (!interrupted && !isInHandler() && !awaitWorkers(timeoutMillis)) {
       interrupted = true;
       threads.forEach(Thread::interrupt);
       runningCalls().forEach(call -> call.cancel(config.executor().isPresent()));
+    }
+  }
+
+  @Override
+  public void close(Duration timeout) {
+    long timeoutMillis = Checks.millis("timeout", timeout, 0);
+    beginClose();
+    drain(timeoutMillis);
+    if (interrupted && !isInHandler()) {
       awaitWorkers(THREAD_EXIT_MILLIS);
       terminate(0);
     }
+  }
+
+  private boolean isInHandler() {
+    return threads.contains(Thread.currentThread())
+        || runningCalls().stream().anyMatch(HandlerCall::isOnCurrentThread);
   }
 
   private List<HandlerCall> runningCalls() {

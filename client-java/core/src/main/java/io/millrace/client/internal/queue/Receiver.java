@@ -119,6 +119,8 @@ final class Receiver {
    */
   private long isolateUntilNanos;
 
+  private boolean stopped;
+
   Receiver(ClientContext context, QueueSession session, QueueInfo queue, Settler settler) {
     this.context = context;
     this.metadata = context.metadata();
@@ -129,7 +131,7 @@ final class Receiver {
 
   /** Sends the requests that the session's credit allows. */
   void send() {
-    if (session.isClosing()) {
+    if (stopped || session.isClosing()) {
       return;
     }
     List<Source> inTurn = updateSources();
@@ -257,11 +259,19 @@ final class Receiver {
     backOff(source, new MillraceException(ErrorCode.NOT_READY, message));
     MillraceException error = metadata.topicError(queue.getTopic(), startNanos);
     if (error instanceof UnknownTopicException) {
-      session.fail(
+      stop(
           new MillraceException(
               ErrorCode.UNKNOWN_QUEUE, "queue " + queue.getName() + " was deleted with its topic"));
     } else if (error != null && GroupErrors.isFatal(error)) {
-      session.fail(error);
+      stop(error);
+    }
+  }
+
+  /** Reports only the first error, because each report may start a new receiver. */
+  private void stop(MillraceException error) {
+    if (!stopped) {
+      stopped = true;
+      session.onReceiverStopped(error);
     }
   }
 
@@ -314,7 +324,8 @@ final class Receiver {
         if (response.getAcquiredCount() > 0) {
           List<Delivery> deliveries = decode(response, payload);
           turns.delivered(request.getMinPriority(), deliveries.size(), competing);
-          if (!session.add(deliveries, response.getLeaseMillis(), response.getSuspect())) {
+          if (stopped
+              || !session.add(deliveries, response.getLeaseMillis(), response.getSuspect())) {
             settler.cancel(request);
           }
         }
@@ -322,7 +333,7 @@ final class Receiver {
         session.warn("cannot decode a batch; its records return when their lease expires", e);
       } catch (MillraceException missingCodec) {
         settler.cancel(request);
-        session.fail(missingCodec);
+        stop(missingCodec);
       }
       finish();
     }
@@ -372,7 +383,7 @@ final class Receiver {
       }
       backOff(source, error);
       if (GroupErrors.isFatal(error)) {
-        session.fail(error);
+        stop(error);
       }
       finish();
     }

@@ -163,7 +163,7 @@ public final class TransactionalProducerImpl<K, V> implements TransactionalProdu
     close(config.requestTimeout());
   }
 
-  /** Like {@link #close()}, but waits at most {@code timeout} for the coordinator. */
+  @Override
   public void close(Duration timeout) {
     id.close(Math.min(timeout.toMillis(), config.requestTimeout().toMillis()));
     producer.close(Duration.ZERO);

@@ -38,6 +38,7 @@ final class PropertyKeys {
       fetch.min.bytes fetch.max.bytes fetch.max.wait.ms max.decompressed.bytes
       queue max.lease.extension.ms enable.auto.commit isolation.level
       partition.assignment.strategy
+      failure.backoff.ms failure.backoff.max.ms wait.for.queue
       """;
 
   static final Set<String> KNOWN =
