@@ -10,6 +10,10 @@
   <artifactId>millrace-spring-boot-starter</artifactId>
   <description>Configures the client and runs annotated listeners in Spring Boot 3 and 4.</description>
 
+  <properties>
+    <it.default>StarterIT</it.default>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>io.millrace</groupId>

@@ -16,7 +16,8 @@ import java.lang.annotation.Target;
  *
  * <p>The method's only parameter is the record's value or a {@code ConsumerRecord<K, V>}. A {@code
  * byte[]} is passed as it is, and a {@code String} is read as UTF-8. Any other type is read by the
- * {@code Serde} bean for that type or, without one, as JSON.
+ * {@code Serde} bean for that type or, without one, as a {@linkplain
+ * io.millrace.client.serialization.Serdes#scalar scalar} or as JSON.
  *
  * <p>A method that returns {@code void} is a {@link io.millrace.client.consumer.RecordHandler}, and
  * one that returns a {@code CompletionStage} is an {@link
@@ -40,13 +41,31 @@ public @interface GroupListener {
    */
   int workers() default 0;
 
-  /** The name of an {@code Executor} bean to run on. By default, each worker is a thread. */
+  /**
+   * The name of an {@code Executor} bean to run on. By default, each worker is a thread, which is
+   * virtual if {@code spring.threads.virtual.enabled} is set.
+   */
   String executor() default "";
 
   /**
+   * The name of a {@code Function<Throwable, FailureKind>} bean that decides which failures are
+   * retried. The default is {@link io.millrace.client.consumer.FailureKind#of}.
+   */
+  String classifier() default "";
+
+  /** The name for {@link Listeners#get} and in the health details. The default is the group. */
+  String id() default "";
+
+  /**
+   * Whether the listener starts with the application. With {@code "false"}, it waits for {@link
+   * Listener#start}. The default is {@code millrace.auto-startup}.
+   */
+  String autoStartup() default "";
+
+  /**
    * Keys of {@link io.millrace.client.consumer.ConsumerConfig#builder(java.util.Properties)}, such
-   * as {@code "ordering=partition"}. They override {@code millrace.properties} and {@link
-   * #workers}.
+   * as {@code "ordering=partition"} or {@code "failure.backoff.ms=500"}. They override {@code
+   * millrace.properties} and {@link #workers}.
    */
   String[] properties() default {};
 }

@@ -19,6 +19,7 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
+import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
@@ -63,13 +64,24 @@ public class MillraceAutoConfiguration {
     return producer;
   }
 
+  /** A post-processor is created before the bean of the properties can be. */
+  @Bean
+  static ShutdownBudget millraceShutdownBudget(ConfigurableApplicationContext context) {
+    var properties =
+        Binder.get(context.getEnvironment()).bindOrCreate("millrace", MillraceProperties.class);
+    return new ShutdownBudget(context.getBeanFactory(), properties.shutdownTimeout());
+  }
+
   @Bean
   Listeners millraceListeners(
       ConfigurableApplicationContext context,
       MillraceClient client,
       MillraceProperties properties,
+      ShutdownBudget shutdown,
       ObjectProvider<Instrumentation> instrumentations) {
-    return new Listeners(context, client, properties, instrumentations.stream().toList());
+    var factory =
+        new ListenerFactory(context, client, properties, instrumentations.stream().toList());
+    return new Listeners(context, client.admin(), factory, shutdown);
   }
 
   /**

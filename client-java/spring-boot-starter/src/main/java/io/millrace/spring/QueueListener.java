@@ -27,7 +27,10 @@ import java.lang.annotation.Target;
 @Retention(RetentionPolicy.RUNTIME)
 public @interface QueueListener {
 
-  /** The name of a queue that exists or that a {@code QueueSpec} bean declares. */
+  /**
+   * The name of the queue, whose settings include the attempts and the backoff. The listener waits
+   * while the queue does not exist.
+   */
   String queue();
 
   /**
@@ -36,8 +39,26 @@ public @interface QueueListener {
    */
   int workers() default 0;
 
-  /** The name of an {@code Executor} bean to run on. By default, each worker is a thread. */
+  /**
+   * The name of an {@code Executor} bean to run on. By default, each worker is a thread, which is
+   * virtual if {@code spring.threads.virtual.enabled} is set.
+   */
   String executor() default "";
+
+  /**
+   * The name of a {@code Function<Throwable, FailureKind>} bean that decides which failures are
+   * retried. The default is {@link io.millrace.client.consumer.FailureKind#of}.
+   */
+  String classifier() default "";
+
+  /** The name for {@link Listeners#get} and in the health details. The default is the queue. */
+  String id() default "";
+
+  /**
+   * Whether the listener starts with the application. With {@code "false"}, it waits for {@link
+   * Listener#start}. The default is {@code millrace.auto-startup}.
+   */
+  String autoStartup() default "";
 
   /**
    * Keys of {@link io.millrace.client.queue.QueueConsumerConfig#builder(java.util.Properties)},

@@ -3,6 +3,7 @@ package io.millrace.spring;
 import io.millrace.client.serialization.JsonSerde;
 import io.millrace.client.serialization.Serde;
 import io.millrace.client.serialization.Serdes;
+import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -27,7 +28,15 @@ final class SerdeResolver {
 
   /** Returns a serde for producers, which writes each object according to its class. */
   Serde<Object> writer() {
-    return Serdes.of(value -> writerOf(value.getClass()).serialize(value), bytes -> bytes);
+    return Serdes.of(value -> writerOf(typeOf(value)).serialize(value), bytes -> bytes);
+  }
+
+  /** An enum constant with a body, and every buffer, is an instance of a hidden subclass. */
+  private static Class<?> typeOf(Object value) {
+    if (value instanceof Enum<?> constant) {
+      return constant.getDeclaringClass();
+    }
+    return value instanceof ByteBuffer ? ByteBuffer.class : value.getClass();
   }
 
   private Serde<Object> writerOf(Class<?> type) {
@@ -36,7 +45,13 @@ final class SerdeResolver {
 
   /** Returns the serde for a listener's key or value. A wildcard gets the bytes. */
   Serde<Object> reader(ResolvableType type) {
-    return find(type, true);
+    Class<?> raw = type.toClass();
+    // The producer sees a Long, so a long must find the same Serde bean.
+    return find(
+        raw.isPrimitive()
+            ? ResolvableType.forClass(ClassUtils.resolvePrimitiveIfNecessary(raw))
+            : type,
+        true);
   }
 
   @SuppressWarnings("unchecked") // The serde is used only for objects of this type.
@@ -51,7 +66,7 @@ final class SerdeResolver {
       serde =
           context
               .getBeanProvider(ResolvableType.forClassWithGenerics(Serde.class, type))
-              .getIfAvailable(() -> json(type, reads));
+              .getIfAvailable(() -> Serdes.isScalar(raw) ? Serdes.scalar(raw) : json(type, reads));
     }
     return (Serde<Object>) serde;
   }

@@ -1,18 +1,24 @@
 package io.millrace.spring;
 
+import static io.millrace.client.consumer.ConsumerConfig.deadLetterTopic;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
+import static org.springframework.boot.context.properties.bind.DataObjectPropertyName.toDashedForm;
 
+import com.fasterxml.jackson.databind.ObjectMapper;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.errors.DeclarationConflictException;
 import io.millrace.client.errors.PermanentFailureException;
+import io.millrace.client.internal.util.ConfigProperties;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.queue.QueueRecord;
@@ -20,7 +26,10 @@ import io.millrace.client.serialization.Serde;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.embedded.EmbeddedCluster;
 import io.millrace.embedded.EmbeddedMillrace;
+import java.nio.file.Path;
 import java.util.List;
+import java.util.Properties;
+import java.util.UUID;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
@@ -29,6 +38,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -195,10 +205,18 @@ class StarterIT {
 
   @Test
   void healthIsDownOnceAListenerHasStopped() {
-    try (var context = start(Declared.class, Slow.class)) {
+    var application = new SpringApplicationBuilder(Declared.class, Slow.class);
+    try (var context = start(application.properties("millrace.properties.wait.for.queue=false"))) {
       context.getBean(MillraceClient.class).admin().queues().delete(topic + "-jobs").join();
-      Health health = await().until(() -> health(context), h -> h.getStatus().equals(Status.DOWN));
-      assertThat(health.getDetails().toString()).contains(topic + "-jobs has stopped");
+      awaitHealth(context, Status.DOWN, topic + "-jobs has stopped");
+
+      context
+          .getBean(MillraceClient.class)
+          .admin()
+          .declareQueue(context.getBean(QueueSpec.class))
+          .join();
+      context.getBean(Listeners.class).get(topic + "-jobs").start();
+      awaitHealth(context, Status.UP, "RUNNING");
     }
   }
 
@@ -235,6 +253,11 @@ class StarterIT {
     void work(String value) {}
   }
 
+  static class SetsAQueuesBackoff {
+    @QueueListener(queue = "${topic}-jobs", properties = "failure.backoff.ms=1")
+    void work(String job) {}
+  }
+
   static class RunsAsync {
     @Async
     @QueueListener(queue = "${topic}-jobs")
@@ -249,8 +272,8 @@ class StarterIT {
 
   static class Conflicts {
     @Bean
-    TopicSpec larger(@Value("${topic}") String topic) {
-      return TopicSpec.of(topic, 2, 1);
+    TopicSpec compacted(@Value("${topic}") String topic) {
+      return TopicSpec.builder(topic).cleanupPolicy(CleanupPolicy.COMPACT).build();
     }
   }
 
@@ -266,6 +289,8 @@ class StarterIT {
         .hasStackTraceContaining("an @Async listener must return a CompletableFuture");
     assertThatThrownBy(() -> start(Declared.class, IsFinal.class))
         .hasStackTraceContaining("must not be final");
+    assertThatThrownBy(() -> start(Declared.class, SetsAQueuesBackoff.class))
+        .hasStackTraceContaining("in its QueueSpec");
     assertThatThrownBy(() -> start(Empty.class, Conflicts.class))
         .hasRootCauseInstanceOf(DeclarationConflictException.class);
   }
@@ -284,7 +309,7 @@ class StarterIT {
   }
 
   @Test
-  void failedStartupStopsTheEarlierListenersBeforeTheirBeansAreDestroyed() {
+  void invalidListenerKeepsTheEarlierOnesFromStarting() {
     assertThatThrownBy(() -> start(Declared.class, StartsFirst.class, ReturnsAFuture.class))
         .hasStackTraceContaining("a listener must");
     assertThat(StartsFirst.listenersAtDestruction).isEmpty();
@@ -378,6 +403,122 @@ class StarterIT {
     assertThatThrownBy(() -> start(Declared.class, HiddenByItsProxy.class))
         .hasStackTraceContaining("'hidden'")
         .hasStackTraceContaining("not found in any interface");
+  }
+
+  static class Pair {
+    final BlockingQueue<UUID> billed = new LinkedBlockingQueue<>();
+    final BlockingQueue<String> shipped = new LinkedBlockingQueue<>();
+
+    @GroupListener(id = "bill", group = "${topic}-group", topics = "${topic}")
+    void bill(UUID order) {
+      billed.add(order);
+    }
+
+    @QueueListener(id = "ship", queue = "${topic}-jobs", autoStartup = "${ship:true}")
+    void ship(String order) {
+      shipped.add(order);
+    }
+  }
+
+  @Test
+  void listenersWaitForATopicAndAQueueThatAreMissingOrDeleted() throws Exception {
+    try (var context = start(Empty.class, Pair.class)) {
+      var admin = context.getBean(MillraceClient.class).admin();
+      for (int round = 0; round < 2; round++) {
+        awaitHealth(context, Status.DOWN, "bill: subscribed topic", "ship: UNKNOWN_QUEUE");
+        admin.declareTopic(TopicSpec.of(topic, 1, 1)).join();
+        admin.declareQueue(QueueSpec.of(topic + "-jobs", topic)).join();
+        UUID order = UUID.randomUUID();
+        send(context, order);
+
+        assertThat(context.getBean(Pair.class).billed.take()).isEqualTo(order);
+        assertThat(context.getBean(Pair.class).shipped.take()).isEqualTo(order.toString());
+        awaitHealth(context, Status.UP, "RUNNING");
+        admin.deleteTopic(topic).join();
+      }
+    }
+  }
+
+  @Test
+  void listenersCanBeDisabledStartedAndPaused() throws Exception {
+    var application = new SpringApplicationBuilder(Declared.class, Pair.class);
+    try (var context = start(application.properties("millrace.auto-startup=false"))) {
+      Pair pair = context.getBean(Pair.class);
+      Listeners listeners = context.getBean(Listeners.class);
+      listeners.get("ship").pause();
+      awaitHealth(context, Status.UP, "bill: STOPPED", "ship: PAUSED");
+      send(context, UUID.randomUUID());
+
+      listeners.get("bill").start();
+      pair.billed.take();
+      assertThat(pair.shipped).isEmpty();
+      listeners.get("ship").resume();
+      pair.shipped.take();
+      assertThatThrownBy(() -> listeners.get("bil")).hasMessageContaining("0 listeners");
+    }
+  }
+
+  static class Classified {
+    final AtomicInteger calls = new AtomicInteger();
+
+    @Bean
+    Function<Throwable, FailureKind> never() {
+      return failure -> FailureKind.PERMANENT;
+    }
+
+    @GroupListener(group = "${topic}-group", topics = "${topic}", classifier = "never")
+    @QueueListener(queue = "${topic}-jobs", classifier = "never")
+    void fail(String order) {
+      calls.incrementAndGet();
+      throw new IllegalStateException("invalid");
+    }
+
+    /** Uses up the 16 default attempts, which would otherwise take 50 seconds. */
+    @GroupListener(
+        group = "${topic}-fast",
+        topics = "${topic}",
+        properties = "failure.backoff.max.ms=1")
+    void retry(String order) {
+      fail(order);
+    }
+  }
+
+  @Test
+  void listenersUseTheirClassifierAndBackoff() {
+    try (var context = start(Declared.class, Classified.class)) {
+      send(context, "order");
+      var admin = context.getBean(MillraceClient.class).admin();
+      var deadLetterTopics =
+          List.of(
+              deadLetterTopic(topic, topic + "-group"), deadLetterTopic(topic, topic + "-fast"));
+      await().until(() -> admin.listTopics().join().containsAll(deadLetterTopics));
+      await()
+          .until(
+              () -> admin.queues().describe(topic + "-jobs").join().counts().deadLettered() == 1);
+      assertThat(context.getBean(Classified.class).calls).hasValue(1 + 1 + 16);
+    }
+  }
+
+  @Test
+  void metadataForIdesListsEveryPropertyAndOnlyKeysThatTheClientReads() throws Exception {
+    var file = Path.of("src/main/resources/META-INF/spring-configuration-metadata.json");
+    var metadata = new ObjectMapper().readTree(file.toFile());
+    for (var component : MillraceProperties.class.getRecordComponents()) {
+      assertThat(metadata.get("properties").findValuesAsText("name"))
+          .contains("millrace." + toDashedForm(component.getName()));
+    }
+    var known = new ConfigProperties(new Properties()); // Throws for a key that nothing reads.
+    assertThat(metadata.get("hints").findValuesAsText("value")).isNotEmpty().noneMatch(known::has);
+  }
+
+  private static void awaitHealth(
+      ConfigurableApplicationContext context, Status status, String... details) {
+    await()
+        .untilAsserted(
+            () ->
+                assertThat(health(context).toString())
+                    .startsWith(status.getCode())
+                    .contains(details));
   }
 
   private ConfigurableApplicationContext start(Class<?>... sources) {

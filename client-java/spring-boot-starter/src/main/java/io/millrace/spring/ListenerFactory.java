@@ -1,0 +1,256 @@
+package io.millrace.spring;
+
+import io.millrace.client.MillraceClient;
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.AsyncRecordHandler;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailureKind;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.RecordHandler;
+import io.millrace.client.consumer.Subscription;
+import io.millrace.client.consumer.SubscriptionControl;
+import io.millrace.client.metrics.ClientMetrics;
+import io.millrace.client.metrics.Instrumentation;
+import io.millrace.client.queue.AsyncQueueHandler;
+import io.millrace.client.queue.QueueConsumerConfig;
+import io.millrace.client.queue.QueueHandler;
+import io.millrace.client.queue.QueueRecord;
+import io.millrace.client.queue.QueueSubscription;
+import io.millrace.client.serialization.Serde;
+import java.lang.annotation.Annotation;
+import java.lang.reflect.Method;
+import java.lang.reflect.Proxy;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.Properties;
+import java.util.concurrent.Executor;
+import java.util.function.BiFunction;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import org.springframework.aop.framework.AopProxyUtils;
+import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
+import org.springframework.aop.scope.ScopedProxyUtils;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.core.MethodIntrospector;
+import org.springframework.core.MethodIntrospector.MetadataLookup;
+import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.core.convert.ConversionException;
+import org.springframework.core.convert.support.DefaultConversionService;
+import org.springframework.core.task.VirtualThreadTaskExecutor;
+
+/** Finds the annotated methods of all beans, and turns each into a {@link Listener}. */
+final class ListenerFactory {
+
+  private final ConfigurableApplicationContext context;
+  private final MillraceClient client;
+  private final MillraceProperties properties;
+  private final List<Instrumentation> instrumentations;
+  private final SerdeResolver serdes;
+
+  ListenerFactory(
+      ConfigurableApplicationContext context,
+      MillraceClient client,
+      MillraceProperties properties,
+      List<Instrumentation> instrumentations) {
+    this.context = context;
+    this.client = client;
+    this.properties = properties;
+    this.instrumentations = instrumentations;
+    this.serdes = new SerdeResolver(context);
+  }
+
+  /** Checks all listeners and returns them, without starting any. */
+  List<Listener> createAll() {
+    List<Listener> listeners = new ArrayList<>();
+    for (String bean : context.getBeanNamesForType(Object.class)) {
+      listeners.addAll(find(bean, GroupListener.class, ConsumerRecord.class, this::forGroup));
+      listeners.addAll(find(bean, QueueListener.class, QueueRecord.class, this::forQueue));
+    }
+    return List.copyOf(listeners);
+  }
+
+  /** Looks at the bean's class first, so that a lazy bean without listeners is not created. */
+  private <A extends Annotation> List<Listener> find(
+      String bean,
+      Class<A> annotation,
+      Class<?> recordType,
+      BiFunction<A, ListenerMethod, Listener> create) {
+    if (ScopedProxyUtils.isScopedTarget(bean)) {
+      return List
+          .of(); // Its listeners are started under the name of its proxy, which is a bean too.
+    }
+    Class<?> type = classBehindProxies(bean);
+    if (type == null || type.getName().startsWith("org.springframework.")) {
+      return List.of();
+    }
+    List<Listener> listeners = new ArrayList<>();
+    MetadataLookup<A> lookup = each -> AnnotatedElementUtils.findMergedAnnotation(each, annotation);
+    for (var found : MethodIntrospector.selectMethods(type, lookup).entrySet()) {
+      Method method = found.getKey();
+      try {
+        var target = new ListenerMethod(context.getBean(bean), method, recordType);
+        listeners.add(create.apply(found.getValue(), target));
+      } catch (IllegalArgumentException | ConversionException e) {
+        throw new IllegalStateException("cannot start " + method + ": " + e.getMessage(), e);
+      }
+    }
+    return listeners;
+  }
+
+  /**
+   * Returns the class whose methods carry the bean's annotations, or null if Spring does not know
+   * it yet. A JDK proxy has only the interfaces of that class, so searching the proxy would find no
+   * listener, and the application would start without consuming.
+   */
+  private Class<?> classBehindProxies(String bean) {
+    String scopedTarget = ScopedProxyUtils.getTargetBeanName(bean);
+    Class<?> type =
+        AutoProxyUtils.determineTargetClass(
+            context.getBeanFactory(),
+            context.containsLocalBean(scopedTarget) ? scopedTarget : bean);
+    // The bean definitions do not record the target of a proxy that a @Bean method has made.
+    return type != null && Proxy.isProxyClass(type)
+        ? AopProxyUtils.ultimateTargetClass(context.getBean(bean))
+        : type;
+  }
+
+  private Listener forGroup(GroupListener annotation, ListenerMethod method) {
+    Properties settings = settings(annotation.workers(), annotation.properties());
+    settings.put("group.id", resolve(annotation.group()));
+    if (annotation.topics().length > 0) {
+      settings.put("topics", resolve(String.join(",", annotation.topics())));
+    }
+    ConsumerConfig.Builder builder = ConsumerConfig.builder(settings);
+    executor(annotation.executor(), resolve(annotation.group())).ifPresent(builder::executor);
+    FailurePolicy.Builder policy = FailurePolicy.builder(settings);
+    classifier(annotation.classifier()).ifPresent(policy::classifier);
+    ConsumerConfig config = builder.failurePolicy(policy.build()).build();
+    if (config.ackMode() == AckMode.MANUAL) {
+      throw new IllegalArgumentException(
+          "a listener cannot use ack.mode=manual; return a CompletionStage to acknowledge later");
+    }
+
+    Serde<Object> keys = serdes.reader(method.keyType());
+    Serde<Object> values = serdes.reader(method.valueType());
+    return listener(
+        annotation.id(),
+        config.group(),
+        annotation.autoStartup(),
+        () -> subscribe(config, keys, values, method));
+  }
+
+  private Subscription subscribe(
+      ConsumerConfig config, Serde<Object> keys, Serde<Object> values, ListenerMethod method) {
+    AsyncRecordHandler<Object, Object> async = record -> method.invoke(record, record.value());
+    RecordHandler<Object, Object> blocking = async::handle;
+    for (Instrumentation each : instrumentations) {
+      async = each.asyncHandler(async);
+      blocking = each.handler(blocking);
+    }
+    Subscription member =
+        method.isAsync()
+            ? client.subscribeAsync(config, keys, values, async)
+            : client.subscribe(config, keys, values, blocking);
+    for (Instrumentation each : instrumentations) {
+      if (each instanceof ClientMetrics metrics) {
+        metrics.monitor(member);
+      }
+    }
+    return member;
+  }
+
+  private Listener forQueue(QueueListener annotation, ListenerMethod method) {
+    Properties settings = settings(annotation.workers(), annotation.properties());
+    settings.put("queue", resolve(annotation.queue()));
+    settings.putIfAbsent("wait.for.queue", true);
+    for (String property : annotation.properties()) {
+      if (resolve(property).strip().startsWith("failure.")) {
+        throw new IllegalArgumentException(
+            "'%s' applies only to groups; set a queue's retries in its QueueSpec or with queue alter"
+                .formatted(property));
+      }
+    }
+    QueueConsumerConfig.Builder builder = QueueConsumerConfig.builder(settings);
+    executor(annotation.executor(), resolve(annotation.queue())).ifPresent(builder::executor);
+    classifier(annotation.classifier()).ifPresent(builder::classifier);
+    QueueConsumerConfig config = builder.build();
+
+    Serde<Object> keys = serdes.reader(method.keyType());
+    Serde<Object> values = serdes.reader(method.valueType());
+    return listener(
+        annotation.id(),
+        config.queue(),
+        annotation.autoStartup(),
+        () -> subscribe(config, keys, values, method));
+  }
+
+  private QueueSubscription subscribe(
+      QueueConsumerConfig config, Serde<Object> keys, Serde<Object> values, ListenerMethod method) {
+    AsyncQueueHandler<Object, Object> async = job -> method.invoke(job, job.value());
+    QueueHandler<Object, Object> blocking = async::handle;
+    for (Instrumentation each : instrumentations) {
+      async = each.asyncQueueHandler(async);
+      blocking = each.queueHandler(blocking);
+    }
+    return method.isAsync()
+        ? client.subscribeQueueAsync(config, keys, values, async)
+        : client.subscribeQueue(config, keys, values, blocking);
+  }
+
+  private Properties settings(int workers, String[] overrides) {
+    Properties settings = properties.toClientProperties();
+    if (workers != 0) {
+      settings.put("workers", workers);
+    }
+    for (String override : overrides) {
+      String[] keyAndValue = resolve(override).split("=", 2);
+      if (keyAndValue.length < 2) {
+        throw new IllegalArgumentException("the property '" + override + "' must be key=value");
+      }
+      settings.put(keyAndValue[0].strip(), keyAndValue[1]);
+    }
+    return settings;
+  }
+
+  private Listener listener(
+      String id, String defaultId, String autoStartup, Supplier<SubscriptionControl> subscribe) {
+    boolean starts =
+        optional(autoStartup)
+            .map(text -> DefaultConversionService.getSharedInstance().convert(text, Boolean.class))
+            .orElse(properties.autoStartup());
+    return new Listener(optional(id).orElse(defaultId), starts, subscribe);
+  }
+
+  private Optional<Executor> executor(String bean, String name) {
+    return optional(bean)
+        .map(named -> context.getBean(named, Executor.class))
+        .or(() -> virtualThreads(name));
+  }
+
+  /** Like Spring Boot, ignores the setting before Java 21. */
+  private Optional<Executor> virtualThreads(String name) {
+    boolean enabled =
+        context
+            .getEnvironment()
+            .getProperty("spring.threads.virtual.enabled", Boolean.class, false);
+    return enabled && Runtime.version().feature() >= 21
+        ? Optional.of(new VirtualThreadTaskExecutor("millrace-" + name + "-"))
+        : Optional.empty();
+  }
+
+  @SuppressWarnings("unchecked") // The annotations document the type of the bean.
+  private Optional<Function<Throwable, FailureKind>> classifier(String bean) {
+    return optional(bean)
+        .map(name -> (Function<Throwable, FailureKind>) context.getBean(name, Function.class));
+  }
+
+  private Optional<String> optional(String attribute) {
+    return Optional.of(resolve(attribute)).filter(text -> !text.isEmpty());
+  }
+
+  private String resolve(String text) {
+    return context.getEnvironment().resolveRequiredPlaceholders(text);
+  }
+}
