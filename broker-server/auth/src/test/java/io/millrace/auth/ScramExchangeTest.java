@@ -65,6 +65,25 @@ class ScramExchangeTest {
         .isInstanceOf(IllegalArgumentException.class);
   }
 
+  @ParameterizedTest
+  @ValueSource(strings = {"pw²", "pwµ", "pw\u00a0x", "pw\u00ad", "pwu\u0308"})
+  void passwordThatClientsHashDifferentlyIsRejectedUnlessItIsStored(String text) {
+    char[] password = text.toCharArray();
+    assertThatThrownBy(() -> Scram.credentials(password)).hasMessageContaining("character 3 ");
+
+    ScramCredential stored = Scram.derive(Scram.SHA_256, password, new byte[16], 4096);
+    assertThat(Scram.rederive(stored, password)).isEqualTo(stored);
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"a=b,c d$e\"f", "Grüße§2024€", "пароль", "密码"})
+  void acceptedPasswordHasTheSameHashWithoutNormalization(String password) {
+    for (ScramCredential stored : Scram.credentials(password.toCharArray()).getScramList()) {
+      ScramCredential asKafkaHashes = stored.toBuilder().setIndependent(true).build();
+      assertThat(Scram.rederive(asKafkaHashes, password.toCharArray())).isEqualTo(stored);
+    }
+  }
+
   private static boolean verifies(String first, String serverNonce, String last) {
     var exchange = new ScramExchange(first, serverNonce);
     exchange.challenge(STORED);

@@ -8,6 +8,7 @@ import io.millrace.protocol.message.ScramCredential;
 import io.millrace.protocol.message.UserCredentials;
 import java.security.GeneralSecurityException;
 import java.security.SecureRandom;
+import java.util.Arrays;
 import java.util.List;
 import javax.crypto.SecretKeyFactory;
 import javax.crypto.spec.PBEKeySpec;
@@ -33,7 +34,8 @@ public final class Scram {
   /**
    * Returns credentials for all mechanisms, with random salts.
    *
-   * @throws IllegalArgumentException if the password is empty or SASLprep (RFC 4013) rejects it
+   * @throws IllegalArgumentException if the password is empty, or SASLprep (RFC 4013) rejects or
+   *     changes it
    */
   public static UserCredentials credentials(char[] password) {
     UserCredentials.Builder credentials = UserCredentials.newBuilder();
@@ -41,7 +43,22 @@ public final class Scram {
       credentials.addScram(
           derive(mechanism, password, ScramFunctions.salt(SALT_BYTES, RANDOM), ITERATIONS));
     }
+    checkNormalized(password);
     return credentials.build();
+  }
+
+  /**
+   * Rejects a password that SASLprep changes. Some clients hash the normalized password, as RFC
+   * 5802 says, but Kafka's Java client and librdkafka hash it as typed. One credential cannot match
+   * both. Logins do not check this, so a password that is already stored keeps working.
+   */
+  private static void checkNormalized(char[] password) {
+    int index = Arrays.mismatch(password, StringPreparation.SASL_PREPARATION.normalize(password));
+    if (index >= 0) {
+      throw new IllegalArgumentException(
+          "character %s of the password changes under Unicode normalization, so Kafka clients could not log in; replace it, for example with an ASCII character"
+              .formatted(Character.codePointCount(password, 0, index) + 1));
+    }
   }
 
   /** Like {@link #credentials}, for one mechanism and given parameters. */

@@ -15,7 +15,8 @@ import java.util.concurrent.CompletableFuture;
  * <p>Threading, timeouts and errors are as in {@link Admin}. A change completes once all reachable
  * brokers enforce it, on open connections too. It fails with the code UNKNOWN_USER if the user does
  * not exist, and with REJECTED if no cluster administrator would remain. Passwords are hashed on
- * the calling thread and never sent.
+ * the calling thread and never sent. A password that is empty, or that SASLprep (RFC 4013) rejects
+ * or changes, throws {@link IllegalArgumentException}.
  */
 public interface SecurityAdmin {
 
