@@ -1,6 +1,7 @@
 package io.millrace.kafka;
 
 import io.millrace.broker.BrokerServices;
+import io.millrace.broker.cluster.metadata.BrokerEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.protocol.message.TopicSettings;
@@ -93,6 +94,12 @@ record BrokerConfigs(BrokerServices broker) {
     values.put("node.id", id());
     values.put("log.dirs", broker.dataDirectory());
     values.put("delete.topic.enable", true);
+    String scheme = KafkaListener.securityProtocol(broker) + "://";
+    values.put("listeners", scheme + broker.config().get(KafkaListener.LISTEN));
+    BrokerEntry self = broker.metadata().state().broker(broker.identity().id());
+    if (self != null && self.kafkaAddress() != null) {
+      values.put("advertised.listeners", scheme + self.kafkaAddress());
+    }
     return values.entrySet().stream()
         .filter(entry -> entry.getValue() != null)
         .collect(Collectors.toMap(Map.Entry::getKey, entry -> entry.getValue().toString()));
@@ -105,6 +112,8 @@ record BrokerConfigs(BrokerServices broker) {
     KafkaSettings.TOPIC_DEFAULTS.forEach(
         (setting, config) -> values.put(setting.name(), topic.get(config)));
     values.put(TopicConfigs.MIN_IN_SYNC, topic.get(TopicConfigs.MIN_IN_SYNC));
+    values.put("log.cleaner.backoff.ms", "15000"); // Kafka's default. It is only stored.
+
     return values;
   }
 

@@ -143,6 +143,14 @@ public final class KafkaListener implements Extension {
         + cluster.topics().stream().mapToInt(topic -> topic.partitions().size()).sum();
   }
 
+  /**
+   * Returns Kafka's name for the listener's security protocol, which is also the listener's name.
+   */
+  static String securityProtocol(BrokerServices broker) {
+    String transport = broker.tls() == null ? "PLAINTEXT" : "SSL";
+    return broker.config().get(BrokerConfig.AUTH_ENABLED) ? "SASL_" + transport : transport;
+  }
+
   /** The broker's server closes the port and its connections. */
   @Override
   public void stop() {

@@ -51,6 +51,8 @@ import org.apache.kafka.common.requests.ListOffsetsRequest;
 /** Handles ListOffsets, OffsetForLeaderEpoch and DeleteRecords. */
 record LogOffsetApis(BrokerServices broker, Partitions partitions) {
 
+  private static final int FIRST_VERSION_WITH_EPOCH = 4;
+
   void register(ApiTable apis) {
     apis.add(ApiKeys.LIST_OFFSETS, 1, 8, this::listOffsets);
     apis.add(ApiKeys.OFFSET_FOR_LEADER_EPOCH, 2, 4, this::endOffsets);
@@ -62,7 +64,16 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
       KafkaRequest<ListOffsetsRequestData> request) {
     return CompletableFuture.supplyAsync(
             () -> lookUp(request.caller(), request.data()), broker.readPool())
-        .thenCompose(response -> response);
+        .thenCompose(response -> response)
+        .thenApply(
+            response ->
+                request.version() < FIRST_VERSION_WITH_EPOCH ? withoutEpochs(response) : response);
+  }
+
+  /** Kafka's encoder fails on a leader epoch that the version has no field for. */
+  private static ListOffsetsResponseData withoutEpochs(ListOffsetsResponseData response) {
+    response.topics().forEach(topic -> topic.partitions().forEach(each -> each.setLeaderEpoch(-1)));
+    return response;
   }
 
   private CompletableFuture<ListOffsetsResponseData> lookUp(
@@ -115,9 +126,13 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
           if (found.status() instanceof PartitionError error) {
             return result.setErrorCode(KafkaErrors.ofRead(error.code()).code());
           }
-          boolean noSuchRecord = byTime && found.timestampMillis() < 0;
+          if (byTime && found.timestampMillis() < 0) {
+            return result.setOffset(-1).setTimestamp(found.timestampMillis());
+          }
+          long term = leader.partition().log().epochs().termOfOffset(found.offset());
           return result
-              .setOffset(noSuchRecord ? -1 : found.offset())
+              .setOffset(found.offset())
+              .setLeaderEpoch(term == 0 ? -1 : (int) term)
               .setTimestamp(found.timestampMillis());
         });
   }
@@ -186,10 +201,13 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
     }
     // Read the term first, so that losing leadership is an error and not an unknown epoch.
     long term = leader.partition().leaderTerm();
+    // Epoch 0 never ends. Terms start at 1, so it comes from a commit that did not know the term.
+    // If it ended where term 1 starts, the consumer would detect a truncation and start over.
+    long asked = item.leaderEpoch() == 0 ? term : item.leaderEpoch();
     return leader
         .partition()
         .offsets()
-        .endOfTerm(item.leaderEpoch())
+        .endOfTerm(asked)
         .thenApply(
             end -> {
               if (end.status() instanceof PartitionError error) {

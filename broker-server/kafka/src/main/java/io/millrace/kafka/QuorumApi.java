@@ -5,7 +5,9 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
+import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.Futures;
+import io.millrace.broker.config.HostPort;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.protocol.frame.ApiKind;
@@ -17,6 +19,7 @@ import io.millrace.protocol.message.ReplicaStatus;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentSkipListMap;
 import org.apache.kafka.common.message.DescribeQuorumRequestData;
@@ -32,6 +35,7 @@ final class QuorumApi {
 
   private static final String KAFKA_NAME = "__cluster_metadata";
   private static final long TIMEOUT_MILLIS = 2000;
+  private static final int FIRST_VERSION_WITH_NODES = 2;
 
   private final BrokerServices broker;
 
@@ -45,7 +49,7 @@ final class QuorumApi {
   }
 
   void register(ApiTable apis) {
-    apis.add(ApiKeys.DESCRIBE_QUORUM, 0, 1, this::describeQuorum);
+    apis.add(ApiKeys.DESCRIBE_QUORUM, 0, 2, this::describeQuorum);
   }
 
   private CompletableFuture<DescribeQuorumResponseData> describeQuorum(
@@ -58,7 +62,30 @@ final class QuorumApi {
                 new DescribeQuorumResponseData.TopicData()
                     .setTopicName(KAFKA_NAME)
                     .setPartitions(List.of(quorum)))
-        .thenApply(topic -> new DescribeQuorumResponseData().setTopics(List.of(topic)));
+        .thenApply(topic -> new DescribeQuorumResponseData().setTopics(List.of(topic)))
+        .thenApply(
+            response ->
+                request.version() < FIRST_VERSION_WITH_NODES
+                    ? response
+                    : withNodes(response, request));
+  }
+
+  /** Adds the voters, with the addresses at which this client reaches them. */
+  private DescribeQuorumResponseData withNodes(
+      DescribeQuorumResponseData response, KafkaRequest<?> request) {
+    MetadataState state = broker.metadata().state();
+    for (int id : new TreeSet<>(state.metadataGroup().voterBrokers())) {
+      var node = new DescribeQuorumResponseData.Node().setNodeId(id);
+      HostPort address = state.broker(id) == null ? null : request.addressOf(state.broker(id));
+      if (address != null) {
+        var listener =
+            new DescribeQuorumResponseData.Listener()
+                .setName(KafkaListener.securityProtocol(broker));
+        node.listeners().add(listener.setHost(address.host()).setPort(address.port()));
+      }
+      response.nodes().add(node);
+    }
+    return response;
   }
 
   /**

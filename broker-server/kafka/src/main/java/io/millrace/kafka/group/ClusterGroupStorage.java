@@ -76,7 +76,7 @@ record ClusterGroupStorage(BrokerServices services, long term, String group, Sup
             .setOffset(offset.offset())
             .setMetadata(offset.metadata())
             .setFenceEpoch(fenceEpoch)
-            .setLeaderEpoch(Math.max(0, offset.leaderEpoch()))
+            .setLeaderEpoch(CommittedOffset.convertEpoch(offset.leaderEpoch()))
             .setUnchecked(true)
             .setRewind(true);
     if (offset.transaction() != null) {

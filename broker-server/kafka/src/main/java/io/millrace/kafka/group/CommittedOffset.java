@@ -14,4 +14,9 @@ record CommittedOffset(long offset, int leaderEpoch, String metadata, Transactio
   CommittedOffset(long offset, int leaderEpoch, String metadata) {
     this(offset, leaderEpoch, metadata, null);
   }
+
+  /** Swaps 0 and -1. For "no leader epoch", Kafka uses -1 and a partition stores 0. */
+  static int convertEpoch(int epoch) {
+    return epoch > 0 ? epoch : epoch == 0 ? -1 : 0;
+  }
 }

@@ -145,10 +145,7 @@ record OffsetApis(KafkaCoordinator coordinator) {
       writes.add(
           partition,
           Optional.of(
-              new CommittedOffset(
-                  offset,
-                  item.committedLeaderEpoch() > 0 ? item.committedLeaderEpoch() : -1,
-                  metadata)),
+              new CommittedOffset(offset, Math.max(-1, item.committedLeaderEpoch()), metadata)),
           result::setErrorCode);
     }
     return result;

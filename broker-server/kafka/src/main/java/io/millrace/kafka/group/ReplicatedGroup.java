@@ -257,7 +257,7 @@ final class ReplicatedGroup {
     if (response.hasError()) {
       result.unknown().add(partition);
     } else if (response.getCommitted()) {
-      int epoch = response.getLeaderEpoch() == 0 ? -1 : response.getLeaderEpoch();
+      int epoch = CommittedOffset.convertEpoch(response.getLeaderEpoch());
       result
           .offsets()
           .put(partition, new CommittedOffset(response.getOffset(), epoch, response.getMetadata()));

@@ -17,6 +17,7 @@ import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.Callable;
@@ -28,6 +29,7 @@ import org.apache.kafka.clients.admin.GroupListing;
 import org.apache.kafka.clients.admin.RemoveMembersFromConsumerGroupOptions;
 import org.apache.kafka.clients.consumer.CommitFailedException;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.CooperativeStickyAssignor;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
@@ -211,6 +213,22 @@ class KafkaGroupsIT {
                     Map.of(partition(1), new OffsetAndMetadata(1, "x".repeat(4097)))))
         .isInstanceOf(OffsetMetadataTooLarge.class);
     assertThat(offsets()).isEqualTo(offset(1, 50));
+  }
+
+  @Test
+  void leaderEpochsAreReportedAndEpochZeroIsNoTruncation() throws Exception {
+    var committed = Map.of(partition(0), new OffsetAndMetadata(30, Optional.of(0), ""));
+    admin.alterConsumerGroupOffsets(group, committed).all().get();
+    assertThat(offsets()).isEqualTo(committed);
+
+    var consumer = consumer(Map.of());
+    consumer.assign(committed.keySet());
+    List<ConsumerRecord<String, String>> records = new ArrayList<>();
+    until(() -> records.addAll(consumer.poll(Duration.ofMillis(10)).records(partition(0))));
+    assertThat(records.get(0).offset()).isEqualTo(30);
+    assertThat(consumer.offsetsForTimes(Map.of(partition(0), 0L)).get(partition(0)).leaderEpoch())
+        .isPresent()
+        .isEqualTo(records.get(0).leaderEpoch());
   }
 
   @Test

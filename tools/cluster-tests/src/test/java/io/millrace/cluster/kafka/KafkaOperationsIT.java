@@ -30,7 +30,10 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.ElectionType;
 import org.apache.kafka.common.Node;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.InvalidReplicationFactorException;
+import org.apache.kafka.common.message.DescribeQuorumRequestData;
+import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.junit.jupiter.api.AfterAll;
@@ -175,8 +178,33 @@ class KafkaOperationsIT {
 
     assertThat(quorum.leaderId()).isEqualTo(cluster.broker(1).metadataLeader());
     assertThat(quorum.voters()).hasSize(3).allMatch(voter -> voter.logEndOffset() > 0);
+    assertThat(quorum.nodes()).containsOnlyKeys(1, 2, 3);
+    assertThat(quorum.nodes().get(2).endpoints().get(0).port())
+        .isEqualTo(cluster.broker(2).kafkaAddress().port());
     assertThat(admin.describeFeatures().featureMetadata().get().finalizedFeatures())
         .containsKey("metadata.version");
+  }
+
+  @Test
+  void olderVersionsOmitEpochsAndNodes() throws Exception {
+    admin.createTopics(List.of(new NewTopic("versions", Map.of(0, List.of(1))))).all().get();
+    try (var socket = new KafkaSocket(cluster, 1)) {
+      for (int version = 1; version <= 4; version++) {
+        var response = socket.callUntilFinal(KafkaMessages.listOffsets("versions", 0, -1), version);
+        assertThat(response.errorCounts()).containsOnlyKeys(Errors.NONE);
+      }
+      assertThat(socket.callUntilFinal(new DescribeQuorumRequestData(), 1).errorCounts())
+          .containsOnlyKeys(Errors.NONE);
+    }
+  }
+
+  @Test
+  void describesTheAdvertisedListener() throws Exception {
+    var broker = new ConfigResource(ConfigResource.Type.BROKER, "2");
+    var configs = admin.describeConfigs(List.of(broker)).all().get().get(broker);
+
+    assertThat(configs.get("advertised.listeners").value())
+        .isEqualTo("PLAINTEXT://" + cluster.broker(2).kafkaAddress());
   }
 
   @Test

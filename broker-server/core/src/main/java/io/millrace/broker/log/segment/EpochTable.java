@@ -125,6 +125,12 @@ public final class EpochTable {
     return i + 1 < terms.length ? firstOffsets[i + 1] : logEndOffset;
   }
 
+  /** Returns the term that wrote an offset, or the last term for the log end. 0 means unknown. */
+  public long termOfOffset(long offset) {
+    int i = floor(firstOffsets, offset);
+    return i < 0 ? 0 : terms[i];
+  }
+
   /** Returns the last position whose value is at most {@code key}, or -1. */
   private static int floor(long[] ascending, long key) {
     int low = 0;
