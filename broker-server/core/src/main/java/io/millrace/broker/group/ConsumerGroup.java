@@ -404,7 +404,7 @@ final class ConsumerGroup {
    */
   private boolean admits(boolean kafka) {
     if (entry != null && entry.usesConsumerProtocol()) {
-      return kafka ? adminOperation.request() == null : entry.members().isEmpty();
+      return kafka ? adminOperation.request() == null : !entry.hasMembers();
     }
     return !kafka && (entry == null || entry.kafkaMembers().isEmpty());
   }

@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  * <p>The estimate depends only on the members and the subscribed partitions. A heartbeat, a leave
  * or a partition that changes its owner never raises it, so those succeed at the limit.
  */
-final class GroupFootprint {
+public final class GroupFootprint {
 
   static final long GROUP_BYTES = 2048;
 
@@ -45,10 +45,14 @@ final class GroupFootprint {
       return bytes + entry.subscriptions().stream().mapToLong(GroupFootprint::of).sum();
     }
     for (MemberEntry member : entry.members().values()) {
-      bytes += of(member.clientId(), member.subscription());
-      bytes += PARTITION_BYTES * member.target().size();
+      bytes += of(member, member.target().size());
     }
     return bytes;
+  }
+
+  /** Returns the size of a member that has this many partitions. */
+  public static long of(MemberEntry member, int partitions) {
+    return of(member.clientId(), member.subscription()) + PARTITION_BYTES * partitions;
   }
 
   /** Returns the size of a member without its partitions. */

@@ -168,7 +168,7 @@ public record Heartbeat(
   }
 
   /** Returns the member's replicated state with the given partitions. */
-  MemberEntry toMember(
+  public MemberEntry toMember(
       NavigableMap<PartitionKey, Long> target, NavigableMap<PartitionKey, Long> releasing) {
     return new MemberEntry(
         member,

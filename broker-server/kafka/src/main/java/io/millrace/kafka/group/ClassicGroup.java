@@ -22,6 +22,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Predicate;
+import org.apache.kafka.clients.consumer.internals.ConsumerProtocol;
 import org.apache.kafka.common.GroupState;
 import org.apache.kafka.common.errors.ApiException;
 import org.apache.kafka.common.message.JoinGroupResponseData;
@@ -45,7 +46,8 @@ import org.apache.kafka.common.requests.JoinGroupRequest;
  *
  * <p>A join, a leave or an expired session starts the next rebalance. One member, the leader,
  * computes the assignment. The coordinator passes it on as opaque bytes, so cooperative rebalancing
- * (KIP-429), Streams and Connect need no support here.
+ * (KIP-429), Streams and Connect need no support here. While the group also has members with {@code
+ * group.protocol=consumer}, the broker computes the assignment instead: see {@link StandIns}.
  *
  * <p>A generation or an assignment is stored before any member learns of it. The next coordinator
  * therefore continues a stable group without a rebalance, and never reuses a generation.
@@ -74,6 +76,11 @@ final class ClassicGroup {
       return 0;
     }
 
+    /** Returns whether a member with {@code group.protocol=consumer} has this instance id. */
+    default boolean hasConsumerInstance(String instance) {
+      return false;
+    }
+
     /** Returns an id that has never been used, and that starts with the prefix for readability. */
     String newMemberId(String prefix);
 
@@ -96,6 +103,8 @@ final class ClassicGroup {
   private String leader;
   private int generation;
   private long phaseDeadlineMillis;
+  private boolean brokerAssigned;
+  private boolean closed;
 
   /** Until this time, the join phase continues even if no member is missing. */
   private long gatherUntilMillis = Long.MIN_VALUE;
@@ -109,6 +118,7 @@ final class ClassicGroup {
     protocol = image.getProtocol();
     leader = image.getLeader();
     generation = image.getGeneration();
+    brokerAssigned = image.getConsumerProtocol();
     for (ClassicMemberImage member : image.getMembersList()) {
       members.put(member.getMember(), new ClassicMember(member, environment.nowMillis()));
     }
@@ -194,7 +204,9 @@ final class ClassicGroup {
     if (isLeader(before)) {
       leader = member.id();
     }
+    // In a mixed group, the new member's stand-in must first take over the partitions.
     if (state != STABLE
+        || brokerAssigned
         || !selectProtocol().equals(protocol)
         || !topics(before).equals(topics(member))) {
       return awaitRebalance(member);
@@ -218,7 +230,7 @@ final class ClassicGroup {
   }
 
   /** Starts a rebalance if necessary, and ends its join phase if no member is missing. */
-  private void rebalance() {
+  void rebalance() {
     if (state == EMPTY) {
       gatherUntilMillis = environment.nowMillis() + environment.initialDelayMillis();
     }
@@ -308,7 +320,7 @@ final class ClassicGroup {
       throw Errors.INCONSISTENT_GROUP_PROTOCOL.exception();
     }
     rejectIn(PREPARING_REBALANCE);
-    if (state == COMPLETING_REBALANCE && isLeader(member)) {
+    if (state == COMPLETING_REBALANCE && isLeader(member) && !brokerAssigned) {
       assign(request.assignments());
     }
     if (state == STABLE) {
@@ -317,6 +329,17 @@ final class ClassicGroup {
     member.failRequests(Errors.REBALANCE_IN_PROGRESS);
     member.sync = new CompletableFuture<>();
     return member.sync;
+  }
+
+  /**
+   * Ends a rebalance with the broker's assignment. If it does not fit, the newest member leaves.
+   */
+  void completeRebalance(List<SyncGroupRequestAssignment> assignments) {
+    try {
+      assign(assignments);
+    } catch (ApiException e) {
+      evict(assignments.get(assignments.size() - 1).memberId(), Errors.forException(e));
+    }
   }
 
   private void assign(List<SyncGroupRequestAssignment> assignments) {
@@ -379,12 +402,39 @@ final class ClassicGroup {
     int before = members.size();
     List<MemberResponse> results = leaving.stream().map(this::leave).toList();
     if (members.size() < before) {
-      rebalance();
-      if (state == PREPARING_REBALANCE) {
-        store();
-      }
+      rebalanceAndStore();
     }
     return whenStored(results);
+  }
+
+  /** Removes a member, and fails its waiting request with the error. */
+  void evict(String id, Errors error) {
+    remove(members.get(id), error);
+    rebalanceAndStore();
+  }
+
+  private void rebalanceAndStore() {
+    rebalance();
+    if (state == PREPARING_REBALANCE) {
+      store();
+    }
+  }
+
+  /** Stores that the broker computes the assignments from now on. */
+  void startBrokerAssignment() {
+    brokerAssigned = true;
+    protocolType = ConsumerProtocol.PROTOCOL_TYPE;
+    store();
+  }
+
+  /** Stores that the leader computes the assignments again, and has it compute the first. */
+  void endBrokerAssignment() {
+    brokerAssigned = false;
+    if (members.isEmpty()) {
+      store();
+    } else {
+      rebalanceAndStore();
+    }
   }
 
   private MemberResponse leave(MemberIdentity identity) {
@@ -429,6 +479,7 @@ final class ClassicGroup {
 
   /** Fails all waiting requests, so that their senders look up the coordinator and retry. */
   void close() {
+    closed = true;
     members.values().forEach(member -> member.failRequests(Errors.NOT_COORDINATOR));
   }
 
@@ -448,13 +499,14 @@ final class ClassicGroup {
     }
   }
 
-  private void store() {
+  void store() {
     var image =
         ClassicGroupImage.newBuilder()
             .setProtocolType(protocolType)
             .setProtocol(protocol)
             .setGeneration(generation)
             .setLeader(leader)
+            .setConsumerProtocol(brokerAssigned)
             .setStable(state == STABLE);
     members.values().forEach(member -> image.addMembers(member.image));
     stored = environment.store(image.build());
@@ -482,16 +534,17 @@ final class ClassicGroup {
   private ClassicMember require(String id, String instance) {
     ClassicMember member =
         instance == null || instance.isEmpty() ? members.get(id) : byInstance(instance);
-    if (member == null) {
+    if (member == null && (instance == null || !environment.hasConsumerInstance(instance))) {
       throw Errors.UNKNOWN_MEMBER_ID.exception();
     }
-    if (!member.id().equals(id)) {
+    if (member == null || !member.id().equals(id)) {
       throw Errors.FENCED_INSTANCE_ID.exception();
     }
     return member;
   }
 
-  private ClassicMember byInstance(String instance) {
+  /** Returns the static member with this instance id, or null. */
+  ClassicMember byInstance(String instance) {
     List<ClassicMember> found =
         select(each -> instance != null && instance.equals(each.instance()));
     return found.isEmpty() ? null : found.get(0);
@@ -514,6 +567,11 @@ final class ClassicGroup {
     return members.values();
   }
 
+  /** Returns the member with this id, or null. */
+  ClassicMember member(String id) {
+    return members.get(id);
+  }
+
   GroupState state() {
     return state;
   }
@@ -528,6 +586,18 @@ final class ClassicGroup {
 
   int generation() {
     return generation;
+  }
+
+  boolean isBrokerAssigned() {
+    return brokerAssigned;
+  }
+
+  /** Returns whether the members of this generation are final, and all of it is stored. */
+  boolean isSettled() {
+    return !closed
+        && state != PREPARING_REBALANCE
+        && stored.isDone()
+        && !stored.isCompletedExceptionally();
   }
 
   boolean isRebalancing() {

@@ -22,7 +22,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
 import java.util.stream.Stream;
-import org.apache.kafka.clients.consumer.internals.ConsumerProtocol;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.internals.Topic;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatRequestData;
@@ -77,6 +76,9 @@ final class ConsumerHeartbeatApi {
     Ids.check("MemberId", data.memberId(), GroupNames.MAX_CHARS);
     Ids.check("InstanceId", data.instanceId(), GroupNames.MAX_CHARS);
     Ids.check("RackId", data.rackId(), GroupNames.MAX_CHARS);
+    if (StandIns.isStandIn(data.memberId())) {
+      throw Errors.INVALID_REQUEST.exception("MemberId must not start with " + StandIns.ID_PREFIX);
+    }
     if (epoch == JOIN_GROUP_MEMBER_EPOCH
         && (!MemberFields.areAllIn(data) || !data.topicPartitions().isEmpty())) {
       throw Errors.INVALID_REQUEST.exception(
@@ -140,17 +142,14 @@ final class ConsumerHeartbeatApi {
       KafkaRequest<ConsumerGroupHeartbeatRequestData> request, Matches matched) {
     String name = request.data().groupId();
     var group = coordinator.acquire(name, request.caller().user(), Errors.GROUP_ID_NOT_FOUND);
-    if (!group.membership.isUnused()) {
-      throw Errors.GROUP_ID_NOT_FOUND.exception(
-          "Group %s has members with group.protocol=classic. Stop them all before you switch, or use another group.id"
-              .formatted(name));
-    }
-    if (group.usesConsumerProtocol()) {
+    if (group.migration.admitConsumer(
+        request.data().instanceId(),
+        topic -> request.caller().require(Permission.TOPIC_DESCRIBE, topic))) {
       return forward(request, group.consumers, MemberFields.NONE, matched);
     }
-    var image = group.replicated.image().toBuilder().setConsumerProtocol(true).clearProtocol();
     return group
-        .store(image.setProtocolType(ConsumerProtocol.PROTOCOL_TYPE).build())
+        .replicated
+        .awaitStored()
         .thenCompose(stored -> coordinator.submit(() -> join(request, matched)));
   }
 

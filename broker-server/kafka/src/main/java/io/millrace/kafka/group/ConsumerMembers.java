@@ -1,6 +1,5 @@
 package io.millrace.kafka.group;
 
-import static io.millrace.broker.common.Futures.inOrder;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 import static java.util.concurrent.CompletableFuture.failedFuture;
 import static org.apache.kafka.common.requests.ConsumerGroupHeartbeatRequest.JOIN_GROUP_MEMBER_EPOCH;
@@ -149,7 +148,7 @@ final class ConsumerMembers {
             .addAllHeld(departs ? List.of() : held(id, request.topicPartitions()));
     heartbeat.getContextBuilder().setClientId(fields.clientId());
     CompletableFuture<GroupHeartbeatResponse> sent =
-        send(id, heartbeat, fields.host(), fields.user());
+        environment.send(toNative(id, heartbeat, fields.host(), fields.user()));
     Member member = members.computeIfAbsent(id, absent -> new Member());
     member.waiting++;
     return sent.whenComplete((response, failure) -> endWait(id, member))
@@ -202,21 +201,32 @@ final class ConsumerMembers {
   /** Without a list, the member may own whatever it has been offered. */
   private List<HeldPartition> held(
       String id, List<ConsumerGroupHeartbeatRequestData.TopicPartitions> reported) {
-    Map<PartitionKey, Long> held = new HashMap<>(environment.mayHold(id));
-    if (reported != null) {
-      // Just after a failover, the native coordinator may not have restored its sessions yet.
-      if (committed(id) != null) {
-        committed(id).target().forEach(held::putIfAbsent);
-        committed(id).releasing().forEach(held::putIfAbsent);
-      }
-      Set<PartitionKey> owned = new HashSet<>();
-      for (var topic : reported) {
-        UUID topicId = Ids.fromKafka(topic.topicId());
-        topic.partitions().forEach(index -> owned.add(new PartitionKey(topicId, index)));
-      }
-      held.keySet().retainAll(owned);
+    if (reported == null) {
+      return held(environment.mayHold(id));
     }
-    return held.entrySet().stream()
+    Set<PartitionKey> owned = new HashSet<>();
+    for (var topic : reported) {
+      UUID topicId = Ids.fromKafka(topic.topicId());
+      topic.partitions().forEach(index -> owned.add(new PartitionKey(topicId, index)));
+    }
+    return held(id, owned);
+  }
+
+  /** Returns the partitions that a member owns with their epochs, if it was ever given them. */
+  List<HeldPartition> held(String id, Set<PartitionKey> owned) {
+    Map<PartitionKey, Long> held = new HashMap<>(environment.mayHold(id));
+    // Just after a failover, the native coordinator may not have restored its sessions yet.
+    MemberEntry stored = committed(id);
+    if (stored != null) {
+      stored.target().forEach(held::putIfAbsent);
+      stored.releasing().forEach(held::putIfAbsent);
+    }
+    held.keySet().retainAll(owned);
+    return held(held);
+  }
+
+  private static List<HeldPartition> held(Map<PartitionKey, Long> epochs) {
+    return epochs.entrySet().stream()
         .map(
             each ->
                 HeldPartition.newBuilder()
@@ -227,15 +237,15 @@ final class ConsumerMembers {
         .toList();
   }
 
-  private CompletableFuture<GroupHeartbeatResponse> send(
-      String id, GroupHeartbeatRequest.Builder heartbeat, String host, String user) {
+  /** Completes a heartbeat, or throws if the native coordinator does not accept its fields. */
+  Heartbeat toNative(String id, GroupHeartbeatRequest.Builder heartbeat, String host, String user) {
     GroupHeartbeatRequest request = heartbeat.setGroup(group).setMember(id).build();
     try {
       Heartbeat.validate(request);
     } catch (MillraceException e) {
       throw Errors.INVALID_REQUEST.exception(e.text());
     }
-    return environment.send(Heartbeat.of(request, host, user, true));
+    return Heartbeat.of(request, host, user, true);
   }
 
   private CompletableFuture<ConsumerGroupHeartbeatResponseData> respond(
@@ -312,15 +322,11 @@ final class ConsumerMembers {
   /** Removes a member. The future completes once that is stored. */
   CompletableFuture<?> remove(String id) {
     var leave = GroupHeartbeatRequest.newBuilder().setKind(HeartbeatKind.HEARTBEAT_LEAVE);
-    return send(id, leave, "", Quota.ANONYMOUS);
+    return environment.send(toNative(id, leave, "", Quota.ANONYMOUS));
   }
 
-  /** Removes members for a tool, which names a static member by its instance id only. */
-  CompletableFuture<List<MemberResponse>> remove(List<MemberIdentity> leaving) {
-    return inOrder(leaving.stream().map(this::remove).toList());
-  }
-
-  private CompletableFuture<MemberResponse> remove(MemberIdentity identity) {
+  /** Removes a member for a tool, which names a static member by its instance id only. */
+  CompletableFuture<MemberResponse> remove(MemberIdentity identity) {
     String instance = identity.groupInstanceId();
     MemberEntry named = instance == null ? null : environment.entry().byInstance(instance);
     String id = identity.memberId().isEmpty() && named != null ? named.id() : identity.memberId();
@@ -337,7 +343,7 @@ final class ConsumerMembers {
         entry == null || !entry.usesConsumerProtocol()
             ? null
             : instance == null ? entry.members().get(id) : entry.byInstance(instance);
-    if (member == null) {
+    if (member == null || StandIns.isStandIn(id)) {
       throw Errors.UNKNOWN_MEMBER_ID.exception(
           "Member %s of group %s has expired or was removed. Rejoin".formatted(id, group));
     }
@@ -454,7 +460,9 @@ final class ConsumerMembers {
   /** Returns whether the group has no such members, and none is joining. */
   boolean isEmpty() {
     ConsumerGroupEntry entry = environment.entry();
-    return (entry == null || !entry.usesConsumerProtocol() || entry.members().isEmpty())
+    return (entry == null
+            || !entry.usesConsumerProtocol()
+            || entry.members().keySet().stream().allMatch(StandIns::isStandIn))
         && members.values().stream().allMatch(member -> member.waiting == 0);
   }
 }

@@ -20,9 +20,9 @@ import org.apache.kafka.common.utils.Utils;
  * Reads the subscriptions and assignments of groups with the protocol type "consumer". Members may
  * send any bytes, so an unreadable payload is not an error.
  *
- * <p>Every version of both payloads starts with a version number and a list of topics, which is all
- * that is read here. Kafka's own parser puts such lists into hash tables, and takes minutes for a
- * payload that repeats one topic 8,000 times.
+ * <p>Every version of both payloads starts with a version number and a list of topics, followed by
+ * the user data of the assignor. Kafka's own parser puts such lists into hash tables, and takes
+ * minutes for a payload that repeats one topic 8,000 times.
  */
 final class ConsumerPayloads {
 
@@ -32,16 +32,44 @@ final class ConsumerPayloads {
   private ConsumerPayloads() {}
 
   static Optional<Set<String>> topics(String protocolType, ByteString subscription) {
+    return read(protocolType, subscription, ConsumerPayloads::readTopics);
+  }
+
+  private static Set<String> readTopics(ByteBuffer payload) {
+    Set<String> topics = new TreeSet<>();
+    for (int left = readCount(payload, MAX_ELEMENTS); left > 0; left--) {
+      topics.add((String) Type.STRING.read(payload));
+    }
+    return topics;
+  }
+
+  /** Returns the partitions that a member kept while it joined. Version 0 ends before that list. */
+  static List<TopicPartition> owned(ByteString subscription) {
     return read(
-        protocolType,
-        subscription,
-        payload -> {
-          Set<String> topics = new TreeSet<>();
-          for (int left = readCount(payload, MAX_ELEMENTS); left > 0; left--) {
-            topics.add((String) Type.STRING.read(payload));
-          }
-          return topics;
-        });
+            ConsumerProtocol.PROTOCOL_TYPE,
+            subscription,
+            payload -> {
+              readTopics(payload);
+              skipUserData(payload);
+              return readPartitions(payload);
+            })
+        .orElse(List.of());
+  }
+
+  static boolean hasUserData(ByteString assignment) {
+    return read(
+            ConsumerProtocol.PROTOCOL_TYPE,
+            assignment,
+            payload -> {
+              readPartitions(payload);
+              return skipUserData(payload);
+            })
+        .orElse(false);
+  }
+
+  /** Returns whether there was any. */
+  private static boolean skipUserData(ByteBuffer payload) {
+    return Type.NULLABLE_BYTES.read(payload) instanceof ByteBuffer data && data.hasRemaining();
   }
 
   static List<TopicPartition> partitions(String protocolType, ByteString assignment) {

@@ -33,6 +33,7 @@ import org.apache.kafka.common.message.DescribeGroupsResponseData.DescribedGroup
 /** Describes groups, so that the tools of either protocol show both native and Kafka members. */
 final class GroupDescriptions {
 
+  private static final byte CLASSIC_MEMBER = 0;
   private static final byte CONSUMER_MEMBER = 1;
 
   private GroupDescriptions() {}
@@ -68,7 +69,9 @@ final class GroupDescriptions {
         }
       }
       var described =
-          new DescribedGroupMember().setMemberId(member.id()).setClientId(member.clientId());
+          new DescribedGroupMember()
+              .setMemberId(StandIns.memberId(member.id()))
+              .setClientId(member.clientId());
       result.members().add(described.setMemberAssignment(ConsumerPayloads.assignment(assignment)));
     }
     return result;
@@ -77,6 +80,9 @@ final class GroupDescriptions {
   /** Returns the state of a group with {@code group.protocol=consumer}. */
   static GroupState stateOf(KafkaCoordinator.Group group) {
     Collection<MemberEntry> members = group.entry().members().values();
+    if (group.membership.isRebalancing()) {
+      return GroupState.RECONCILING;
+    }
     if (members.isEmpty()) {
       return GroupState.EMPTY;
     }
@@ -115,6 +121,12 @@ final class GroupDescriptions {
               .setSubscribedTopicRegex(fields.matches().regex())
               .setAssignment(assignment(assigned, metadata, caller))
               .setTargetAssignment(assignment(member.target().keySet(), metadata, caller));
+      if (StandIns.isStandIn(member.id())) {
+        described.setMemberId(StandIns.memberId(member.id())).setMemberType(CLASSIC_MEMBER);
+        described.setMemberEpoch(group.membership.generation());
+        ClassicMember classic = group.membership.member(described.memberId());
+        described.setClientHost(classic == null ? "" : classic.image.getHost());
+      }
       result.members().add(described);
     }
     return result;

@@ -1,12 +1,14 @@
 package io.millrace.kafka.group;
 
 import static io.millrace.broker.cluster.CoordinatorRuntime.NEVER;
+import static io.millrace.broker.common.Futures.inOrder;
 
 import com.google.protobuf.Message;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.cluster.CoordinatorRuntime;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.MetadataPart;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
@@ -37,7 +39,10 @@ import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
+import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.ApiException;
+import org.apache.kafka.common.message.LeaveGroupRequestData.MemberIdentity;
+import org.apache.kafka.common.message.LeaveGroupResponseData.MemberResponse;
 import org.apache.kafka.common.protocol.Errors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -72,10 +77,11 @@ final class KafkaCoordinator
   private static final long EXPIRY_MILLIS = 600_000;
 
   /** A loaded group. */
-  final class Group implements ClassicGroup.Environment, ConsumerMembers.Environment {
+  final class Group implements ClassicGroup.Environment, ProtocolMigration.Environment {
     final ReplicatedGroup replicated;
     final ClassicGroup membership;
     final ConsumerMembers consumers;
+    final ProtocolMigration migration;
     private final String name;
     private final Quota.Charge memory;
     private long expiryMillis = runtime.nowMillis() + EXPIRY_MILLIS;
@@ -93,6 +99,7 @@ final class KafkaCoordinator
               knownOffsetMemory);
       membership = new ClassicGroup(replicated.image(), this);
       consumers = new ConsumerMembers(name, this);
+      migration = new ProtocolMigration(membership, consumers, replicated, this);
     }
 
     @Override
@@ -100,16 +107,25 @@ final class KafkaCoordinator
       return KafkaCoordinator.this.entry(name);
     }
 
-    /** Returns whether the members use {@code group.protocol=consumer}, or the last ones did. */
+    /** Returns whether some members use {@code group.protocol=consumer}, or the last ones did. */
     boolean usesConsumerProtocol() {
       return entry() != null && entry().usesConsumerProtocol();
     }
 
-    /**
-     * A classic join or a deletion counts on the entry having no members, so it must not change.
-     */
+    /** A deletion counts on the entry having no members, so it must not change. */
     private ConsumerGroupEntry sharedEntry() {
-      return usesConsumerProtocol() && membership.isUnused() && !deleting ? entry() : null;
+      return usesConsumerProtocol() && !deleting ? entry() : null;
+    }
+
+    @Override
+    public PartitionKey resolve(TopicPartition partition) {
+      return KafkaCoordinator.this.resolve(partition.topic(), partition.partition());
+    }
+
+    @Override
+    public boolean hasConsumerInstance(String instance) {
+      MemberEntry owner = usesConsumerProtocol() ? entry().byInstance(instance) : null;
+      return owner != null && !StandIns.isStandIn(owner.id());
     }
 
     @Override
@@ -204,7 +220,7 @@ final class KafkaCoordinator
      */
     void checkCommit(
         String id, String instance, int epoch, long connectionId, Set<PartitionKey> partitions) {
-      if (usesConsumerProtocol() && (epoch >= 0 || !entry().members().isEmpty())) {
+      if (!migration.commitsAsClassic(id) && (epoch >= 0 || !entry().members().isEmpty())) {
         consumers.checkCommit(id, epoch, partitions);
         consumers.checkCommitOrder(id, connectionId);
       } else {
@@ -215,11 +231,27 @@ final class KafkaCoordinator
     /** The same for a TxnOffsetCommit. Producers from before KIP-447 name no member. */
     void checkTransactionalCommit(
         String id, String instance, int epoch, Set<PartitionKey> partitions) {
-      if (!usesConsumerProtocol()) {
+      if (migration.commitsAsClassic(id)) {
         membership.checkTransactionalCommit(id, instance, epoch);
       } else if (epoch >= 0 || (!consumers.isEmpty() && (!id.isEmpty() || instance != null))) {
         consumers.checkTransactionalCommit(id, epoch, partitions);
       }
+    }
+
+    /** Removes members of either protocol, and returns a result for each. */
+    CompletableFuture<List<MemberResponse>> leave(List<MemberIdentity> leaving) {
+      return membership
+          .leave(leaving)
+          .thenCompose(results -> inOrder(results.stream().map(this::orRemoveConsumer).toList()));
+    }
+
+    private CompletableFuture<MemberResponse> orRemoveConsumer(MemberResponse classic) {
+      return classic.errorCode() == Errors.NONE.code() || consumers.isEmpty()
+          ? CompletableFuture.completedFuture(classic)
+          : consumers.remove(
+              new MemberIdentity()
+                  .setMemberId(classic.memberId())
+                  .setGroupInstanceId(classic.groupInstanceId()));
     }
 
     private boolean isIdle() {
@@ -546,6 +578,7 @@ final class KafkaCoordinator
     for (Group group : groups.values()) {
       group.membership.tick();
       group.consumers.removeFormerMembers();
+      group.migration.tick();
       group.recharge();
       if (!expiring && group.isIdle() && runtime.nowMillis() >= group.expiryMillis) {
         expire(group);

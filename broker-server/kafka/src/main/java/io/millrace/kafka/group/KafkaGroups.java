@@ -197,9 +197,10 @@ public final class KafkaGroups implements AutoCloseable {
           Errors conflict = Errors.INCONSISTENT_GROUP_PROTOCOL;
           coordinator.checkName(data.groupId(), conflict);
           var group = coordinator.acquire(data.groupId(), request.caller().user(), conflict);
-          if (!group.consumers.isEmpty()) {
-            throw conflict.exception();
-          }
+          group.migration.admitClassic(
+              data.protocolType(),
+              member.build(),
+              topic -> request.caller().require(Permission.TOPIC_DESCRIBE, topic));
           return group.membership.join(data.protocolType(), member.build(), request.version());
         });
   }
@@ -223,10 +224,7 @@ public final class KafkaGroups implements AutoCloseable {
     var group = coordinator.get(data.groupId());
     var response = new LeaveGroupResponseData();
     if (request.version() >= FIRST_BATCHED_LEAVE_VERSION) {
-      return (group.usesConsumerProtocol()
-              ? group.consumers.remove(data.members())
-              : group.membership.leave(data.members()))
-          .thenApply(response::setMembers);
+      return group.leave(data.members()).thenApply(response::setMembers);
     }
     return group
         .membership

@@ -5,6 +5,7 @@ import static io.millrace.broker.common.Futures.inOrder;
 
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.cluster.metadata.MemberEntry;
 import io.millrace.broker.cluster.metadata.PartitionKey;
 import io.millrace.broker.cluster.metadata.UsedPartitions;
 import io.millrace.broker.cluster.metadata.message.ClassicGroupImage;
@@ -18,6 +19,7 @@ import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.protocol.message.OffsetFetchResult;
 import java.util.ArrayDeque;
 import java.util.Collection;
+import java.util.Comparator;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -152,6 +154,14 @@ final class ReplicatedGroup {
             .setMinEpoch(update.getMinEpoch())
             .setClassic(image());
     return true;
+  }
+
+  /** Replaces the native coordinator's members in the entry of the next {@link #store}. */
+  void replaceNativeMembers(List<MemberEntry> members) {
+    update.clearMembers();
+    members.stream()
+        .sorted(Comparator.comparing(MemberEntry::id))
+        .forEach(member -> update.addMembers(member.toImage()));
   }
 
   /** Stores the membership. Images that wait for an earlier entry collapse into the last one. */

@@ -32,6 +32,8 @@ class ConsumerPayloadsTest {
     assertThat(ConsumerPayloads.topics(TYPE, subscribed).orElseThrow()).containsExactly("a", "b");
     assertThat(ConsumerPayloads.partitions(TYPE, assigned)).isEqualTo(partitions);
     assertThat(ConsumerPayloads.partitions(TYPE, assigned.substring(0, 12))).isEmpty();
+    assertThat(ConsumerPayloads.owned(subscribed)).isEqualTo(version == 0 ? List.of() : partitions);
+    assertThat(ConsumerPayloads.hasUserData(assigned)).isTrue();
   }
 
   /** Kafka's own parser needs hours for this payload, during which no group gets a heartbeat. */

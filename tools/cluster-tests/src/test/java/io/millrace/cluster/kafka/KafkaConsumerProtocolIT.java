@@ -21,11 +21,13 @@ import org.apache.kafka.clients.admin.AlterConfigOp;
 import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.ConsumerGroupDescription;
 import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.clients.admin.RemoveMembersFromConsumerGroupOptions;
 import org.apache.kafka.clients.consumer.CommitFailedException;
 import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.apache.kafka.clients.consumer.RangeAssignor;
 import org.apache.kafka.clients.consumer.SubscriptionPattern;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.common.GroupState;
@@ -40,6 +42,7 @@ import org.apache.kafka.common.errors.UnsupportedAssignorException;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatRequestData;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatRequestData.TopicPartitions;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatResponseData;
+import org.apache.kafka.common.message.HeartbeatRequestData;
 import org.apache.kafka.common.message.OffsetCommitRequestData;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.serialization.StringDeserializer;
@@ -150,21 +153,101 @@ class KafkaConsumerProtocolIT {
   }
 
   @Test
-  void groupChangesItsProtocolOnlyWhileItIsEmpty() throws Exception {
+  void emptyGroupChangesItsProtocolAndKeepsItsOffsets() throws Exception {
     createTopic(name, 1);
     var offsets = Map.of(new TopicPartition(name, 0), new OffsetAndMetadata(7));
     Map<String, Object> classic = Map.of("group.protocol", "classic");
     member(classic).commitSync(offsets);
-    assertFails(Map.of(), GroupIdNotFoundException.class, "Stop them all before you switch");
     closeConsumers();
 
     assertThat(member(Map.of()).committed(offsets.keySet())).isEqualTo(offsets);
-    assertFails(classic, InconsistentGroupProtocolException.class, "");
     closeConsumers();
     assertThat(describe().type()).isEqualTo(GroupType.CONSUMER);
 
     assertThat(member(classic).committed(offsets.keySet())).isEqualTo(offsets);
     assertThat(describe().type()).isEqualTo(GroupType.CLASSIC);
+  }
+
+  @Test
+  void mixedGroupIsDescribedFencedAndEmptiedLikeAnyOther() throws Exception {
+    createTopic(name, 2);
+    var classic = member(Map.of("group.protocol", "classic", "heartbeat.interval.ms", 50));
+    ConsumerGroupMetadata before = classic.groupMetadata();
+    var upgraded = member(Map.of());
+    pollUntil(() -> classic.assignment().size() == 1);
+
+    assertThat(describe().members())
+        .extracting(each -> Map.entry(each.consumerId(), each.upgraded().orElseThrow()))
+        .containsExactlyInAnyOrder(
+            Map.entry(before.memberId(), false),
+            Map.entry(upgraded.groupMetadata().memberId(), true));
+    try (var socket = new KafkaSocket(cluster, 1)) {
+      TopicPartition moved = upgraded.assignment().iterator().next();
+      assertThat(commit(socket, before.memberId(), before.generationId(), moved))
+          .isEqualTo(Errors.ILLEGAL_GENERATION);
+      assertThat(heartbeat(socket, join("classic:" + before.memberId())).errorCode())
+          .isEqualTo(Errors.INVALID_REQUEST.code());
+    }
+    admin
+        .removeMembersFromConsumerGroup(name, new RemoveMembersFromConsumerGroupOptions())
+        .all()
+        .get();
+  }
+
+  @Test
+  void staticMemberFencesItsClassicPredecessor() throws Exception {
+    createTopic(name, 1);
+    try (var old =
+            member(
+                Map.of(
+                    "group.protocol",
+                    "classic",
+                    "group.instance.id",
+                    "a",
+                    "heartbeat.interval.ms",
+                    200_000,
+                    "session.timeout.ms",
+                    600_000));
+        var socket = new KafkaSocket(cluster, 1)) {
+      consumers.remove(old);
+      member(Map.of("group.instance.id", "a"));
+
+      var heartbeat =
+          new HeartbeatRequestData()
+              .setGroupId(name)
+              .setGroupInstanceId("a")
+              .setMemberId(old.groupMetadata().memberId());
+      assertThat(KafkaTransactor.errorOf(socket.callUntilFinal(heartbeat, 4)))
+          .isEqualTo(Errors.FENCED_INSTANCE_ID);
+      assertThatThrownBy(
+              () -> old.commitSync(Map.of(new TopicPartition(name, 0), new OffsetAndMetadata(1))))
+          .isInstanceOf(CommitFailedException.class);
+    }
+  }
+
+  /** Has the name of the assignor of Kafka Streams. */
+  public static final class StreamsAssignor extends RangeAssignor {
+    @Override
+    public String name() {
+      return "stream";
+    }
+  }
+
+  @Test
+  void memberThatNeedsItsOwnAssignorDoesNotMix() throws Exception {
+    createTopic(name, 1);
+    Map<String, Object> streams =
+        Map.of(
+            "group.protocol",
+            "classic",
+            "partition.assignment.strategy",
+            StreamsAssignor.class.getName());
+    member(streams);
+    assertFails(Map.of(), GroupIdNotFoundException.class, "Stop all members before you switch");
+    closeConsumers();
+
+    member(Map.of());
+    assertFails(streams, InconsistentGroupProtocolException.class, "");
   }
 
   @Test

@@ -57,7 +57,7 @@ public record MemberEntry(
     return instance.isEmpty() ? id : instance;
   }
 
-  MemberImage toImage() {
+  public MemberImage toImage() {
     return MemberImage.newBuilder()
         .setMember(id)
         .setInstance(instance)
