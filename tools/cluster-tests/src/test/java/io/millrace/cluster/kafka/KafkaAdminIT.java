@@ -44,7 +44,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Apache Kafka's admin client against one broker, whose metadata is never stale. */
-@EmbeddedMillrace(brokers = 1)
+@EmbeddedMillrace(brokers = 1, settings = "single.replica.fallback=false")
 class KafkaAdminIT {
 
   private static ClusterFixture cluster;
