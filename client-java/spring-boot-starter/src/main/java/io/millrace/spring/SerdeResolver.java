@@ -14,10 +14,11 @@ import org.springframework.util.ClassUtils;
 /** Chooses the serde for a type: a built-in one, the application's bean, or JSON. Thread-safe. */
 final class SerdeResolver {
 
+  private static final String JACKSON_3 = "tools.jackson.databind.json.JsonMapper";
+
   /** The mapper beans of Spring Boot 4 and 3. Each has only its own version of Jackson. */
   private static final List<String> MAPPERS =
-      List.of(
-          "tools.jackson.databind.json.JsonMapper", "com.fasterxml.jackson.databind.ObjectMapper");
+      List.of(JACKSON_3, "com.fasterxml.jackson.databind.ObjectMapper");
 
   private final ApplicationContext context;
   private final Map<Class<?>, Serde<Object>> writers = new ConcurrentHashMap<>();
@@ -82,10 +83,33 @@ final class SerdeResolver {
         Class<?> mapperType = ClassUtils.resolveClassName(name, context.getClassLoader());
         Object mapper = context.getBeanProvider(mapperType).getIfUnique();
         if (mapper != null) {
-          return JsonSerde.of(mapper, type.toClass());
+          return JsonSerde.of(
+              reads && name.equals(JACKSON_3) ? allowMissingPrimitives(mapper) : mapper,
+              type.toClass());
         }
       }
     }
     return JsonSerde.of(type.toClass());
+  }
+
+  /**
+   * Returns a copy of a Jackson 3 mapper that reads a missing primitive as zero, as Jackson 2 does.
+   * Otherwise, adding an {@code int} to a listener's type would dead-letter all older records.
+   */
+  private Object allowMissingPrimitives(Object mapper) {
+    try {
+      Class<?> features =
+          ClassUtils.forName(
+              "tools.jackson.databind.DeserializationFeature", context.getClassLoader());
+      Object feature = features.getField("FAIL_ON_NULL_FOR_PRIMITIVES").get(null);
+      Object builder = mapper.getClass().getMethod("rebuild").invoke(mapper);
+      builder
+          .getClass()
+          .getMethod("configure", features, boolean.class)
+          .invoke(builder, feature, false);
+      return builder.getClass().getMethod("build").invoke(builder);
+    } catch (ReflectiveOperationException e) {
+      throw new IllegalStateException("cannot copy the JsonMapper bean; define a Serde bean", e);
+    }
   }
 }

@@ -57,6 +57,7 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Scope;
 import org.springframework.context.annotation.ScopedProxyMode;
 import org.springframework.scheduling.annotation.Async;
+import tools.jackson.databind.json.JsonMapper;
 
 /** Starts small applications, each with its own topic, queue and group. */
 @EmbeddedMillrace(brokers = 1, kafka = false)
@@ -130,6 +131,21 @@ class StarterIT {
       await().until(() -> timers.timers().size() == 2);
       assertThat(meters.get("millrace.client.send.duration").timer().count()).isEqualTo(1);
       assertThat(health(context).getStatus()).isEqualTo(Status.UP);
+    }
+  }
+
+  static class Jackson3 {
+    @Bean
+    JsonMapper mapper() {
+      return new JsonMapper();
+    }
+  }
+
+  @Test
+  void applicationsJackson3MapperReadsARecordFromBeforeAFieldWasAdded() throws Exception {
+    try (var context = start(Declared.class, Shop.class, Jackson3.class)) {
+      send(context, "{\"item\":\"salt\"}");
+      assertThat(context.getBean(Shop.class).billed.take()).isEqualTo("anna 0 own");
     }
   }
 
