@@ -259,6 +259,8 @@
             </goals>
             <configuration>
               <classifier>unshaded</classifier>
+              <!-- Apart from the jar that applications use, so that it is not taken for that one. -->
+              <outputDirectory>${project.build.directory}/internal</outputDirectory>
             </configuration>
           </execution>
         </executions>
