@@ -88,6 +88,7 @@ class QueueCommandIT {
     assertThat(fail("queue alter work --max-attempts 0")).contains("1 to 1000000");
     run("queue alter work --max-attempts 10 --no-dead-letter-expired");
     awaitField("work", "maxAttempts", 10);
+    assertThat(fail("queue alter work --ttl 1ms")).contains("would discard", "--force");
     assertThat(fail("queue delete work")).contains("3 unfinished records", "--force");
     assertThat(run("queue purge work --output plain")).isEqualTo("purged\t3\n");
     run("queue delete work");

@@ -273,7 +273,7 @@ public final class ShareGroups implements CoordinatorRuntime.Coordinator {
       }
       return List.copyOf(known.topics.keySet());
     }
-    List<String> topics = data.subscribedTopicNames().stream().distinct().toList();
+    List<String> topics = data.subscribedTopicNames().stream().distinct().sorted().toList();
     if (topics.size() > Limit.SUBSCRIBED_NAMES.max()) {
       throw Errors.INVALID_REQUEST.exception(
           "The member subscribes to %s topics, but the limit is %s. Use fewer topics"

@@ -1,9 +1,13 @@
 package io.millrace.tools.queue;
 
+import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueChange;
+import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.ClientCommand;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.UsageException;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.Optional;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -54,6 +58,9 @@ final class AlterQueueCommand extends ClientCommand {
       description = "Whether to dead-letter expired records.")
   private Boolean deadLetterExpired;
 
+  @Option(names = "--force", description = "Also if the new TTL may discard unfinished records.")
+  private boolean force;
+
   @Override
   protected void run() throws InterruptedException {
     var change =
@@ -67,6 +74,23 @@ final class AlterQueueCommand extends ClientCommand {
     if (change.equals(QueueChange.builder().build())) {
       throw new UsageException("give a setting to change, such as --max-attempts 10");
     }
+    if (ttl != null && !ttl.isZero() && !force) {
+      checkTtl(await(admin().queues().describe(name)));
+    }
     output().fields(QueueFields.settings(await(admin().queues().alter(name, change))));
+  }
+
+  /** Rejects a shorter TTL that would discard a backlog at once, as 1m typed for 1d would. */
+  private void checkTtl(QueueAdmin.Description queue) {
+    Duration current = queue.spec().ttl();
+    boolean shortens = current.isZero() || ttl.compareTo(current) < 0;
+    boolean keepsExpired =
+        Objects.requireNonNullElse(deadLetterExpired, queue.spec().deadLetterExpired());
+    boolean mayExpire = queue.counts().oldestAge().compareTo(ttl) >= 0 || !queue.errors().isEmpty();
+    if (shortens && mayExpire && !keepsExpired) {
+      throw new CommandException(
+          "queue %s may have unfinished records older than %s, which this TTL would discard; add --dead-letter-expired or --force",
+          name, Formats.millis(ttl.toMillis()));
+    }
   }
 }

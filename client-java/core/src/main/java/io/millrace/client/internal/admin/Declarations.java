@@ -120,6 +120,12 @@ final class Declarations {
     // The effective settings omit an override that has no effect on this topic.
     Map<String, String> existing = TopicSetting.toMap(topic.getOverrides());
     existing.putAll(TopicSetting.toMap(topic.getSettings()));
+    if (!TopicSetting.CLEANUP_POLICY.isSet(declared)
+        && TopicSetting.isCompacted(topic.getSettings())) {
+      LOG.warn(
+          "The topic '{}' is compacted, so it keeps only the latest record of each key. If that is intended, declare its cleanup policy",
+          topic.getName());
+    }
     for (var setting : TopicSetting.toMap(declared).entrySet()) {
       String actual = existing.getOrDefault(setting.getKey(), "unset");
       if (ESSENTIAL_TOPIC_SETTINGS.contains(setting.getKey())) {
