@@ -112,6 +112,7 @@ class ConsumerMisuseTest extends ConsumerFixture {
               see(record);
               consumer.get().close(Duration.ofHours(1));
             }));
+    await().until(() -> !seen.isEmpty()); // The group is also empty before the member joins.
     await().until(() -> !cluster.isHeld("g", "one", 0) && cluster.members("g").isEmpty());
     assertThat(seen).containsExactly("v0");
     assertThat(committed("one", 0)).isEqualTo(1);
