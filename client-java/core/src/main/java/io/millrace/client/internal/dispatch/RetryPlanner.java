@@ -2,7 +2,6 @@ package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
-import io.millrace.client.internal.util.Classifiers;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.function.DoubleSupplier;

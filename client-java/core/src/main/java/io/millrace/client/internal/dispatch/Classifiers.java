@@ -1,4 +1,4 @@
-package io.millrace.client.internal.util;
+package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.consumer.FailureKind;
 import java.util.function.Function;
