@@ -1,6 +1,5 @@
 package io.millrace.client.consumer;
 
-
 /**
  * A consumer group member that calls a {@link RecordHandler} on its own worker threads or on an
  * executor, or that calls an {@link AsyncRecordHandler}.
