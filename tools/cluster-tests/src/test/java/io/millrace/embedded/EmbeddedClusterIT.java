@@ -118,6 +118,10 @@ class EmbeddedClusterIT {
     try (EmbeddedCluster again = options.start()) {
       assertThat(again.isRunning(2)).isTrue();
       again.join(3);
+      // Voters are added one at a time. Wiping one of two would destroy the majority.
+      again.await(
+          "three metadata voters",
+          () -> again.broker(1).metadata().state().metadataGroup().voterBrokers().size() == 3);
       again.stop(2);
       again.wipe(2);
       again.start(2);
