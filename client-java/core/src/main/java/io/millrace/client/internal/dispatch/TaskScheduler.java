@@ -46,6 +46,7 @@ final class TaskScheduler {
   private final Runnable onReady;
   private final RateLimitedLog retryLog;
   private final RateLimitedLog circuitLog;
+  private final RateLimitedLog stallLog;
   private String circuitReason = "";
   private long attempts;
 
@@ -62,6 +63,7 @@ final class TaskScheduler {
     this.planner = new RetryPlanner(config.failurePolicy(), Math::random, Ticks.now());
     this.retryLog = new RateLimitedLog(LOG, config.group(), session.lock()::defer);
     this.circuitLog = new RateLimitedLog(LOG, config.group(), session.lock()::defer);
+    this.stallLog = new RateLimitedLog(LOG, config.group(), session.lock()::defer);
   }
 
   void add(PendingRecord record) {
@@ -132,8 +134,15 @@ final class TaskScheduler {
       leaveToNextOwner(task, failure);
       return;
     }
+    boolean givesUpEarly = blocksOtherKeys(task, failure);
+    if (givesUpEarly) {
+      stallLog.warn(
+          "giving up on %s after %d attempts, because the %d records of its key keep other keys from being fetched. If one key can have an outage of its own, throw RetryableFailureException or set maxAttempts"
+              .formatted(task, task.failures, task.queue.size()),
+          null);
+    }
     OptionalLong delay =
-        config.ackMode() == AckMode.AT_MOST_ONCE || blocksOtherKeys(task, failure)
+        config.ackMode() == AckMode.AT_MOST_ONCE || givesUpEarly
             ? OptionalLong.empty()
             : planner.nextDelay(failure.kind(), task.failures, Ticks.now());
     if (delay.isEmpty()) {
@@ -195,7 +204,12 @@ final class TaskScheduler {
   }
 
   private void retryInPlace(Task task, Failure failure, long delayNanos) {
-    log(task, failure, "retrying in " + TimeUnit.NANOSECONDS.toMillis(delayNanos) + " ms");
+    String consequence = "retrying in " + TimeUnit.NANOSECONDS.toMillis(delayNanos) + " ms";
+    if (task.partition().isFull() && !queues.hasReady()) {
+      consequence +=
+          ". The waiting records keep the rest of the partition from being fetched; throw PermanentFailureException if a retry cannot help";
+    }
+    log(task, failure, consequence);
     queues.retryAt(task.queue, Ticks.now() + delayNanos);
     onReady.run();
   }

@@ -147,7 +147,12 @@ public final class AssignedPartition {
    * until one of them is finished.
    */
   public boolean isStalledBy(int records) {
-    return isActive() && pendingRecords <= records && (gapLimitReached || fetch.lacksCredit());
+    return pendingRecords <= records && isFull();
+  }
+
+  /** Returns whether the partition cannot take its next record until a pending one is finished. */
+  public boolean isFull() {
+    return isActive() && (gapLimitReached || fetch.lacksCredit());
   }
 
   /** Returns whether progress can be committed. */

@@ -72,8 +72,10 @@ public final class Checks {
     }
   }
 
+  /** A fraction of a millisecond becomes 1, because 0 often means "never". */
   private static long toMillis(String name, Duration value) {
-    return (notNull(name, value).compareTo(FOREVER) > 0 ? FOREVER : value).toMillis();
+    long millis = (notNull(name, value).compareTo(FOREVER) > 0 ? FOREVER : value).toMillis();
+    return millis == 0 ? Integer.signum(value.compareTo(Duration.ZERO)) : millis;
   }
 
   public static void notNegative(String name, double value) {
