@@ -22,6 +22,7 @@ import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.ReplicaWiring;
 import io.millrace.broker.raft.ReplicationWindow;
 import io.millrace.broker.raft.StateMachineFactory;
+import io.millrace.broker.raft.message.LastEntry;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.HardState;
 import io.millrace.broker.raft.storage.HardStateStore;
@@ -383,6 +384,9 @@ public final class ReplicaManager implements AutoCloseable {
     slot.reason = reason;
     slot.recordUptime(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - slot.startedNanos));
     closeFiles(slot);
+    if (stateOf(slot).health() == StoredHealth.STORED_SUSPECT && !log.failed()) {
+      saveLastEntry(slot, log);
+    }
     // With fsync=always, nothing after the recovery point was acknowledged, so any log failure can
     // be handled by truncating there. With other policies that could lose acknowledged entries.
     // They truncate only after a failed fsync, and the replica must then resync.
@@ -399,6 +403,18 @@ public final class ReplicaManager implements AutoCloseable {
       }
     }
     restartOrRepair(slot);
+  }
+
+  /** Lets a replica that is only too far behind resync without a leader. */
+  private void saveLastEntry(ReplicaSlot slot, PartitionLog log) {
+    try {
+      long term = ReplicaSource.lastTerm(context.disk(), log);
+      hardState.saveStoppedAt(
+          slot.spec.groupId(),
+          LastEntry.newBuilder().setIndex(log.lastIndex()).setTerm(term).build());
+    } catch (IOException e) {
+      LOG.error("{}: failed to persist the end of the log", slot.spec.displayName(), e);
+    }
   }
 
   private void restartOrRepair(ReplicaSlot slot) {

@@ -10,11 +10,12 @@ import java.util.function.Predicate;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/** A follower that truncates its log right after a resync truncates more than the leader. */
+/** Resyncs of a follower whose missing entries the leader has deleted. */
 @Tag("faults")
 class RetentionDuringResyncIT {
   private static final TopicPartition PARTITION = new TopicPartition("t", 0);
 
+  /** A follower that truncates its log right after a resync truncates more than the leader. */
   @Test
   void followerCatchesUp() throws Exception {
     // Rare heartbeats let the follower truncate before the leader retries.
@@ -47,6 +48,33 @@ class RetentionDuringResyncIT {
       produce(producer, 1);
 
       await(cluster, follower, "the last record", r -> r.getHighWatermark() == 101);
+    }
+  }
+
+  /** The leader loses its majority when the follower stops to resync. */
+  @Test
+  void followerCatchesUpWhileTheThirdBrokerIsDown() throws Exception {
+    try (var cluster =
+            ClusterFixture.builder().setting("retention.check.interval.millis", 50).start();
+        var client = cluster.connect()) {
+      client
+          .admin()
+          .createTopic(TopicSpec.builder("t").partitions(1).replicas(3).segmentBytes(65536).build())
+          .join();
+      var producer = client.producer();
+      produce(producer, 1);
+      await(cluster, 2, "the first record", r -> r.getLogEndOffset() == 1);
+      cluster.kill(2);
+      produce(producer, 19);
+      client.admin().deleteRecords(PARTITION, 18).join();
+      await(cluster, 3, "truncation", r -> r.getFirstIndex() > 15);
+
+      cluster.kill(1);
+      cluster.start(2);
+
+      await(cluster, 2, "the resync", r -> r.getRecovery().contains("repaired after"));
+      produce(producer, 1);
+      await(cluster, 2, "the last record", r -> r.getHighWatermark() == 21);
     }
   }
 

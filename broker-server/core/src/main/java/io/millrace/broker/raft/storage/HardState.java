@@ -2,6 +2,7 @@ package io.millrace.broker.raft.storage;
 
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.message.GroupRecord;
+import io.millrace.broker.raft.message.LastEntry;
 import io.millrace.broker.raft.message.StoredHealth;
 import org.jspecify.annotations.Nullable;
 
@@ -76,6 +77,11 @@ public record HardState(GroupRecord record) {
    */
   public long syncFailedAfter() {
     return record.getSyncFailedFrom() - 1;
+  }
+
+  /** Returns the last entry that an unhealthy replica may have acknowledged, or null if unknown. */
+  public @Nullable LastEntry stoppedAt() {
+    return record.hasStoppedAt() ? record.getStoppedAt() : null;
   }
 
   public boolean lossPermitted() {

@@ -7,6 +7,7 @@ import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.message.GroupRecord;
+import io.millrace.broker.raft.message.LastEntry;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.jraft.RaftPools;
 import java.io.IOException;
@@ -207,7 +208,7 @@ public final class HardStateStore implements AutoCloseable {
             record -> {
               record.setHealth(health).setReason(reason).clearCorruptIndex();
               if (health == StoredHealth.STORED_OK) {
-                record.clearLossPermittedFrom();
+                record.clearLossPermittedFrom().clearStoppedAt();
               }
             }));
   }
@@ -222,6 +223,11 @@ public final class HardStateStore implements AutoCloseable {
                     .setHealth(StoredHealth.STORED_CORRUPT)
                     .setCorruptIndex(index)
                     .setReason(reason)));
+  }
+
+  /** Records the value of {@link HardState#stoppedAt}. */
+  public void saveStoppedAt(String group, LastEntry entry) throws IOException {
+    await(change(group, record -> record.setStoppedAt(entry)));
   }
 
   /** Saves the recovery points of several logs together. */

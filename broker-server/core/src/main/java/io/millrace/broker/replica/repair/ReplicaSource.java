@@ -36,7 +36,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Serves log state, entries and checkpoints to brokers that are repairing a replica. Checksums are
- * verified before entries are sent. All public methods return null if the log is not open.
+ * verified before entries are sent. The methods that serve a request return null if the log is not
+ * open.
  *
  * <p>Threading: thread-safe; blocks on disk reads.
  */
@@ -320,7 +321,7 @@ public final class ReplicaSource {
   }
 
   /** Returns the last entry's term, taken from the checkpoint if retention has emptied the log. */
-  static long lastTerm(Disk disk, ReadableLog log) throws IOException {
+  public static long lastTerm(Disk disk, ReadableLog log) throws IOException {
     long term = log.termAt(log.lastIndex());
     if (term != 0) {
       return term;

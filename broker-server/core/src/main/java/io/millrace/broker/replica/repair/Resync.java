@@ -125,7 +125,8 @@ final class Resync {
         log.firstIndex(),
         log.lastIndex(),
         ReplicaSource.lastTerm(target.context.disk(), log),
-        log.epochs());
+        log.epochs(),
+        target.state().stoppedAt());
   }
 
   private void removeDivergentEntries(ResyncPlanner.LocalLog local, PeerLog source)

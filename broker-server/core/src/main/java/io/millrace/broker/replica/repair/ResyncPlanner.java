@@ -1,6 +1,7 @@
 package io.millrace.broker.replica.repair;
 
 import io.millrace.broker.log.segment.EpochTable;
+import io.millrace.broker.raft.message.LastEntry;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
@@ -15,31 +16,42 @@ import org.jspecify.annotations.Nullable;
  * Chooses the source of a resync and the point at which copying starts. Has no side effects.
  *
  * <p>A replica that has lost entries may vote again once it holds every entry that it may have
- * acknowledged and that may still commit. Two kinds of source guarantee this:
+ * acknowledged and that may still commit. Three kinds of source guarantee this:
  *
  * <ol>
  *   <li><b>A leader</b> that has applied an entry of its term. It has all committed entries (Leader
  *       Completeness, Raft section 5.4) and all entries it ever sent to this replica. A deposed
  *       leader lacks its successor's entries. A replica therefore reports that it leads only after
  *       a majority has confirmed it, in a round that began after this replica stopped.
- *   <li><b>The most up-to-date log</b> (section 5.4.1), if too few replicas vote to elect a leader
- *       and all of them have responded. A log that lost its tail is a prefix of its former self, so
- *       that log holds every surviving committed entry. If a log has lost more than its tail, the
+ *   <li><b>A voter with a more up-to-date log</b> (section 5.4.1) than this replica had when it
+ *       stopped. That is known only if it stopped because it was too far behind. Such a replica
+ *       cannot wait for a leader, because the leader may have lost its majority with it.
+ *   <li><b>The most up-to-date log</b> of all, if too few replicas vote to elect a leader and all
+ *       of them have responded. A log that lost its tail is a prefix of its former self, so that
+ *       log holds every surviving committed entry. If a log has lost more than its tail, the
  *       missing entries may be the last copies, and an operator must first accept their loss.
  * </ol>
  */
 final class ResyncPlanner {
 
+  private static final Comparator<PeerLog> BY_LAST_ENTRY =
+      Comparator.comparingLong(PeerLog::lastTerm).thenComparingLong(PeerLog::lastIndex);
+
   private ResyncPlanner() {}
 
-  /** The log of the replica under repair. See {@link PeerLog} for the common fields. */
+  /**
+   * The log of the replica under repair. See {@link PeerLog} for the common fields.
+   *
+   * @param stoppedAt the last entry that the replica may have acknowledged, or null if unknown
+   */
   record LocalLog(
       int broker,
       boolean intact,
       long firstIndex,
       long lastIndex,
       long lastTerm,
-      EpochTable terms) {}
+      EpochTable terms,
+      @Nullable LastEntry stoppedAt) {}
 
   /**
    * A decision to copy from a source, keep the local log, or wait.
@@ -74,6 +86,13 @@ final class ResyncPlanner {
       return Choice.waitFor(
           "no leader yet; %d of %d replicas can elect one", voting.size(), voters);
     }
+    LastEntry stoppedAt = local.stoppedAt();
+    PeerLog bestVoter = voting.stream().max(BY_LAST_ENTRY).orElse(null);
+    if (stoppedAt != null
+        && bestVoter != null
+        && bestVoter.isNewerThan(stoppedAt.getTerm(), stoppedAt.getIndex())) {
+      return new Choice(bestVoter, false, "");
+    }
     String unreachable = unreachable(otherVoters, peers);
     if (!unreachable.isEmpty()) {
       return Choice.waitFor(
@@ -97,7 +116,7 @@ final class ResyncPlanner {
           join(unusable));
     }
     return peers.stream()
-        .max(Comparator.comparingLong(PeerLog::lastTerm).thenComparingLong(PeerLog::lastIndex))
+        .max(BY_LAST_ENTRY)
         .filter(best -> best.isNewerThan(local.lastTerm(), local.lastIndex()))
         .map(best -> new Choice(best, false, ""))
         .orElse(new Choice(null, true, ""));
@@ -144,6 +163,8 @@ final class ResyncPlanner {
 
   /** Returns whether all local entries are expired or uncommitted, and so need no quarantine. */
   static boolean isOutdated(LocalLog local, PeerLog source) {
-    return local.intact() && source.leader() && local.lastIndex() < source.firstIndex();
+    return local.intact()
+        && (source.leader() || local.stoppedAt() != null)
+        && local.lastIndex() < source.firstIndex();
   }
 }

@@ -3,6 +3,7 @@ package io.millrace.broker.replica.repair;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.log.segment.EpochTable;
+import io.millrace.broker.raft.message.LastEntry;
 import io.millrace.protocol.message.CompactedInfo;
 import java.util.ArrayList;
 import java.util.List;
@@ -20,7 +21,7 @@ class ResyncPlannerTest {
 
   private static ResyncPlanner.LocalLog local(boolean intact, long lastIndex, long lastTerm) {
     EpochTable terms = EpochTable.of(new long[] {lastTerm}, new long[] {1});
-    return new ResyncPlanner.LocalLog(1, intact, 1, lastIndex, lastTerm, terms);
+    return new ResyncPlanner.LocalLog(1, intact, 1, lastIndex, lastTerm, terms, null);
   }
 
   private static PeerLog peer(
@@ -120,6 +121,21 @@ class ResyncPlannerTest {
   }
 
   @Example
+  void replicaThatWasOnlyBehindCopiesFromAnyVoterThatIsAhead() {
+    LastEntry stoppedAt = LastEntry.newBuilder().setIndex(9).setTerm(2).build();
+    // An earlier attempt has already emptied the local log.
+    var behind = new ResyncPlanner.LocalLog(1, true, 1, 0, 0, absent(1).terms(), stoppedAt);
+    PeerLog ahead = peer(3, true, true, 0, 130, 2);
+    PeerLog corrupt = peer(2, false, false, 0, 140, 2);
+
+    assertThat(choose(behind, OTHERS, List.of(ahead)).source()).isEqualTo(ahead);
+    assertThat(choose(behind, OTHERS, List.of(corrupt, ahead)).source()).isEqualTo(ahead);
+    assertThat(choose(behind, OTHERS, List.of(corrupt, peer(3, true, true, 0, 8, 2))).source())
+        .as("entry 9 may be committed")
+        .isNull();
+  }
+
+  @Example
   void withoutLeaderChoosesMostUpToDateLog() {
     List<PeerLog> peers = List.of(peer(2, false, true, 0, 20, 3), peer(3, true, true, 0, 9, 4));
     assertThat(choose(local(true, 30, 3), OTHERS, peers).source().broker())
@@ -190,7 +206,7 @@ class ResyncPlannerTest {
     long sourceFirst = Math.min(sourceDropped, its.size()) + 1;
     ResyncPlanner.LocalLog local =
         new ResyncPlanner.LocalLog(
-            1, true, ownFirst, mine.size(), lastOf(mine, ownFirst), table(mine, ownFirst));
+            1, true, ownFirst, mine.size(), lastOf(mine, ownFirst), table(mine, ownFirst), null);
     PeerLog source =
         new PeerLog(
             2,
