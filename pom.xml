@@ -20,6 +20,7 @@
     <module>broker-server/auth</module>
     <module>broker-server/queue</module>
     <module>broker-server/transaction</module>
+    <module>broker-server/backup</module>
     <module>broker-server/http</module>
     <module>broker-server/kafka</module>
     <module>tools/commands</module>
@@ -171,6 +172,11 @@
       <dependency>
         <groupId>io.millrace</groupId>
         <artifactId>millrace-transaction</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.millrace</groupId>
+        <artifactId>millrace-backup</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

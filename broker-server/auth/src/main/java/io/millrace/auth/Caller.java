@@ -14,8 +14,10 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueNames;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
+import io.millrace.protocol.message.BackupRequest;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.RestoreRequest;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
@@ -185,8 +187,7 @@ final class Caller implements Scope {
 
   /** Logs the request if it needed an admin permission. */
   void audit(RequestContext request) {
-    // USER_ALTER contains credentials, so its handler logs it. Digests change nothing.
-    if (administered.isEmpty() || kind == ApiKind.USER_ALTER || kind == ApiKind.PARTITION_DIGESTS) {
+    if (administered.isEmpty() || !isAudited(request)) {
       return;
     }
     String details = "...";
@@ -197,5 +198,17 @@ final class Caller implements Scope {
     }
     authorizer.audit(
         principal, "%s on %s (%s)".formatted(kind, String.join(", ", administered), details));
+  }
+
+  private boolean isAudited(RequestContext request) {
+    return switch (kind) {
+      case USER_ALTER -> false; // It contains credentials, so its handler logs it.
+      case PARTITION_DIGESTS -> false; // It changes nothing.
+      // A copy takes thousands of requests, so only its main steps are logged.
+      case BACKUP -> request.header(BackupRequest.parser()).getStep() == BackupRequest.Step.HOLD;
+      case RESTORE ->
+          request.header(RestoreRequest.parser()).getStepValue() < RestoreRequest.Step.OPEN_VALUE;
+      default -> true;
+    };
   }
 }

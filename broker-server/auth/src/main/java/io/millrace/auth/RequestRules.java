@@ -169,6 +169,8 @@ public record RequestRules(
           RECOVER_GROUP,
           PARTITION_DIGESTS,
           PARTITION_SALVAGE,
+          BACKUP,
+          RESTORE,
           NETWORK_FAULTS ->
           (caller, request) -> caller.require(CLUSTER_ADMIN, "");
     };

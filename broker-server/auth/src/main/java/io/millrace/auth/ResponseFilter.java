@@ -49,7 +49,8 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
     implements Responder {
 
   /** The kinds whose payload is records. Their rule requires read access to all of them. */
-  private static final Set<ApiKind> WITH_RECORDS = Set.of(ApiKind.FETCH, ApiKind.QUEUE_RECEIVE);
+  private static final Set<ApiKind> WITH_RECORDS =
+      Set.of(ApiKind.FETCH, ApiKind.QUEUE_RECEIVE, ApiKind.BACKUP, ApiKind.RESTORE);
 
   ResponseFilter(Caller caller, RequestContext request, Responder responder) {
     this(
@@ -84,6 +85,7 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
 
       // Only a cluster administrator may send these.
       case USER_ALTER, REASSIGN, DECOMMISSION, REBUILD_REPLICA, RECOVER_GROUP -> response;
+      case BACKUP, RESTORE -> response;
       case PARTITION_DIGESTS, PARTITION_SALVAGE, NETWORK_FAULTS -> response;
 
       case HELLO,

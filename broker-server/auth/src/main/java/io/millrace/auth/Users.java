@@ -8,6 +8,7 @@ import io.millrace.auth.message.UserCommand;
 import io.millrace.auth.message.UserImage;
 import io.millrace.auth.message.UsersImage;
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataPart;
@@ -79,7 +80,23 @@ public record Users(SortedMap<String, UserImage> byName, List<ByteString> nonces
 
   @Override
   public Users apply(MetadataCommand command, MetadataState next, MetadataResult.Builder result) {
+    if (command.hasImportImage()) {
+      return withRestored(command.getImportImage().getImage());
+    }
     return changeIn(command).map(this::apply).orElse(this);
+  }
+
+  /** A replaced user may have lost ACLs, so that counts as a revocation. */
+  private Users withRestored(MetadataImage image) {
+    SortedMap<String, UserImage> users = new TreeMap<>(byName);
+    for (UserImage user : MetadataCommands.toPart(image, UsersImage.parser()).getUsersList()) {
+      users.merge(
+          user.getName(),
+          user,
+          (current, restored) ->
+              restored.toBuilder().setRevocations(current.getRevocations() + 1).build());
+    }
+    return new Users(users, nonces);
   }
 
   /** Returns whether the command comes from an administrator file and must have no more effect. */

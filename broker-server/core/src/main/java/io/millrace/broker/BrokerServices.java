@@ -34,6 +34,8 @@ import io.millrace.broker.partition.PartitionExtension;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.peer.PeerNetwork;
+import io.millrace.broker.replica.ReplicaManager;
+import io.millrace.broker.replica.RetentionManager;
 import io.millrace.broker.state.ProducerOwners;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.batch.ControlType;
@@ -193,6 +195,14 @@ public final class BrokerServices {
 
   public PartitionLookup partitions() {
     return broker.partitions.local;
+  }
+
+  public ReplicaManager replicas() {
+    return broker.raft.replicas;
+  }
+
+  public RetentionManager retention() {
+    return broker.partitions.retention;
   }
 
   public LeaderDirectory leaders() {

@@ -47,6 +47,7 @@ final class PartitionLayer {
   final LocalRaftGroups raftGroups;
   final Reconciler reconciler;
   final BarrierProgress barriers;
+  final RetentionManager retention;
 
   /** Modules add their factories before the first replica opens. */
   final Map<ControlType, Function<Partition, PartitionExtension>> extensions =
@@ -55,7 +56,6 @@ final class PartitionLayer {
   private final ControlLoop reconcilerLoop;
   private final ControlLoop growthLoop;
   private final ClusterController controller;
-  private final RetentionManager retention;
 
   volatile ProducerOwners producerOwners = ProducerOwners.TOPICS;
 

@@ -3,7 +3,9 @@ package io.millrace.kafka;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.millrace.broker.cluster.message.ImportImage;
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataPart;
@@ -14,11 +16,14 @@ import io.millrace.kafka.message.DynamicConfig;
 import io.millrace.kafka.message.DynamicConfigsCommand;
 import io.millrace.kafka.message.DynamicConfigsImage;
 import io.millrace.queue.message.AlterQueue;
+import io.millrace.queue.message.DefinitionsImage;
 import io.millrace.queue.message.QueueCommand;
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableSet;
+import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -101,8 +106,31 @@ record DynamicConfigs(NavigableSet<DynamicConfig> configs) implements MetadataPa
   @Override
   public DynamicConfigs apply(
       MetadataCommand command, MetadataState next, MetadataResult.Builder result) {
+    if (command.hasImportImage()) {
+      return withRestored(command.getImportImage());
+    }
     AlterQueue alter = MetadataCommands.toPart(command, QueueCommand.parser()).getAlterQueue();
     return alter.getChanges().hasLeaseMillis() ? afterNewLease(alter) : with(changesIn(command));
+  }
+
+  /**
+   * Adds the configs that this cluster lacks. A cluster in use gets only those of restored groups.
+   */
+  private DynamicConfigs withRestored(ImportImage command) {
+    MetadataImage image = command.getImage();
+    Set<String> groups = new HashSet<>();
+    image.getGroupsList().forEach(group -> groups.add(group.getGroup()));
+    MetadataCommands.toPart(image, DefinitionsImage.parser())
+        .getQueuesList()
+        .forEach(queue -> groups.add(QueueNames.groupOf(queue.getName())));
+    return with(
+        MetadataCommands.toPart(image, DynamicConfigsImage.parser()).getConfigsList().stream()
+            .filter(
+                each ->
+                    command.getClusterSettings()
+                        || (each.getGroup() && groups.contains(each.getResource())))
+            .filter(each -> !configs.contains(each))
+            .toList());
   }
 
   /** Deletes the group config that would override the lease which a queue has just been given. */

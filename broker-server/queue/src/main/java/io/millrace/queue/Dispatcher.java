@@ -150,7 +150,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
     batcher.open(nearestOffset(latest ? Long.MAX_VALUE : backlog().getFirst()));
   }
 
-  /** Returns the copied records that the queue was created with. Normally the range is 0 to 0. */
+  /** Returns 0 to 0, except in an older data directory that was restored by producing again. */
   private OffsetRange backlog() {
     int index = partition.id().partition();
     return index < queue.getBacklogCount()

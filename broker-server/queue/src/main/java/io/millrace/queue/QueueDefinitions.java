@@ -6,7 +6,6 @@ import io.millrace.broker.state.GroupNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueHeaders;
 import io.millrace.common.QueueNames;
-import io.millrace.protocol.message.OffsetRange;
 import io.millrace.protocol.message.QueueChanges;
 import io.millrace.protocol.message.QueueCreateRequest;
 import io.millrace.protocol.message.QueueFilter;
@@ -14,7 +13,6 @@ import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueSettings;
 import io.millrace.protocol.topic.TopicSetting;
 import java.util.Arrays;
-import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -56,28 +54,8 @@ final class QueueDefinitions {
 
     QueueSettings settings = withDefaults(request.getSettings());
     checkSettings(settings);
-    checkBacklog(request.getBacklogList(), state.topic(topic).settings().getPartitions());
-    return QueueInfo.newBuilder()
-        .setName(name)
-        .setTopic(topic)
-        .setSettings(settings)
-        .addAllBacklog(request.getBacklogList())
-        .build();
-  }
 
-  private static void checkBacklog(List<OffsetRange> backlog, int partitions) {
-    if (!backlog.isEmpty() && backlog.size() != partitions) {
-      throw invalid(
-          "the backlog has %d ranges; give one for each of the %d partitions",
-          backlog.size(), partitions);
-    }
-    for (OffsetRange range : backlog) {
-      if (range.getFirst() < 0 || range.getEnd() < range.getFirst()) {
-        throw invalid(
-            "the backlog's first offset %d must be 0 to its end, %d",
-            range.getFirst(), range.getEnd());
-      }
-    }
+    return QueueInfo.newBuilder().setName(name).setTopic(topic).setSettings(settings).build();
   }
 
   /** Returns the number of patterns in all filters together. */

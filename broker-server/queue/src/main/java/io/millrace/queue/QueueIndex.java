@@ -228,7 +228,7 @@ final class QueueIndex implements AutoCloseable {
     }
     // Log time stands still while it is ahead of the cluster, so no window would end.
     boolean hasTime = record.logTime() - now.elapsed() <= MAX_LOG_TIME_LEAD_MILLIS;
-    // A restore writes the records of days within one window, so equal ids need not be duplicates.
+
     boolean checksId = deduplicates() && hasTime && record.offset() >= dedupStart;
     ByteBuffer id = checksId ? record.header(QueueHeaders.MESSAGE_ID) : null;
     return id != null && dedup.repeats(hash(id), record.logTime()) ? Disposition.DUPLICATE : null;
@@ -245,13 +245,14 @@ final class QueueIndex implements AutoCloseable {
     long offset = record.offset();
     long deliverAt = record.deliverAt();
     long delayEnd = record.delayEnd();
-    long ttlEnd = record.ttlEnd();
+    long ttlEnd = record.ttlEnd(queue.getRestoredMillis());
     if (deliverAt > now.wall() && delayEnd > now.elapsed()) {
       delayed.add(offset);
       addTimer(newDueTimes, deliverAt, offset);
       addTimer(newDelayEnds, delayEnd, offset);
     } else if (queueTtl() > 0) {
-      ttlEnd = Math.min(ttlEnd, record.dueSince(now) + queueTtl());
+      long dueSince = Math.max(record.dueSince(now), queue.getRestoredMillis());
+      ttlEnd = Math.min(ttlEnd, dueSince + queueTtl());
     }
     long expiresAt = record.expiresAt();
     if (ttlEnd <= now.elapsed() || expiresAt <= now.wall()) {

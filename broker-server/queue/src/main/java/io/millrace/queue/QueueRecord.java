@@ -101,9 +101,13 @@ record QueueRecord(RecordCursor view, long logTime, boolean aborted) {
     return time(QueueHeaders.EXPIRES_AT, NEVER);
   }
 
-  /** Returns the elapsed time at which the record's own TTL ends, or {@link Expiries#NEVER}. */
-  long ttlEnd() {
-    return endOf(time(QueueHeaders.TTL, NEVER));
+  /**
+   * Returns the elapsed time at which the record's own TTL ends, or {@link Expiries#NEVER}. The TTL
+   * counts from the append or from the restore of the queue, whichever is later.
+   */
+  long ttlEnd(long restoredMillis) {
+    long start = Math.max(endOf(0), restoredMillis);
+    return start + Math.min(time(QueueHeaders.TTL, NEVER), NEVER - start);
   }
 
   /**

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataPart;
@@ -125,6 +126,9 @@ record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPart {
       ofTopic(next, topic.id()).forEach(queue -> checkNotCompacted(topic, queue.getName()));
       return this;
     }
+    if (command.hasImportImage()) {
+      return withRestored(command.getImportImage().getImage(), next);
+    }
     QueueCommand own = MetadataCommands.toPart(command, QueueCommand.parser());
     return switch (own.getCommandCase()) {
       case CREATE_QUEUE -> create(own.getCreateQueue(), next, result);
@@ -145,6 +149,16 @@ record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPart {
             .build();
     result.setPartResult(queue.toByteString());
     return with(queue);
+  }
+
+  private Queues withRestored(MetadataImage image, MetadataState next) {
+    SortedMap<String, QueueInfo> queues = new TreeMap<>(byName);
+    for (QueueInfo queue :
+        MetadataCommands.toPart(image, DefinitionsImage.parser()).getQueuesList()) {
+      checkConflicts(next, queue.getName(), queue.getTopic());
+      queues.put(queue.getName(), queue);
+    }
+    return new Queues(queues);
   }
 
   private Queues alter(AlterQueue alter) {

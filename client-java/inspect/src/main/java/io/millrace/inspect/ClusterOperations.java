@@ -13,12 +13,14 @@ import io.millrace.client.internal.metadata.RequestDriver;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.network.BrokerAddress;
 import io.millrace.client.internal.network.Connections;
+import io.millrace.client.internal.network.ResponseHandler;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.Futures;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
+import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.DecommissionAction;
@@ -29,9 +31,6 @@ import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.NetworkFaultsRequest;
 import io.millrace.protocol.message.NetworkFaultsResponse;
-import io.millrace.protocol.message.OffsetFetchPartition;
-import io.millrace.protocol.message.OffsetFetchRequest;
-import io.millrace.protocol.message.OffsetFetchResponse;
 import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.protocol.message.PartitionDigestsRequest;
 import io.millrace.protocol.message.PartitionDigestsResponse;
@@ -45,6 +44,10 @@ import io.millrace.protocol.message.ReassignResponse;
 import io.millrace.protocol.message.RebuildReplicaRequest;
 import io.millrace.protocol.message.RecoverGroupRequest;
 import io.millrace.protocol.message.RecoverGroupResponse;
+import io.netty.buffer.ByteBuf;
+import io.netty.buffer.ByteBufUtil;
+import io.netty.buffer.Unpooled;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -52,6 +55,7 @@ import java.util.List;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /**
  * Diagnosis, reassignment, repair and fault injection for the command-line tools. These operations
@@ -122,25 +126,6 @@ public final class ClusterOperations {
   public CompletableFuture<List<OffsetFetchResult>> groupsAt(TopicPartition partition) {
     var groups = admin.groups().groupsAt(partition, new ArrayList<>(), context.newDeadline());
     return context.callbacks().deliver(groups);
-  }
-
-  /**
-   * Returns a partition's high watermark. Unlike the latest offset of {@link Admin#listOffsets}, it
-   * does not stop at an open transaction. Leaders report it with the state of any group.
-   *
-   * @param group any name that the user may describe; the group need not exist
-   */
-  public CompletableFuture<Long> highWatermark(TopicPartition partition, String group) {
-    var request = OffsetFetchRequest.newBuilder().setGroup(group);
-    var format =
-        new PartitionCall.Format<OffsetFetchPartition, OffsetFetchResponse, OffsetFetchResult>(
-            Api.OFFSET_FETCH,
-            (ctx, entries) -> request.clone().setContext(ctx).addAllPartitions(entries).build(),
-            OffsetFetchResponse::getResultsList,
-            OffsetFetchResult::getError);
-    var entry = OffsetFetchPartition.newBuilder().setPartition(partition.partition());
-    return toLeader(partition, format, id -> entry.setTopicId(id).build())
-        .thenApply(OffsetFetchResult::getHighWatermark);
   }
 
   /** Makes every partition of a topic forget the producers that have been idle for this long. */
@@ -231,6 +216,47 @@ public final class ClusterOperations {
     return context.callbacks().deliver(response);
   }
 
+  /**
+   * Sends a request with a payload, and returns the payload of the response. The future completes
+   * on the event loop.
+   */
+  public CompletableFuture<ByteBuffer> exchange(
+      int brokerId,
+      Api<BareResponse> api,
+      RequestDriver.Request request,
+      ByteBuffer payload,
+      Duration timeout) {
+    CompletableFuture<ByteBuffer> result = new CompletableFuture<>();
+    var handler =
+        new ResponseHandler<BareResponse>() {
+          @Override
+          public void onResponse(BareResponse response, ByteBuf bytes) {
+            context.metadata().advanceIndex(response.getContext().getMetadataIndex());
+            result.complete(ByteBuffer.wrap(ByteBufUtil.getBytes(bytes)));
+          }
+
+          @Override
+          public void onFailure(MillraceException failure) {
+            result.completeExceptionally(failure);
+          }
+        };
+    long millis = timeout.toMillis();
+    return viewWith(brokerId)
+        .thenCompose(
+            view -> {
+              Message header = request.apply(context.metadata().context(millis));
+              ByteBuf bytes = Unpooled.wrappedBuffer(payload);
+              connections()
+                  .send(address(view, brokerId), brokerId, api, header, bytes, millis, handler);
+              return result;
+            });
+  }
+
+  /** Repeats idempotent requests after retriable errors, until the request timeout. */
+  public <T> CompletableFuture<T> repeat(String description, Supplier<CompletableFuture<T>> steps) {
+    return context.requests().repeat(description, context.newDeadline(), steps);
+  }
+
   /** Computes moves that would balance the given topics, or all topics if none is given. */
   public CompletableFuture<List<PartitionMove>> planReassignment(Collection<String> topics) {
     return reassign(
@@ -274,15 +300,19 @@ public final class ClusterOperations {
       int id, Api<R> api, RequestDriver.Request request) {
     Checks.atLeast("brokerId", id, 1);
     Deadline deadline = context.newDeadline();
-    ClusterView cached = context.metadata().view();
-    CompletableFuture<ClusterView> view =
-        cached.broker(id) != null
-            ? CompletableFuture.completedFuture(cached)
-            : context.metadata().refresh();
     CompletableFuture<R> result =
-        view.thenCompose(
-            known -> context.requests().toBroker(id, address(known, id), api, deadline, request));
+        viewWith(id)
+            .thenCompose(
+                known ->
+                    context.requests().toBroker(id, address(known, id), api, deadline, request));
     return context.callbacks().deliver(result);
+  }
+
+  private CompletableFuture<ClusterView> viewWith(int brokerId) {
+    ClusterView cached = context.metadata().view();
+    return cached.broker(brokerId) != null
+        ? CompletableFuture.completedFuture(cached)
+        : context.metadata().refresh();
   }
 
   private static BrokerAddress address(ClusterView view, int id) {

@@ -6,6 +6,7 @@ import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.AlterTopicResponse;
 import io.millrace.protocol.message.AuthenticateRequest;
 import io.millrace.protocol.message.AuthenticateResponse;
+import io.millrace.protocol.message.BackupRequest;
 import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.BarrierProgressRequest;
 import io.millrace.protocol.message.BarrierProgressResponse;
@@ -102,6 +103,7 @@ import io.millrace.protocol.message.ReplicaFetchRequest;
 import io.millrace.protocol.message.ReplicaFetchResponse;
 import io.millrace.protocol.message.ReplicaStateRequest;
 import io.millrace.protocol.message.ReplicaStateResponse;
+import io.millrace.protocol.message.RestoreRequest;
 import io.millrace.protocol.message.TransactionAbortRequest;
 import io.millrace.protocol.message.TransactionEndRequest;
 import io.millrace.protocol.message.TransactionEnlistRequest;
@@ -170,6 +172,9 @@ public enum ApiKind {
   TRANSACTION_END(61, TransactionEndRequest.parser(), TransactionEpochResponse.parser()),
   TRANSACTION_LIST(62, TransactionListRequest.parser(), TransactionListResponse.parser()),
   TRANSACTION_ABORT(63, TransactionAbortRequest.parser(), BareResponse.parser()),
+
+  BACKUP(70, BackupRequest.parser(), BareResponse.parser()),
+  RESTORE(71, RestoreRequest.parser(), BareResponse.parser()),
 
   PEER_HELLO(100, PeerHelloRequest.parser(), PeerHelloResponse.parser()),
   RAFT(101, RaftHeader.parser(), RaftResponseHeader.parser()),

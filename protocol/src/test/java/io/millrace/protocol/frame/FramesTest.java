@@ -143,6 +143,8 @@ class FramesTest {
             "61 TRANSACTION_END",
             "62 TRANSACTION_LIST",
             "63 TRANSACTION_ABORT",
+            "70 BACKUP",
+            "71 RESTORE",
             "100 PEER_HELLO",
             "101 RAFT",
             "102 METADATA_COMMAND",

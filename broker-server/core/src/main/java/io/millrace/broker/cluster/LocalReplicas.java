@@ -80,6 +80,9 @@ public interface LocalReplicas {
    */
   boolean recreateLost(ReplicaId id) throws IOException;
 
+  /** Moves a replica that a restore has uploaded into place, and returns whether there was one. */
+  boolean adoptRestored(ReplicaId id) throws IOException;
+
   /** Returns whether another broker is known to lead the partition. */
   boolean isLedElsewhere(ReplicaId id);
 

@@ -45,6 +45,7 @@ import org.slf4j.LoggerFactory;
  * new       missing, empty  create the directory durably (*)
  * new       present         report the replica as started (*)
  * started   present         start the replica
+ * started   uploaded        move the restored replica into place, and start it
  * started   missing, empty  resync if the hard state survived; otherwise report
  *                           the replica as lost, so that it is replaced (*)
  * any       foreign         do not start; show the reason in the status
@@ -241,7 +242,8 @@ public final class Reconciler {
               target, "its directory belongs to another replica; move the directory away");
         }
       } else if (target.replica().started()) {
-        if (directory == DirectoryState.PRESENT) {
+        if (directory == DirectoryState.PRESENT
+            || (directory == DirectoryState.MISSING && local.adoptRestored(id))) {
           local.start(target.toStart());
           retries.succeeded(id);
           notStarted.remove(id);

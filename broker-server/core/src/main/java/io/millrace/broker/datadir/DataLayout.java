@@ -21,6 +21,7 @@ import java.util.regex.Pattern;
  * raft/meta-replica, .copy   this broker's membership in the metadata group
  * raft/meta/                 metadata log and checkpoints
  * topics/UUID-PARTITION/     replica.id, log and checkpoints of one replica
+ * topics/restore/            replicas that a restore has uploaded, until their topic exists
  * queue-index/, librocksdb*  scratch data of queue groups, and the library that manages it
  * </pre>
  */
@@ -37,6 +38,9 @@ public final class DataLayout {
 
   /** Matches the name of a replica directory. The groups are topic id and partition. */
   public static final Pattern REPLICA_NAME = Pattern.compile("([0-9a-f-]{36})-([0-9]{1,9})");
+
+  /** The directory inside {@code topics} in which a restore builds replicas. */
+  public static final String RESTORE = "restore";
 
   private DataLayout() {}
 

@@ -28,6 +28,16 @@ public interface Disk {
   /** Deletes a file or an empty directory. */
   void delete(Path path) throws IOException;
 
+  /** Deletes a file, or a directory with everything in it. */
+  default void deleteTree(Path path) throws IOException {
+    if (isDirectory(path)) {
+      for (Path child : list(path)) {
+        deleteTree(child);
+      }
+    }
+    delete(path);
+  }
+
   default void deleteIfExists(Path path) throws IOException {
     if (exists(path)) {
       delete(path);

@@ -13,14 +13,19 @@ import java.util.List;
  *
  * @param millis the retention time, or 0 for unlimited
  * @param bytes the maximum size of a partition's record batches, or 0 for unlimited
+ * @param restoredMillis the elapsed time from which the age of older records counts, or 0
  */
-public record RetentionPolicy(long millis, long bytes) {
+public record RetentionPolicy(long millis, long bytes, long restoredMillis) {
 
   public RetentionPolicy {
     if (millis < 0 || bytes < 0) {
       throw new IllegalArgumentException(
           "Retention limits must not be negative: " + millis + " ms, " + bytes + " bytes");
     }
+  }
+
+  public RetentionPolicy(long millis, long bytes) {
+    this(millis, bytes, 0);
   }
 
   public boolean isUnlimited() {
@@ -79,7 +84,8 @@ public record RetentionPolicy(long millis, long bytes) {
 
   /** A record can be up to one interval newer than the preceding TIME entry. */
   private boolean isExpired(long newestLogTime, long now) {
-    return millis > 0 && now - newestLogTime >= millis + LogClock.INTERVAL_MILLIS;
+    return millis > 0
+        && now - Math.max(newestLogTime, restoredMillis) >= millis + LogClock.INTERVAL_MILLIS;
   }
 
   private boolean exceedsSize(SegmentStats segment, long remainingBytes) {

@@ -103,6 +103,10 @@ final class Checkpointer {
     stopped = true;
   }
 
+  boolean isStopped() {
+    return stopped;
+  }
+
   /** Finishes a background write, and adds a final checkpoint to shorten the next replay. */
   void shutdown(long index, long term) {
     if (!hasFreeSpace()) {

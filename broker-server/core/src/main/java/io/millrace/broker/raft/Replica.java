@@ -5,6 +5,7 @@ import com.alipay.sofa.jraft.core.State;
 import com.alipay.sofa.jraft.entity.Task;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.storage.HardStateMetaStorage;
@@ -53,6 +54,7 @@ public final class Replica implements RaftGroup {
   private final ConfigurationHistory configurations;
   private final ReplicaMembers members;
   private final QuorumRounds rounds;
+  private final ProposalGate gate = new ProposalGate();
   private final Runnable onStopped;
   final HardStateMetaStorage metaStorage;
   final NodeImpl node;
@@ -92,6 +94,10 @@ public final class Replica implements RaftGroup {
 
   @Override
   public void propose(ByteBuffer batch, long expectedTerm, ProposalCallback callback) {
+    gate.pass(() -> submit(batch, expectedTerm, callback));
+  }
+
+  private void submit(ByteBuffer batch, long expectedTerm, ProposalCallback callback) {
     Task task = new Task(batch, new StateMachineBridge.ProposalClosure(callback));
     task.setExpectedTerm(expectedTerm);
     try {
@@ -253,6 +259,22 @@ public final class Replica implements RaftGroup {
    */
   public boolean transferLeadership(int toBrokerId) {
     return canTransferTo(toBrokerId) && members.transferLeadership(toBrokerId);
+  }
+
+  /**
+   * Keeps new proposals out of the log until the returned action is run, which must happen once.
+   */
+  public Runnable holdProposals() {
+    gate.hold();
+    return gate::release;
+  }
+
+  /**
+   * Returns the applied state without writing it, or null if the state machine has failed. It waits
+   * for the entries that are being applied. The result lists no configurations.
+   */
+  public @Nullable Checkpoint copyOfState() {
+    return bridge.copyOfState();
   }
 
   public ReplicaMembers members() {

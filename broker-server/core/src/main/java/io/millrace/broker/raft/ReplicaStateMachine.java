@@ -52,6 +52,13 @@ public interface ReplicaStateMachine {
   /** Serializes the complete state as of the last applied entry. */
   ByteString checkpoint();
 
+  /**
+   * Like {@link #checkpoint}, for a backup. Called on any thread, while no entry is being applied.
+   */
+  default ByteString copyOfState() {
+    return checkpoint();
+  }
+
   /** Restores the state from a checkpoint. Called at most once, before any entry is applied. */
   void restore(ByteString image, long index, long term);
 

@@ -14,6 +14,7 @@ import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.jraft.RaftPools;
 import io.millrace.protocol.message.ElectionStep.Kind;
 import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Adapts JRaft's state machine callbacks to a {@link ReplicaStateMachine} and triggers checkpoints
@@ -65,7 +66,7 @@ final class StateMachineBridge extends StateMachineAdapter {
   }
 
   @Override
-  public void onApply(Iterator iterator) {
+  public synchronized void onApply(Iterator iterator) {
     try {
       applyAll(iterator);
     } catch (RuntimeException | Error e) {
@@ -97,6 +98,18 @@ final class StateMachineBridge extends StateMachineAdapter {
       checkpointer.writeEarly(appliedIndex, appliedTerm);
     }
     checkpointer.applied(appliedIndex, appliedTerm, bytes);
+  }
+
+  /** Any thread may call this. The monitor keeps it from seeing a partly applied entry. */
+  synchronized @Nullable Checkpoint copyOfState() {
+    if (checkpointer.isStopped()) {
+      return null;
+    }
+    return Checkpoint.newBuilder()
+        .setIndex(appliedIndex)
+        .setTerm(appliedTerm)
+        .setState(stateMachine.copyOfState())
+        .build();
   }
 
   /** See {@link ReplicaStateMachine#isReadOnFollowers}. Any thread may call this. */

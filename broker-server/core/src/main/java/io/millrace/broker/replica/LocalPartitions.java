@@ -350,6 +350,11 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   }
 
   @Override
+  public boolean adoptRestored(ReplicaId id) throws IOException {
+    return id.idx() == 0 && directories.adoptRestored(id, hardState);
+  }
+
+  @Override
   public boolean isLedElsewhere(ReplicaId id) {
     int leader = leaders.leader(id.topicId(), id.partition()).broker();
     return leader != 0 && leader != brokerId;

@@ -6,9 +6,13 @@ import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.Quarantine;
+import io.millrace.broker.raft.message.Checkpoint;
+import io.millrace.broker.raft.storage.CheckpointStore;
+import io.millrace.broker.raft.storage.HardStateStore;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
@@ -94,6 +98,25 @@ public final class ReplicaDirectories {
     idFile(directory).write(identity(id));
   }
 
+  /**
+   * Moves a replica that a restore has uploaded into place, and returns whether there was one. An
+   * upload is complete once it has a checkpoint.
+   */
+  boolean adoptRestored(ReplicaId id, HardStateStore hardState) throws IOException {
+    Path uploads = topics.resolve(DataLayout.RESTORE);
+    Path uploaded = uploads.resolve(of(id).getFileName());
+    List<Checkpoint> checkpoints = CheckpointStore.open(disk, uploaded).checkpoints();
+    if (checkpoints.isEmpty()) {
+      return false;
+    }
+    hardState.saveVote(id.raftGroupName(), checkpoints.get(0).getTerm(), "");
+    idFile(uploaded).write(identity(id));
+    disk.rename(uploaded, of(id));
+    disk.syncDirectory(topics);
+    disk.syncDirectory(uploads);
+    return true;
+  }
+
   public void quarantine(ReplicaId id) throws IOException {
     Path directory = of(id);
     if (!disk.exists(directory)) {
@@ -115,7 +138,7 @@ public final class ReplicaDirectories {
   private void deleteQuarantined(ReplicaId id) throws IOException {
     for (Path path : disk.list(topics)) {
       if (path.getFileName().toString().startsWith(quarantinePrefix(id))) {
-        deleteTree(path);
+        disk.deleteTree(path);
       }
     }
     disk.syncDirectory(topics);
@@ -134,22 +157,13 @@ public final class ReplicaDirectories {
   /** Deletes the directory renamed by {@link #markForDeletion}, if it exists. */
   public void deleteMarked(ReplicaId id) throws IOException {
     if (disk.exists(deletedPath(id))) {
-      deleteTree(deletedPath(id));
+      disk.deleteTree(deletedPath(id));
       disk.syncDirectory(topics);
     }
   }
 
   private Path deletedPath(ReplicaId id) {
     return topics.resolve(DELETED_PREFIX + id.topicId() + "-" + id.partition() + "." + id.idx());
-  }
-
-  private void deleteTree(Path path) throws IOException {
-    if (disk.isDirectory(path)) {
-      for (Path child : disk.list(path)) {
-        deleteTree(child);
-      }
-    }
-    disk.delete(path);
   }
 
   private static String quarantinePrefix(ReplicaId id) {

@@ -525,7 +525,7 @@ public final class ReplicaManager implements AutoCloseable {
     return hardState.state(slot.spec.groupId());
   }
 
-  List<Replica> allRunning() {
+  public List<Replica> allRunning() {
     return slots.values().stream().map(slot -> slot.replica).filter(Objects::nonNull).toList();
   }
 

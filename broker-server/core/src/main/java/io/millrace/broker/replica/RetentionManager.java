@@ -25,6 +25,7 @@ import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -91,6 +92,7 @@ public final class RetentionManager implements AutoCloseable {
   private @Nullable MetadataState applied;
 
   private boolean tooManySegments;
+  private volatile BooleanSupplier backupNeedsFiles = () -> false;
 
   /**
    * @param caughtUp whether a state includes everything committed before this broker started
@@ -240,23 +242,43 @@ public final class RetentionManager implements AutoCloseable {
       partition
           .maintenance()
           .applyRetention(
-              new RetentionPolicy(settings.getRetentionMillis(), settings.getRetentionBytes()));
+              new RetentionPolicy(
+                  settings.getRetentionMillis(),
+                  settings.getRetentionBytes(),
+                  topic.restoredMillis()));
     }
-    long compactedOffset = compaction.check(replica, partition, settings, settingsAreCurrent);
-    long dueMillis =
-        replica
-            .retention()
-            .deleteBelow(
-                Math.max(partition.logStartOffset(), compactedOffset),
-                delayFor(settings, deleteDelayMillis, diskLevel.get()),
-                () -> wake(raftGroup));
-    if (dueMillis < checkMillis) {
-      scheduleCheck(due, raftGroup, dueMillis);
+    if (!keepsFiles(replica.log(), settings)) {
+      long compactedOffset = compaction.check(replica, partition, topic, settingsAreCurrent);
+      deleteBelow(Math.max(partition.logStartOffset(), compactedOffset), replica, settings);
     }
     // This comes last, because it writes to the disk, which the deletions may have to free first.
     if (settingsAreCurrent) {
       replicas.setFsync(replica, LocalPartitions.logConfig(settings));
     }
+  }
+
+  private void deleteBelow(long offset, Replica replica, TopicSettings settings)
+      throws IOException {
+    String raftGroup = replica.spec().name();
+    DeleteDelay delay = delayFor(settings, deleteDelayMillis, diskLevel.get());
+    long dueMillis = replica.retention().deleteBelow(offset, delay, () -> wake(raftGroup));
+    if (dueMillis < checkMillis) {
+      scheduleCheck(due, raftGroup, dueMillis);
+    }
+  }
+
+  /**
+   * Postpones compaction and the deletion of segments while a condition holds and there is room.
+   */
+  public void keepFilesWhile(BooleanSupplier condition) {
+    backupNeedsFiles = condition;
+  }
+
+  private boolean keepsFiles(PartitionLog log, TopicSettings settings) {
+    long maxBytes = settings.getMaxPartitionBytes();
+    return backupNeedsFiles.getAsBoolean()
+        && diskLevel.get() == DiskSpace.Level.NORMAL
+        && (maxBytes == 0 || log.prefix().recordBytes() < maxBytes - maxBytes / 4);
   }
 
   /**

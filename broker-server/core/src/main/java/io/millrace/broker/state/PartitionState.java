@@ -136,11 +136,7 @@ public final class PartitionState<H> {
     } catch (InvalidProtocolBufferException e) {
       throw new IllegalStateException("unreadable partition checkpoint", e);
     }
-    if (image.getVersion() < 1 || image.getVersion() > IMAGE_VERSION) {
-      throw new IllegalStateException(
-          "the partition checkpoint has version %s; this broker reads versions 1 to %s"
-              .formatted(image.getVersion(), IMAGE_VERSION));
-    }
+    checkVersion(image);
     nextOffset = image.getNextOffset();
     barriers = new Barriers(image.getBarriersList(), image.getSeal());
     logStartOffset = image.getLogStartOffset();
@@ -150,5 +146,14 @@ public final class PartitionState<H> {
     groups.restore(image.getGroupsList());
     return Map.of(
         ControlType.QUEUE, image.getQueues(), ControlType.TRANSACTION, image.getTransactions());
+  }
+
+  /** Throws {@link IllegalStateException} unless this broker can restore the image. */
+  public static void checkVersion(PartitionImage image) {
+    if (image.getVersion() < 1 || image.getVersion() > IMAGE_VERSION) {
+      throw new IllegalStateException(
+          "the partition checkpoint has version %s; this broker reads versions 1 to %s"
+              .formatted(image.getVersion(), IMAGE_VERSION));
+    }
   }
 }

@@ -137,6 +137,11 @@ final class FakeReplicas implements LocalReplicas {
     return false;
   }
 
+  @Override
+  public boolean adoptRestored(ReplicaId id) {
+    return false;
+  }
+
   void createDirectory(ReplicaId id) {
     point();
     Directory directory = new Directory();

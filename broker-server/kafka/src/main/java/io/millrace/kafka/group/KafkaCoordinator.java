@@ -426,6 +426,8 @@ final class KafkaCoordinator
         && !cached.replicated.followNativeCoordinator()
         && cached.replicated.isStale(entry)) {
       unload(name);
+    } else if (cached != null && entry != null) {
+      cached.replicated.known.follow(entry);
     }
     return runtime.term() != 0 && isStored(name)
         ? groups.computeIfAbsent(name, Group::new)

@@ -35,6 +35,9 @@ final class KnownOffsets {
   /** The entry's list, with the partitions that are about to be added to it. */
   private UsedPartitions used;
 
+  /** The list that {@link #follow} has seen last. */
+  private UsedPartitions followed;
+
   private final Map<PartitionKey, Optional<CommittedOffset>> committed = new HashMap<>();
   private final ByteBudget memory;
 
@@ -70,6 +73,16 @@ final class KnownOffsets {
       used = used.plus(UsedPartitions.of(List.of(partition)));
     }
     return isNew;
+  }
+
+  /**
+   * Adds the partitions that the entry lists. A restore lists some without asking the coordinator.
+   */
+  void follow(ConsumerGroupEntry entry) {
+    if (entry.used() != followed) {
+      followed = entry.used();
+      used = used.plus(followed);
+    }
   }
 
   /** Forgets the partitions of the topics that no longer exist. */

@@ -30,14 +30,6 @@ public interface QueueAdmin {
   CompletableFuture<Description> create(QueueSpec spec);
 
   /**
-   * Like {@link #create(QueueSpec)}, for a queue that continues the work of another one, whose
-   * records have been copied to its topic. {@link QueueSpec#startAtLatest} has no effect.
-   *
-   * @param backlog one element for each partition, in order
-   */
-  CompletableFuture<Description> create(QueueSpec spec, List<Backlog> backlog);
-
-  /**
    * Changes settings while the queue stays in use, and returns all of them. The queue keeps its
    * records, and its consumers need no restart. Fails with the code INVALID_SETTING for a value
    * that is out of range, and then changes nothing.
@@ -76,16 +68,6 @@ public interface QueueAdmin {
    * dead-letter topic remain.
    */
   CompletableFuture<Void> delete(String queue);
-
-  /**
-   * The copied records that a new queue has yet to process in one partition. It does not
-   * deduplicate them: a copy can bring two uses of a message id into one window, although they were
-   * days apart.
-   *
-   * @param first the offset at which the queue starts
-   * @param end the offset after the last copied record, at least {@code first}
-   */
-  record Backlog(long first, long end) {}
 
   /**
    * The result of {@link #describe}.

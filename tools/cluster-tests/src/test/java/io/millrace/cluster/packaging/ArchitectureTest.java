@@ -103,7 +103,8 @@ class ArchitectureTest {
             "io.millrace.broker.*..",
             "io.millrace.auth",
             "io.millrace.queue",
-            "io.millrace.transaction")
+            "io.millrace.transaction",
+            "io.millrace.backup")
         .and()
         .resideOutsideOfPackages("..broker.raft..", "..broker.replica..", "..broker.admin")
         .should()
@@ -121,7 +122,8 @@ class ArchitectureTest {
             "io.millrace.broker..",
             "io.millrace.auth",
             "io.millrace.queue",
-            "io.millrace.transaction")
+            "io.millrace.transaction",
+            "io.millrace.backup")
         .and()
         .resideOutsideOfPackages("..broker.config", "..broker.credentials")
         .and()
@@ -145,7 +147,8 @@ class ArchitectureTest {
                 + "|java.util.(Date.<init>\\(\\)|\\w*Calendar.*)|.*Utils.nowMs.*");
     noClasses()
         .that()
-        .haveNameMatching("io.millrace.(broker|jraft|auth|queue|transaction|kafka|http)\\..*")
+        .haveNameMatching(
+            "io.millrace.(broker|jraft|auth|queue|transaction|backup|kafka|http)\\..*")
         .and()
         .doNotHaveSimpleName("ClusterClock")
         .should()
@@ -166,6 +169,7 @@ class ArchitectureTest {
             "io.millrace.auth",
             "io.millrace.queue",
             "io.millrace.transaction",
+            "io.millrace.backup",
             "io.millrace.kafka..",
             "io.millrace.http..")
         .should()

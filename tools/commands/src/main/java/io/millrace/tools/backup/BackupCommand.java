@@ -1,55 +1,54 @@
 package io.millrace.tools.backup;
 
-import io.millrace.client.admin.CommittedOffset;
-import io.millrace.client.admin.OffsetSpec;
-import io.millrace.client.admin.ProcessedRange;
-import io.millrace.client.admin.QueueAdmin;
-import io.millrace.client.admin.QueueSpec;
-import io.millrace.client.admin.TopicDescription;
-import io.millrace.client.errors.UnknownTopicException;
-import io.millrace.common.TopicPartition;
-import io.millrace.tools.backup.Snapshot.Positions;
+import io.millrace.backup.message.CapturedReplica;
+import io.millrace.backup.message.Cut;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
+import io.millrace.inspect.Formats;
+import io.millrace.protocol.message.BackupRequest;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.PartitionName;
+import io.millrace.tools.cli.Stopwatch;
+import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.io.Closeable;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.Instant;
-import java.time.temporal.ChronoUnit;
-import java.util.ArrayList;
+import java.time.Duration;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 /**
- * {@code millrace backup}. It saves the positions of all consumers first, and copies the records
- * afterwards. A snapshot therefore has everything that a consumer wrote before it advanced. In the
- * other order, a restore would lose work:
+ * {@code millrace backup}. It makes a {@link ClusterCut}, copies each partition up to that cut, and
+ * writes the cut as a snapshot.
  *
- * <pre>
- * backup      copies the topic invoices
- * consumer    reads order 7, writes its invoice, and commits offset 8 of orders
- * backup      saves offset 8
- * restore     has no invoice for order 7, and the consumer never reads that order again
- * </pre>
+ * <p>Meanwhile a broker can fail, or retention can delete what is not copied yet. The command then
+ * makes a new cut. The files that it has stay useful, so each round is shorter than the one before.
  */
 @Command(
     name = "backup",
     description = {
-      "Copy topics, group offsets and queues to a directory, while the cluster runs.",
+      "Copy the topics, groups, queues and users to a directory, while the cluster runs.",
       "Each run adds the new records and a snapshot. If it is interrupted, run it again."
     })
 public final class BackupCommand extends ClientCommand {
+
+  private static final int MAX_ROUNDS = 20;
+
+  /** A round after one this short is short too, so the brokers can afford to delete nothing. */
+  private static final Duration SHORT_ROUND = Duration.ofSeconds(30);
+
+  private static final Duration KEEP_FILES_INTERVAL = Duration.ofSeconds(3);
 
   @Parameters(paramLabel = "DIR", description = "The backup directory. It is created if missing.")
   private Path path;
@@ -60,168 +59,171 @@ public final class BackupCommand extends ClientCommand {
       description = "Copy only this topic. Repeatable. Default: all topics")
   private Set<String> selected = new TreeSet<>();
 
-  /** A topic's queues, and the positions in each of its partitions. */
-  private record Consumers(List<QueueSpec> queues, Map<Integer, Positions> positions) {
-    static final Consumers NONE = new Consumers(List.of(), Map.of());
-  }
+  @Option(
+      names = "--keep",
+      paramLabel = "N",
+      description =
+          "Afterwards, delete all but the newest N snapshots, and the records that only those had. Default: delete nothing")
+  private Integer keep;
 
+  @Option(names = "--prune-only", description = "Only apply --keep. Needs no cluster.")
+  private boolean pruneOnly;
+
+  private BackupDirectory directory;
+  private Brokers brokers;
   private Transfer transfer;
-  private Snapshot previous;
-  private long missedRecords;
+
+  /** The brokers that are asked to keep their files, and the time since they last were. */
+  private List<Integer> keepingFiles = List.of();
+
+  private Stopwatch sinceKeepFiles = Stopwatch.start();
 
   @Override
   protected void run() throws IOException, InterruptedException {
-    transfer = new Transfer(client(), new BackupDirectory(path), requestTimeout(), progress());
-    for (String name : selected) {
-      Topics.existing(admin(), name, requestTimeout());
+    if (keep == null ? pruneOnly : keep < 1) {
+      throw new UsageException("pruning needs --keep with a number of 1 or more");
     }
-    try (Closeable lock = transfer.directory.openForWriting()) {
-      String time = Instant.now().truncatedTo(ChronoUnit.SECONDS).toString();
-      String clusterId = await(admin().describeCluster()).clusterId();
-      var newest = transfer.directory.snapshots().lastEntry();
-      if (newest != null) {
-        previous = transfer.directory.readSnapshot(newest.getValue());
-        checkContinuesPrevious(clusterId);
+    directory = new BackupDirectory(path);
+    if (pruneOnly) {
+      directory.requireSnapshots();
+    } else {
+      brokers = new Brokers(admin(), requestTimeout());
+      for (String name : selected) {
+        Topics.existing(admin(), name, requestTimeout());
       }
-      int number = newest == null ? 1 : newest.getKey() + 1;
-
-      Map<UUID, Consumers> consumers = new HashMap<>();
-      List<QueueSpec> queues = await(admin().queues().list());
-      forEachTopic(topic -> consumers.put(topic.id(), consumersOf(topic, queues)));
-      // The topics are listed again, because a consumer may have created its dead-letter topic.
-      List<Snapshot.Topic> topics = new ArrayList<>();
-      forEachTopic(
-          topic ->
-              topics.add(copy(topic, consumers.getOrDefault(topic.id(), Consumers.NONE), number)));
-      transfer.directory.writeSnapshot(
-          new Snapshot(Snapshot.FORMAT, number, clusterId, time, topics));
-
-      Map<String, Object> fields = new LinkedHashMap<>();
-      fields.put("snapshot", number);
-      fields.put("topics", topics.size());
-      fields.put("missedRecords", missedRecords);
-      transfer.report(fields);
-      output().fields(fields);
     }
+    Map<String, Object> fields = new LinkedHashMap<>();
+    try (Closeable lock = directory.openForWriting()) {
+      if (!pruneOnly) {
+        addSnapshot(fields);
+      }
+      if (keep != null) {
+        fields.put("prunedSnapshots", directory.prune(keep));
+      }
+    }
+    output().fields(fields);
+  }
+
+  private void addSnapshot(Map<String, Object> fields) throws IOException, InterruptedException {
+    var newest = directory.snapshots().lastEntry();
+    Cut previous = newest == null ? null : directory.readSnapshot(newest.getValue());
+    if (previous != null) {
+      checkContinues(previous);
+    }
+    transfer = new Transfer("copied", progress());
+    var cuts = new ClusterCut(brokers, name -> selected.isEmpty() || selected.contains(name));
+    Cut cut = copyUntilComplete(cuts);
+    if (!ClusterCut.topicNames(cut).containsAll(selected)) {
+      throw new CommandException("one of the topics %s was deleted during the backup", selected);
+    }
+    int number = newest == null ? 1 : newest.getKey() + 1;
+    directory.writeSnapshot(number, cut);
+
+    fields.put("snapshot", number);
+    fields.put("topics", ClusterCut.topicNames(cut).size());
+    fields.put("missedRecords", previous == null ? 0 : reportMissed(previous, cut));
+    fields.put("pauseMillis", cuts.longestHoldMillis());
+    transfer.report(fields);
   }
 
   /** A restore takes the newest snapshot, so that one must not hide the topics of the others. */
-  private void checkContinuesPrevious(String clusterId) throws InterruptedException {
-    if (!previous.clusterId().equals(clusterId)) {
+  private void checkContinues(Cut previous) throws InterruptedException {
+    String clusterId = await(admin().describeCluster()).clusterId();
+    if (!previous.getMetadata().getClusterId().equals(clusterId)) {
       throw new CommandException(
           "%s is a backup of cluster %s, but this is cluster %s; use another directory",
-          path, previous.clusterId(), clusterId);
+          path, previous.getMetadata().getClusterId(), clusterId);
     }
     List<String> existing = await(admin().listTopics());
-    for (Snapshot.Topic topic : previous.topics()) {
-      if (!selected.isEmpty()
-          && !selected.contains(topic.name())
-          && existing.contains(topic.name())) {
+    for (String topic : ClusterCut.topicNames(previous)) {
+      if (!selected.isEmpty() && !selected.contains(topic) && existing.contains(topic)) {
         throw new CommandException(
-            "%s also has topic %s; add it with --topic, or use another directory",
-            path, topic.name());
+            "%s also has topic %s; add it with --topic, or use another directory", path, topic);
       }
     }
   }
 
-  /** Returns where the previous snapshot ends. A first backup misses nothing that is gone. */
-  private long previousEnd(TopicDescription topic, int index, Positions positions) {
-    if (previous == null) {
-      return positions.logStart();
+  private Cut copyUntilComplete(ClusterCut cuts) throws IOException, InterruptedException {
+    for (int number = 1; ; number++) {
+      Cut cut = cuts.take();
+      Stopwatch stopwatch = Stopwatch.start();
+      var round = new Round();
+      transfer.forEach(SnapshotPartition.allOf(cut), round::copy, this::renewKeepFiles);
+      if (round.problem == null) {
+        return Cut.newBuilder().setMetadata(cut.getMetadata()).addAllReplicas(round.copied).build();
+      }
+      if (number == MAX_ROUNDS) {
+        throw new CommandException(
+            "no snapshot was written, although the backup made %d cuts; the last problem was %s",
+            number, round.problem);
+      }
+      progress().step("making a new cut because of %s", round.problem);
+      if (stopwatch.nanos() < SHORT_ROUND.toNanos() || number >= MAX_ROUNDS / 4) {
+        keepingFiles = brokers.reachable();
+        askToKeepFiles();
+      }
     }
-    return previous.topics().stream()
-        .filter(each -> each.id().equals(topic.id()) && index < each.partitions().size())
-        .mapToLong(each -> each.partitions().get(index).records().live().end())
-        .findFirst()
-        .orElse(0);
   }
 
-  private interface TopicAction {
-    void run(TopicDescription topic) throws IOException, InterruptedException;
-  }
+  /**
+   * One attempt to copy a cut. After a problem it still copies the other partitions. Thread-safe.
+   */
+  private final class Round {
+    final Collection<CapturedReplica> copied = new ConcurrentLinkedQueue<>();
+    final Set<Integer> unresponsive = ConcurrentHashMap.newKeySet();
+    volatile String problem;
 
-  private void forEachTopic(TopicAction action) throws IOException, InterruptedException {
-    for (String name : selected.isEmpty() ? await(admin().listTopics()) : selected) {
+    void copy(SnapshotPartition partition) throws IOException, InterruptedException {
+      int broker = partition.replica().getBroker();
       try {
-        TopicDescription topic = await(admin().describeTopic(name));
-        if (TopicRestore.isUnfinished(topic)) {
-          // The restore would take this half of the topic for its newest state when it continues.
-          transfer.progress.step("skipping topic %s, which is being restored", name);
-        } else {
-          action.run(topic);
+        if (!unresponsive.contains(broker)) {
+          copied.add(new PartitionBackup(brokers, directory, transfer, partition).run().replica());
         }
-      } catch (UnknownTopicException e) {
-        // Only a deleted topic may be left out. One that was recreated needs another run.
-        if (await(admin().listTopics()).contains(name)) {
+      } catch (MillraceException e) {
+        if (!e.retriable()) {
           throw e;
         }
-        transfer.progress.step("topic %s was deleted during the backup", name);
-      }
-    }
-  }
-
-  private Consumers consumersOf(TopicDescription topic, List<QueueSpec> allQueues)
-      throws InterruptedException {
-    Map<Integer, Positions> positions = new HashMap<>();
-    for (int index = 0; index < topic.partitions().size(); index++) {
-      var partition = new TopicPartition(topic.name(), index);
-      long logStart = transfer.offset(partition, OffsetSpec.earliest());
-      positions.put(index, new Positions(logStart, committedOffsets(partition), new TreeMap<>()));
-      if (transfer.progress.due()) {
-        transfer.progress.show("reading the positions in %s", PartitionName.of(partition));
-      }
-    }
-    var queues = allQueues.stream().filter(queue -> queue.topic().equals(topic.name())).toList();
-    for (QueueSpec queue : queues) {
-      QueueAdmin.Description state = await(admin().queues().describe(queue.name()));
-      failIfIncomplete(state.errors());
-      for (QueueAdmin.PartitionStatus each : state.partitions()) {
-        if (positions.containsKey(each.partition())) { // The topic may just have grown.
-          positions.get(each.partition()).queues().put(queue.name(), each.firstUnfinishedOffset());
+        if (e.code() != ErrorCode.NOT_READY) {
+          unresponsive.add(broker);
         }
+        problem = "%s on broker %s: %s".formatted(partition, broker, e.text());
       }
     }
-    return new Consumers(queues, positions);
   }
 
-  /** Asks the partition's leader, because the list of groups is incomplete if a broker is down. */
-  private Map<String, CommittedOffset> committedOffsets(TopicPartition partition)
-      throws InterruptedException {
-    Map<String, CommittedOffset> offsets = new TreeMap<>();
-    for (var group : await(operations().groupsAt(partition))) {
-      if (group.getCommitted()) {
-        List<ProcessedRange> above =
-            group.getProcessedList().stream()
-                .map(range -> new ProcessedRange(range.getFirst(), range.getEnd()))
-                .toList();
-        offsets.put(group.getGroup(), new CommittedOffset(group.getOffset(), above, ""));
+  private void renewKeepFiles() {
+    if (sinceKeepFiles.nanos() >= KEEP_FILES_INTERVAL.toNanos()) {
+      askToKeepFiles();
+    }
+  }
+
+  /** Does not wait for the responses. A lost request costs at most another round. */
+  private void askToKeepFiles() {
+    var request = BackupRequest.newBuilder().setStep(BackupRequest.Step.KEEP_FILES).build();
+    keepingFiles.forEach(broker -> brokers.send(broker, request));
+    sinceKeepFiles = Stopwatch.start();
+  }
+
+  /** Warns about the records that came and went between two snapshots, and returns their number. */
+  private long reportMissed(Cut previous, Cut cut) {
+    Map<String, Long> previousEnds = new HashMap<>();
+    SnapshotPartition.allOf(previous)
+        .forEach(each -> previousEnds.put(each.raftGroup(), each.endOffset()));
+    long total = 0;
+    for (SnapshotPartition each : SnapshotPartition.allOf(cut)) {
+      long start =
+          Math.min(each.replica().getFirstOffset(), each.replica().getState().getLogStartOffset());
+      long missed = start - previousEnds.getOrDefault(each.raftGroup(), 0L);
+      if (missed > 0) {
+        total += missed;
+        context
+            .terminal()
+            .err()
+            .printf(
+                "warning: %s of %s came and went since the last backup; to archive all, back up more often%n",
+                Formats.count(missed, "record"), each);
       }
     }
-    return offsets;
-  }
-
-  private Snapshot.Topic copy(TopicDescription topic, Consumers consumers, int number)
-      throws IOException, InterruptedException {
-    Map<Integer, Integer> generations = transfer.directory.generations(topic.name(), topic.id());
-    List<Snapshot.Partition> partitions = new ArrayList<>();
-    for (int index = 0; index < topic.partitions().size(); index++) {
-      Positions positions = consumers.positions().getOrDefault(index, Positions.NONE);
-      var backup = new PartitionBackup(transfer, topic, index, positions);
-      Snapshot.Records records =
-          backup.run(
-              generations.getOrDefault(index, number),
-              number,
-              previousEnd(topic, index, positions));
-      missedRecords += backup.missedRecords();
-      partitions.add(new Snapshot.Partition(records, positions));
-    }
-    return new Snapshot.Topic(
-        topic.name(),
-        topic.id(),
-        topic.replicas(),
-        topic.settings(),
-        topic.overridden(),
-        consumers.queues(),
-        partitions);
+    return total;
   }
 }

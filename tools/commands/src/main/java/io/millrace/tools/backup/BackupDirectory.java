@@ -2,10 +2,16 @@ package io.millrace.tools.backup;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import com.github.luben.zstd.Zstd;
+import io.millrace.backup.message.Cut;
+import io.millrace.backup.message.Snapshot;
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.io.PrivateFiles;
+import io.millrace.broker.replica.repair.CopiedBatches;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.Crc32c;
 import io.millrace.tools.cli.CommandException;
 import java.io.Closeable;
 import java.io.IOException;
@@ -15,11 +21,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
-import java.util.UUID;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.zip.CRC32C;
@@ -32,28 +39,38 @@ import java.util.zip.CRC32C;
  */
 final class BackupDirectory {
 
-  private static final Pattern SNAPSHOT = Pattern.compile("(\\d{6,9})-\\p{XDigit}{8}\\.json");
+  private static final Pattern SNAPSHOT = Pattern.compile("(\\d{6,9})-\\p{XDigit}{8}\\.snapshot");
+  private static final int FORMAT = 2;
+  private static final int ZSTD_LEVEL = 1;
   private static final Pattern RECORDS =
-      Pattern.compile("(\\d{18})-(\\d{18})-\\p{XDigit}{8}\\.records");
+      Pattern.compile("(\\d{18})-(\\d{18})-(\\p{XDigit}{8})-\\p{XDigit}{8}\\.records");
 
   /** Far above what a backup writes. It keeps a damaged file from exhausting the heap. */
   private static final int MAX_FILE_BYTES = 256 << 20;
 
-  /** A file of {@link RecordBatches}. It has all records that the cluster had in its range. */
-  record RecordFile(Path path, Range range) {}
+  /**
+   * A file of concatenated batches, as a replica stores them.
+   *
+   * @param range their indexes, or their offsets if they are from a compacted file
+   * @param tag the {@link #tagOf} its last batch
+   */
+  record RecordFile(Path path, Range range, String tag) {}
 
   private final Disk disk = new LocalDisk();
   private final Path root;
+  private final Path topics;
 
   BackupDirectory(Path root) {
     this.root = root;
+    this.topics = root.resolve("topics");
   }
 
   /** Creates the directory, and keeps other backups out until the result is closed. */
   Closeable openForWriting() throws IOException {
     PrivateFiles.createDirectory(root);
-    PrivateFiles.createDirectory(root.resolve("snapshots"));
-    PrivateFiles.createDirectory(root.resolve("topics"));
+    // A copy from object storage has lost its modes.
+    PrivateFiles.restrict(PrivateFiles.createDirectory(root.resolve("snapshots")));
+    PrivateFiles.restrict(PrivateFiles.createDirectory(topics));
     disk.syncDirectory(root);
     var lock =
         FileChannel.open(root.resolve("lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
@@ -76,6 +93,10 @@ final class BackupDirectory {
           throw new CommandException(
               "%s and %s have the same number; delete the one with the earlier time", twin, file);
         }
+      } else if (name.endsWith(".json")) {
+        throw new CommandException(
+            "%s has an older format; restore it with the version that wrote it, and back up to a new directory",
+            file);
       } else if (!name.startsWith(".") && !isTemporary(file)) {
         // It may be the half-copied newest snapshot. Ignoring it would restore an older one.
         throw new CommandException(
@@ -85,65 +106,140 @@ final class BackupDirectory {
     return snapshots;
   }
 
-  Snapshot readSnapshot(Path file) throws IOException {
-    return Snapshot.fromJson(read(file), file);
-  }
-
-  void writeSnapshot(Snapshot snapshot) throws IOException {
-    String stem = String.format(Locale.ROOT, "%06d", snapshot.number());
-    write(root.resolve("snapshots").resolve(stem), ".json", snapshot.toJson());
-  }
-
-  /** Returns the directory of a partition. The topic id separates topics of the same name. */
-  Path partition(String topic, UUID id, int partition, int generation) {
-    return topic(topic, id).resolve(partition + "." + generation);
-  }
-
-  private Path topic(String topic, UUID id) {
-    return root.resolve("topics").resolve(topic).resolve(id.toString());
-  }
-
-  /** Returns the newest generation of each partition of a topic that has one. */
-  NavigableMap<Integer, Integer> generations(String topic, UUID id) throws IOException {
-    NavigableMap<Integer, Integer> generations = new TreeMap<>();
-    for (Path directory : list(topic(topic, id))) {
-      String name = directory.getFileName().toString();
-      if (name.matches("\\d{1,9}\\.\\d{1,9}")) {
-        String[] numbers = name.split("\\.");
-        generations.merge(Integer.valueOf(numbers[0]), Integer.valueOf(numbers[1]), Math::max);
-      }
+  /** Like {@link #snapshots}, but throws {@link CommandException} if there is none. */
+  NavigableMap<Integer, Path> requireSnapshots() throws IOException {
+    NavigableMap<Integer, Path> snapshots = snapshots();
+    if (snapshots.isEmpty()) {
+      throw new CommandException(
+          "%s has no snapshot; check the path, or let the backup finish",
+          root.resolve("snapshots"));
     }
-    return generations;
+    return snapshots;
   }
 
-  /** Lists the complete files of a partition, in offset order. */
-  List<RecordFile> recordFiles(Path partition) throws IOException {
+  Cut readSnapshot(Path file) throws IOException {
+    Snapshot snapshot = Snapshot.parseFrom(read(file));
+    if (snapshot.getFormat() != FORMAT) {
+      throw new CommandException(
+          "%s has format %d, but this version reads format %d; upgrade it",
+          file, snapshot.getFormat(), FORMAT);
+    }
+    return snapshot.getCut();
+  }
+
+  void writeSnapshot(int number, Cut cut) throws IOException {
+    Path stem = root.resolve("snapshots").resolve(String.format(Locale.ROOT, "%06d", number));
+    write(
+        stem,
+        ".snapshot",
+        Snapshot.newBuilder().setFormat(FORMAT).setCut(cut).build().toByteArray());
+  }
+
+  /** Returns the newest generation of a partition, or 1 if it has none. */
+  int newestGeneration(SnapshotPartition partition) throws IOException {
+    String prefix = partition.replica().getPartition() + ".";
+    return list(topics.resolve(partition.entriesDirectory()).getParent()).stream()
+        .map(directory -> directory.getFileName().toString())
+        .filter(name -> name.startsWith(prefix) && name.matches("\\d+\\.\\d{1,9}"))
+        .mapToInt(name -> Integer.parseInt(name.substring(prefix.length())))
+        .max()
+        .orElse(1);
+  }
+
+  /** Lists the complete files in a directory of a {@link SnapshotPartition}, in ascending order. */
+  List<RecordFile> recordFiles(Path directory) throws IOException {
     List<RecordFile> files = new ArrayList<>();
-    for (Path file : list(partition)) {
+    for (Path file : list(topics.resolve(directory))) {
       Matcher name = RECORDS.matcher(file.getFileName().toString());
       if (name.matches()) {
         var range = new Range(Long.parseLong(name.group(1)), Long.parseLong(name.group(2)));
-        files.add(new RecordFile(file, range));
+        files.add(new RecordFile(file, range, name.group(3)));
       }
     }
     return files;
   }
 
-  void writeRecords(Path partition, Range range, byte[] batches) throws IOException {
-    disk.createDirectory(partition);
-    String stem = offsetName(range.first()) + "-" + offsetName(range.end());
-    write(partition.resolve(stem), ".records", batches);
+  /** Returns the files that cover a range, or throws {@link CommandException} if one is missing. */
+  List<RecordFile> recordFiles(Path directory, Range range) throws IOException {
+    List<RecordFile> files =
+        recordFiles(directory).stream().filter(file -> file.range.overlaps(range)).toList();
+    List<Range> missing = range.without(files.stream().map(RecordFile::range).toList());
+    if (!missing.isEmpty()) {
+      throw new CommandException(
+          "%s lacks the files for %s; copy the backup again, or choose another --snapshot",
+          topics.resolve(directory), nameOf(missing.get(0)));
+    }
+    return files;
   }
 
-  static String offsetName(long offset) {
-    return String.format(Locale.ROOT, "%018d", offset);
+  void writeRecords(Path directory, Range range, List<ByteBuffer> batches) throws IOException {
+    ByteBuffer content =
+        ByteBuffer.allocate(batches.stream().mapToInt(ByteBuffer::remaining).sum());
+    batches.forEach(batch -> content.put(batch.duplicate()));
+    synchronized (this) {
+      disk.createDirectory(topics.resolve(directory)); // Partitions share its parents.
+    }
+    String stem = nameOf(range) + "-" + tagOf(batches.get(batches.size() - 1));
+    write(topics.resolve(directory).resolve(stem), ".records", content.array());
   }
 
-  /** Deletes the half-written files of a killed run, or else all files of the partition. */
-  void clean(Path partition, boolean all) throws IOException {
-    for (Path file : list(partition)) {
-      if (all || isTemporary(file)) {
+  List<ByteBuffer> readRecords(RecordFile file) throws IOException {
+    return CopiedBatches.split(ByteBuffer.wrap(read(file.path)), file.path.toString());
+  }
+
+  private static String nameOf(Range range) {
+    return String.format(Locale.ROOT, "%018d-%018d", range.first(), range.end());
+  }
+
+  /** Identifies a stored batch. Its header has its offset, its term and a checksum of the rest. */
+  static String tagOf(ByteBuffer batch) {
+    return String.format("%08x", Crc32c.of(batch, 0, BatchHeader.SIZE));
+  }
+
+  /** Deletes the half-written files of a killed run. */
+  void clean(Path directory) throws IOException {
+    for (Path file : list(topics.resolve(directory))) {
+      if (isTemporary(file)) {
         disk.delete(file);
+      }
+    }
+  }
+
+  /**
+   * Deletes all but the newest snapshots, and then the files that those do not need.
+   *
+   * @return the number of deleted snapshots
+   */
+  int prune(int keep) throws IOException {
+    List<Path> all = List.copyOf(snapshots().values());
+    int deleted = Math.max(0, all.size() - keep);
+    Map<Path, Long> firstNeeded = new HashMap<>();
+    for (Path kept : all.subList(deleted, all.size())) {
+      for (SnapshotPartition each : SnapshotPartition.allOf(readSnapshot(kept))) {
+        firstNeeded.merge(each.entriesDirectory(), each.entries().first(), Math::min);
+        firstNeeded.put(each.compactedDirectory(), 0L);
+      }
+    }
+    for (Path old : all.subList(0, deleted)) {
+      disk.delete(old);
+    }
+    disk.syncDirectory(root.resolve("snapshots"));
+    pruneBelow(topics, firstNeeded);
+    return deleted;
+  }
+
+  private void pruneBelow(Path parent, Map<Path, Long> firstNeeded) throws IOException {
+    for (Path child : list(parent).stream().filter(disk::isDirectory).toList()) {
+      Path directory = topics.relativize(child);
+      for (RecordFile file : recordFiles(directory)) {
+        if (file.range.end() <= firstNeeded.getOrDefault(directory, Long.MAX_VALUE)) {
+          disk.delete(file.path);
+        }
+      }
+      clean(directory);
+      pruneBelow(child, firstNeeded);
+      if (list(child).isEmpty()) {
+        disk.delete(child);
       }
     }
   }
@@ -156,7 +252,8 @@ final class BackupDirectory {
     return Files.notExists(directory) ? List.of() : disk.list(directory);
   }
 
-  private void write(Path stem, String extension, byte[] content) throws IOException {
+  private void write(Path stem, String extension, byte[] plain) throws IOException {
+    byte[] content = Zstd.compress(plain, ZSTD_LEVEL);
     Path file = stem.resolveSibling(stem.getFileName() + "-" + checksum(stem, content) + extension);
     try {
       AtomicFile.write(disk, file, ByteBuffer.wrap(content));
@@ -165,8 +262,13 @@ final class BackupDirectory {
     }
   }
 
-  /** Returns the content of a listed file, or throws {@link CommandException} if it is damaged. */
-  byte[] read(Path file) throws IOException {
+  private byte[] read(Path file) throws IOException {
+    byte[] content = verify(file);
+    return Zstd.decompress(content, (int) Zstd.getFrameContentSize(content));
+  }
+
+  /** Returns the bytes of a listed file, or throws {@link CommandException} if it is damaged. */
+  byte[] verify(Path file) throws IOException {
     String name = file.getFileName().toString();
     Path stem = file.resolveSibling(name.substring(0, name.lastIndexOf('-')));
     byte[] content = Files.size(file) > MAX_FILE_BYTES ? new byte[0] : Files.readAllBytes(file);

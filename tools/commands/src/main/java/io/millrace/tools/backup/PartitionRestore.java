@@ -1,194 +1,204 @@
 package io.millrace.tools.backup;
 
-import io.millrace.client.admin.CommittedOffset;
-import io.millrace.client.admin.OffsetSpec;
-import io.millrace.client.admin.QueueAdmin;
-import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerRecord;
-import io.millrace.client.producer.RecordMetadata;
-import io.millrace.common.TopicPartition;
-import io.millrace.protocol.batch.RecordView;
+import io.millrace.backup.UploadedReplica;
+import io.millrace.backup.message.CapturedReplica;
+import io.millrace.backup.message.RestorePlan;
+import io.millrace.backup.message.RestoreProgress;
+import io.millrace.broker.cluster.message.TopicImage;
+import io.millrace.broker.state.message.TimeEntry;
+import io.millrace.common.MillraceException;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.ControlBatch;
+import io.millrace.protocol.batch.ControlType;
+import io.millrace.protocol.message.RestoreRequest;
+import io.millrace.protocol.message.RestoreRequest.Step;
 import io.millrace.tools.backup.BackupDirectory.RecordFile;
-import io.millrace.tools.backup.Snapshot.Positions;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.PartitionName;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.file.Path;
-import java.util.ArrayDeque;
-import java.util.Deque;
+import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
-import java.util.concurrent.CompletableFuture;
+import java.util.TreeSet;
+import java.util.concurrent.Future;
 
 /**
- * Restores the records of one partition. The n-th record must get offset n. That makes the
- * partition's length the progress of an interrupted restore, and reveals any other writer.
+ * Uploads a partition to all of its brokers at once. A majority must complete it. The others copy
+ * it from the leader later, as after the loss of a disk. Not thread-safe.
  */
 final class PartitionRestore {
 
-  private final TopicPartition partition;
-  private final List<Range> ranges;
-  private final List<RecordFile> files;
-  private final Positions positions;
-  private final OffsetTranslation translation;
-
-  private final Deque<CompletableFuture<RecordMetadata>> unacknowledged = new ArrayDeque<>();
-  private long acknowledged;
+  /** Leaves room for the header within the smallest {@code max.frame.bytes}. */
+  private static final int REQUEST_BYTES = 1000 << 10;
 
   /**
-   * Finds the files of a partition.
+   * What the partitions of a restore share.
    *
-   * @throws CommandException if one is missing
+   * @param failedBrokers the first error of each broker, which then gets no more requests
    */
-  PartitionRestore(
-      BackupDirectory directory, Snapshot.Topic topic, int index, boolean includeDeleted)
-      throws IOException {
-    Snapshot.Records records = topic.partitions().get(index).records();
-    Path source = directory.partition(topic.name(), topic.id(), index, records.generation());
-    partition = new TopicPartition(topic.name(), index);
-    ranges = includeDeleted ? records.archived() : List.of(records.live());
-    files = directory.recordFiles(source).stream().filter(this::isNeeded).toList();
-    for (Range range : ranges) {
-      List<Range> holes = range.without(files.stream().map(RecordFile::range).toList());
-      if (!holes.isEmpty()) {
-        Range missing = holes.get(0);
-        throw new CommandException(
-            "%s has no file with offsets %d to %d, such as %s-*.records; copy the backup again, or"
-                + " choose another --snapshot",
-            source,
-            missing.first(),
-            missing.end() - 1,
-            BackupDirectory.offsetName(missing.first()));
-      }
+  record Context(
+      Brokers brokers,
+      BackupDirectory directory,
+      Transfer transfer,
+      RestorePlan plan,
+      Map<Integer, String> failedBrokers) {}
+
+  private final Context context;
+  private final StoredPartition source;
+  private final CapturedReplica replica;
+  private final Set<Long> segmentStarts;
+
+  /** The new index of the first copied entry. */
+  private final long firstCopiedIndex;
+
+  private final RestoreRequest.Builder request;
+
+  /** The brokers that still need the upload. */
+  private final Set<Integer> uploading = new TreeSet<>();
+
+  private int tolerableFailures;
+
+  // The payload of the next request.
+  private final List<ByteBuffer> pending = new ArrayList<>();
+  private int pendingBytes;
+
+  PartitionRestore(Context context, StoredPartition source) {
+    this.context = context;
+    this.source = source;
+    replica = source.replica();
+    segmentStarts = new HashSet<>(replica.getSegmentStartsList());
+    // The records before a log's first TIME entry have their time from the segment's header. That
+    // is not
+    // copied, so the log gets a TIME entry in front.
+    boolean needsTime = replica.getFirstLogTimeMillis() > 0 && source.entryCount() > 0;
+    firstCopiedIndex = UploadedReplica.FIRST_INDEX + (needsTime ? 1 : 0);
+    String name = source.snapshot.topic().getName();
+    request =
+        RestoreRequest.newBuilder()
+            .setPlanId(context.plan.getId())
+            .setTopic(name)
+            .setPartition(replica.getPartition());
+    TopicImage topic =
+        context.plan.getTopicsList().stream()
+            .filter(each -> each.getName().equals(name))
+            .findFirst()
+            .orElseThrow();
+    topic
+        .getPartitions(replica.getPartition())
+        .getReplicasList()
+        .forEach(each -> uploading.add(each.getBroker()));
+    tolerableFailures = (uploading.size() - 1) / 2;
+  }
+
+  void run() throws IOException, InterruptedException {
+    request.setStep(Step.OPEN).setPosition(replica.getFirstOffset());
+    long nextIndex = send(ByteBuffer.allocate(0));
+    if (uploading.isEmpty()) {
+      return; // An earlier run has completed it.
     }
-    positions = positionsOf(topic, index);
-    translation = new OffsetTranslation(positions);
-  }
-
-  private boolean isNeeded(RecordFile file) {
-    return ranges.stream()
-        .anyMatch(each -> each.first() < file.range().end() && file.range().first() < each.end());
-  }
-
-  /**
-   * Gives every consumer of the topic a position in this partition. A group that starts at the
-   * latest offset would otherwise skip all records of a partition that was new to it.
-   */
-  private static Positions positionsOf(Snapshot.Topic topic, int index) {
-    Snapshot.Partition saved = topic.partitions().get(index);
-    long start = saved.records().live().first();
-    var positions =
-        new Positions(
-            start,
-            new TreeMap<>(saved.positions().groups()),
-            new TreeMap<>(saved.positions().queues()));
-    topic.queues().forEach(queue -> positions.queues().putIfAbsent(queue.name(), start));
-    var atStart = new CommittedOffset(start, List.of(), "");
-    for (Snapshot.Partition other : topic.partitions()) {
-      other.positions().groups().keySet().forEach(g -> positions.groups().putIfAbsent(g, atStart));
+    uploadEntries(nextIndex);
+    uploadCompacted();
+    byte[] state = replica.toByteArray();
+    for (int from = 0; from < state.length; from += REQUEST_BYTES) {
+      request.setStep(Step.WRITE_STATE).setPosition(from);
+      send(ByteBuffer.wrap(state, from, Math.min(REQUEST_BYTES, state.length - from)));
     }
-    return positions;
+    request.setStep(Step.COMPLETE).setPosition(firstCopiedIndex + source.entryCount());
+    send(ByteBuffer.allocate(0));
   }
 
-  TopicPartition partition() {
-    return partition;
+  private void uploadEntries(long nextIndex) throws IOException, InterruptedException {
+    request.setStep(Step.WRITE_ENTRIES).setPosition(nextIndex);
+    source.forEachEntry(Math.max(0, nextIndex - firstCopiedIndex), this::addEntry);
+    flush();
   }
 
-  List<RecordFile> files() {
-    return files;
-  }
-
-  /**
-   * Sends the records that the partition lacks, and translates the positions.
-   *
-   * @param complete whether an earlier run has sent all records. A restored queue may have added
-   *     dead letters since.
-   */
-  void load(Transfer transfer, Producer<byte[], byte[]> producer, boolean complete)
+  private void addEntry(long originalIndex, ByteBuffer batch)
       throws IOException, InterruptedException {
-    long present = complete ? Long.MAX_VALUE : transfer.offset(partition, OffsetSpec.latest());
-    acknowledged = present;
-    long next = 0; // Files can overlap, if copies of the directory were merged.
-    for (RecordFile file : files) {
-      for (ByteBuffer batch : RecordBatches.split(transfer.directory.read(file.path()))) {
-        for (RecordView record : RecordBatches.decode(batch, file.path())) {
-          if (record.offset() < next || !isSelected(record.offset())) {
-            continue;
-          }
-          next = record.offset() + 1;
-          long offset = translation.add(record.offset());
-          if (offset == present - 1 && transfer.differs(partition, offset, record)) {
-            throw foreignRecords();
-          } else if (offset >= present) {
-            send(transfer, producer, record);
-          }
-        }
+    if (request.getPosition() + pending.size() < firstCopiedIndex) {
+      ByteBuffer time =
+          ControlBatch.encode(
+              ControlType.TIME,
+              TimeEntry.newBuilder().setLogTimeMillis(replica.getFirstLogTimeMillis()).build());
+      BatchHeader.patch(time, replica.getFirstOffset(), BatchHeader.partitionLeaderEpoch(batch, 0));
+      add(time);
+    } else if (segmentStarts.contains(originalIndex)) {
+      flush();
+      request.setNewSegment(true);
+    }
+    add(batch);
+  }
+
+  private void uploadCompacted() throws IOException, InterruptedException {
+    request.setStep(Step.WRITE_COMPACTED).setPosition(0);
+    for (RecordFile file : source.compactedFiles()) {
+      for (ByteBuffer batch : context.directory.readRecords(file)) {
+        add(batch);
       }
     }
-    while (!unacknowledged.isEmpty()) {
-      awaitOldest(transfer);
-    }
-    if (!complete && present > translation.count()) {
-      throw foreignRecords();
-    }
+    flush();
   }
 
-  private boolean isSelected(long offset) {
-    return ranges.stream().anyMatch(range -> range.contains(offset));
+  private void add(ByteBuffer batch) throws IOException, InterruptedException {
+    if (pendingBytes + batch.remaining() > REQUEST_BYTES) {
+      flush();
+    }
+    pending.add(batch);
+    pendingBytes += batch.remaining();
   }
 
-  private void send(Transfer transfer, Producer<byte[], byte[]> producer, RecordView record)
-      throws InterruptedException {
-    var copy =
-        new ProducerRecord<>(
-            partition.topic(),
-            partition.partition(),
-            record.key(),
-            record.value(),
-            record.headers(),
-            record.timestamp());
-    CompletableFuture<RecordMetadata> sent = producer.sendBlocking(copy, transfer.timeout);
-    if (sent.isCompletedExceptionally()) {
-      transfer.await(sent); // Throws, before the next record can take this one's offset.
-    }
-    unacknowledged.add(sent);
-    while (!unacknowledged.isEmpty() && unacknowledged.peek().isDone()) {
-      awaitOldest(transfer);
-    }
-    long end = ranges.get(ranges.size() - 1).end();
-    transfer.count(partition, record.offset(), end, record.key(), record.value());
-  }
-
-  private void awaitOldest(Transfer transfer) throws InterruptedException {
-    if (transfer.await(unacknowledged.remove()).offset() != acknowledged++) {
-      throw foreignRecords();
+  private void flush() throws IOException, InterruptedException {
+    if (!pending.isEmpty()) {
+      ByteBuffer payload = ByteBuffer.allocate(pendingBytes);
+      pending.forEach(batch -> payload.put(batch.duplicate()));
+      send(payload.flip());
+      context.transfer.count(pending);
+      long advance = request.getStep() == Step.WRITE_ENTRIES ? pending.size() : pendingBytes;
+      request.setPosition(request.getPosition() + advance).clearNewSegment();
+      pending.clear();
+      pendingBytes = 0;
     }
   }
 
-  private CommandException foreignRecords() {
-    return new CommandException(
-        "%s has records that are not from this snapshot; stop its producers, delete topic %s, and"
-            + " restore it again",
-        PartitionName.of(partition), partition.topic());
-  }
-
-  /** Commits the offsets of the consumer groups. Call it after {@link #load}. */
-  void restoreGroups(Transfer transfer) throws InterruptedException {
-    for (Map.Entry<String, CommittedOffset> group : positions.groups().entrySet()) {
-      CommittedOffset moved = translation.translate(group.getValue());
-      transfer.await(
-          transfer
-              .client
-              .admin()
-              .markProcessed(group.getKey(), partition, moved.offset(), moved.processedAbove()));
+  /**
+   * Sends the request to all uploading brokers, and returns the lowest index that one of them
+   * lacks.
+   */
+  private long send(ByteBuffer payload) throws IOException, InterruptedException {
+    Map<Integer, Future<ByteBuffer>> responses = new TreeMap<>();
+    for (int broker : List.copyOf(uploading)) {
+      if (context.failedBrokers.containsKey(broker)) {
+        giveUp(broker);
+      } else {
+        responses.put(broker, context.brokers.send(broker, request.build(), payload));
+      }
     }
+    long nextIndex = Long.MAX_VALUE;
+    for (int broker : responses.keySet()) {
+      try {
+        var progress = RestoreProgress.parseFrom(context.brokers.await(responses.get(broker)));
+        if (progress.getComplete()) {
+          uploading.remove(broker);
+        } else {
+          nextIndex = Math.min(nextIndex, progress.getNextIndex());
+        }
+      } catch (MillraceException e) {
+        context.failedBrokers.putIfAbsent(broker, e.text());
+        giveUp(broker);
+      }
+    }
+    return nextIndex;
   }
 
-  /** Returns the records that a queue has yet to process. Call it after {@link #load}. */
-  QueueAdmin.Backlog backlog(String queue) {
-    return new QueueAdmin.Backlog(
-        translation.translate(positions.queues().get(queue)), translation.count());
+  private void giveUp(int broker) {
+    uploading.remove(broker);
+    if (tolerableFailures-- == 0) {
+      throw new CommandException(
+          "cannot upload %s to broker %d: %s. No topic was created; run the same command again to continue",
+          source.snapshot, broker, context.failedBrokers.get(broker));
+    }
   }
 }

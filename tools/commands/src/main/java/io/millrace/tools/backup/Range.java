@@ -3,11 +3,15 @@ package io.millrace.tools.backup;
 import java.util.ArrayList;
 import java.util.List;
 
-/** The offsets from {@code first} inclusive to {@code end} exclusive. */
+/** The indexes or offsets from {@code first} inclusive to {@code end} exclusive. */
 record Range(long first, long end) {
 
-  boolean contains(long offset) {
-    return offset >= first && offset < end;
+  boolean contains(long value) {
+    return value >= first && value < end;
+  }
+
+  boolean overlaps(Range other) {
+    return Math.max(first, other.first) < Math.min(end, other.end);
   }
 
   /** Joins the ranges that overlap or touch, and drops empty ones. They must be sorted by first. */

@@ -1,42 +1,49 @@
 package io.millrace.tools.backup;
 
-import io.millrace.client.producer.Producer;
-import io.millrace.client.producer.ProducerConfig;
-import io.millrace.common.Compression;
-import io.millrace.inspect.Formats;
-import io.millrace.tools.backup.BackupDirectory.RecordFile;
+import io.millrace.backup.message.Cut;
+import io.millrace.backup.message.RestorePlan;
+import io.millrace.backup.message.RestoreSpec;
+import io.millrace.broker.cluster.message.TopicImage;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.common.TopicPartition;
+import io.millrace.protocol.message.RestoreRequest.Step;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output.Rows;
-import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.UsageException;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** {@code millrace restore}. {@link TopicRestore} describes the steps. */
+/**
+ * {@code millrace restore}. It verifies a snapshot's files, uploads its partitions, and then has
+ * the cluster publish all of it at once. {@code RestoreApi} in the broker describes the steps.
+ */
 @Command(
     name = "restore",
     description = {
-      "Create topics, group offsets and queues from a backup.",
-      "It verifies the backup first, and never overwrites a topic. If it is interrupted, run it"
-          + " again."
+      "Bring back the topics, groups, queues and users of a backup.",
+      "It verifies the backup first, and never overwrites a topic. If it is interrupted, run it again."
     })
 public final class RestoreCommand extends ClientCommand {
 
-  private static final int BATCH_BYTES = 512 << 10;
-
-  @Parameters(paramLabel = "DIR", description = "A directory that backup has written.")
+  @Parameters(
+      paramLabel = "DIR",
+      arity = "0..1",
+      description = "A directory that backup has written.")
   private Path path;
 
   @Option(names = "--list", description = "Only list the snapshots. Needs no cluster.")
@@ -59,7 +66,8 @@ public final class RestoreCommand extends ClientCommand {
 
   @Option(
       names = "--include-deleted",
-      description = "Also restore the older records that the cluster had already deleted.")
+      description =
+          "Also restore the older records that the cluster had already deleted, and remove the size limits of their topics.")
   private boolean includeDeleted;
 
   @Option(
@@ -69,64 +77,76 @@ public final class RestoreCommand extends ClientCommand {
   private Integer replicas;
 
   @Option(
+      names = "--users",
+      description =
+          "Restore the users and ACLs even if the cluster is in use. They replace those of the same name.")
+  private boolean users;
+
+  @Option(names = "--only-users", description = "Like --users, but restore no topic.")
+  private boolean onlyUsers;
+
+  @Option(
+      names = "--cancel",
+      description = "Only give up an unfinished restore, and delete what it has uploaded.")
+  private boolean cancel;
+
+  @Option(
       names = "--compression",
+      hidden = true,
       paramLabel = "CODEC",
-      description = "Codec of the restored records: ${COMPLETION-CANDIDATES}. Default: none")
-  private Compression compression = Compression.NONE;
+      description = "Has no effect.")
+  private String compression;
 
   private BackupDirectory directory;
 
   @Override
   protected void run() throws IOException, InterruptedException {
+    checkOptions();
+    if (cancel) {
+      var ended =
+          new Brokers(admin(), requestTimeout())
+              .askLeader(Step.END, 0, RestoreSpec.getDefaultInstance());
+      output()
+          .fields(
+              Map.of("cancelled", ended.getPlan().getId() != 0 && !ended.getPlan().getPublished()));
+      return;
+    }
+    directory = new BackupDirectory(path);
+    NavigableMap<Integer, Path> snapshots = directory.requireSnapshots();
+    if (list) {
+      printSnapshots(snapshots);
+    } else if (number == null || snapshots.containsKey(number)) {
+      verifyAndRestore(number == null ? snapshots : snapshots.headMap(number, true));
+    } else {
+      throw new CommandException("%s has no snapshot %d; see: restore --list", path, number);
+    }
+  }
+
+  private void checkOptions() {
     if (replicas != null && !Set.of(1, 3, 5).contains(replicas)) {
       throw new UsageException("--replicas must be 1, 3 or 5, but is %d", replicas);
     }
-    directory = new BackupDirectory(path);
-    NavigableMap<Integer, Path> snapshots = directory.snapshots();
-    if (snapshots.isEmpty()) {
-      throw new CommandException(
-          "%s has no snapshot; check the path, or let the backup finish",
-          path.resolve("snapshots"));
+    if (path == null && !cancel) {
+      throw new UsageException("name the backup directory");
     }
-    if (list) {
-      printSnapshots(snapshots);
-      return;
+    if (cancel && (list || dryRun)) {
+      throw new UsageException("--cancel changes the cluster, so leave out --list and --dry-run");
     }
-    Path file = snapshots.get(number == null ? snapshots.lastKey() : number);
-    if (file == null) {
-      throw new CommandException("%s has no snapshot %d; see: restore --list", path, number);
+    if (onlyUsers && !selected.isEmpty()) {
+      throw new UsageException("--only-users restores no topic; use --users with --topic");
     }
-    Snapshot snapshot = directory.readSnapshot(file);
-    String marker =
-        "millrace-restore-" + BackupDirectory.checksumInName(file) + (includeDeleted ? "-all" : "");
-    List<TopicRestore> topics = new ArrayList<>();
-    for (Snapshot.Topic topic : select(snapshot)) {
-      topics.add(new TopicRestore(directory, topic, includeDeleted, marker));
+    if (compression != null) {
+      warn("--compression has no effect, because each batch keeps its codec");
     }
-
-    Map<String, Object> fields = new LinkedHashMap<>();
-    fields.put("snapshot", snapshot.number());
-    fields.put("time", snapshot.time());
-    fields.put("topics", topics.size());
-    fields.put("verifiedBytes", verify(topics));
-    if (!dryRun && !topics.isEmpty()) {
-      var transfer = new Transfer(client(), directory, requestTimeout(), progress());
-      checkCluster(transfer, topics);
-      restore(transfer, topics);
-      await(admin().groups().delete(marker, false));
-      transfer.report(fields);
-    }
-    output().fields(fields);
   }
 
   private void printSnapshots(NavigableMap<Integer, Path> snapshots) throws IOException {
     Rows rows = Rows.of("snapshot", "time", "topics");
     List<String> damaged = new ArrayList<>();
-    for (Path file : snapshots.values()) {
+    for (var snapshot : snapshots.entrySet()) {
       try {
-        Snapshot snapshot = directory.readSnapshot(file);
-        var names = snapshot.topics().stream().map(Snapshot.Topic::name).toList();
-        rows.add(snapshot.number(), snapshot.time(), names);
+        Cut cut = directory.readSnapshot(snapshot.getValue());
+        rows.add(snapshot.getKey(), timeOf(cut), ClusterCut.topicNames(cut));
       } catch (CommandException e) {
         damaged.add(e.getMessage()); // The list is needed to find an intact one.
       }
@@ -135,85 +155,136 @@ public final class RestoreCommand extends ClientCommand {
     failIfIncomplete(damaged);
   }
 
-  private List<Snapshot.Topic> select(Snapshot snapshot) {
+  private static String timeOf(Cut cut) {
+    return Instant.ofEpochSecond(cut.getMetadata().getWallMillis() / 1000).toString();
+  }
+
+  /** Restores the last of the given snapshots. */
+  private void verifyAndRestore(NavigableMap<Integer, Path> snapshots)
+      throws IOException, InterruptedException {
+    Cut cut = select(directory.readSnapshot(snapshots.lastEntry().getValue()), snapshots.lastKey());
+    List<StoredPartition> partitions =
+        SnapshotPartition.allOf(cut).stream()
+            .map(each -> new StoredPartition(directory, each))
+            .toList();
+    if (includeDeleted) {
+      includeDeleted(partitions, snapshots);
+    }
+    var verified = new Transfer("verified", progress());
+    verified.forEach(partitions, each -> each.verify(verified), () -> {});
+
+    Map<String, Object> fields = new LinkedHashMap<>();
+    fields.put("snapshot", snapshots.lastKey());
+    fields.put("time", timeOf(cut));
+    fields.put("topics", ClusterCut.topicNames(cut).size());
+    fields.put("verifiedBytes", verified.bytes());
+    if (!dryRun) {
+      var transfer = new Transfer("uploaded", progress());
+      restore(specOf(cut, partitions), partitions, transfer);
+      transfer.report(fields);
+    }
+    output().fields(fields);
+    failIfIncomplete(partitions.stream().flatMap(each -> each.omitted().stream()).toList());
+  }
+
+  private Cut select(Cut cut, int snapshot) {
     Set<String> missing = new TreeSet<>(selected);
-    snapshot.topics().forEach(topic -> missing.remove(topic.name()));
+    ClusterCut.topicNames(cut).forEach(missing::remove);
     if (!missing.isEmpty()) {
       throw new CommandException(
           "snapshot %d has no topic %s; find an earlier --snapshot with: restore --list",
-          snapshot.number(), String.join(", ", missing));
+          snapshot, String.join(", ", missing));
     }
-    return snapshot.topics().stream()
-        .filter(topic -> selected.isEmpty() || selected.contains(topic.name()))
-        .toList();
+    return ClusterCut.select(
+        cut, name -> selected.contains(name) || (selected.isEmpty() && !onlyUsers));
   }
 
-  /** Checks every file that the restore needs, and returns their size in bytes. */
-  private long verify(List<TopicRestore> topics) throws IOException {
-    List<RecordFile> files = new ArrayList<>();
-    topics.forEach(topic -> topic.partitions.forEach(each -> files.addAll(each.files())));
-    Progress progress = progress();
-    long bytes = 0;
-    for (int done = 0; done < files.size(); done++) {
-      bytes += directory.read(files.get(done).path()).length;
-      if (progress.due()) {
-        progress.show("verified %,d of %,d files, %s", done, files.size(), Formats.bytes(bytes));
+  private void includeDeleted(
+      List<StoredPartition> partitions, NavigableMap<Integer, Path> snapshots) throws IOException {
+    Map<String, StoredPartition> byRaftGroup = new HashMap<>();
+    partitions.forEach(each -> byRaftGroup.put(each.snapshot.raftGroup(), each));
+    for (var snapshot : snapshots.descendingMap().entrySet()) {
+      for (SnapshotPartition older :
+          SnapshotPartition.allOf(directory.readSnapshot(snapshot.getValue()))) {
+        if (byRaftGroup.containsKey(older.raftGroup())) {
+          byRaftGroup.get(older.raftGroup()).includeDeleted(older, snapshot.getKey());
+        }
       }
     }
-    progress.clear();
-    return bytes;
   }
 
-  /** Fails before anything is written if a topic exists, or needs more brokers than there are. */
-  private void checkCluster(Transfer transfer, List<TopicRestore> topics)
-      throws InterruptedException {
-    int brokers = await(admin().describeCluster()).brokers().size();
-    Set<String> existing = Set.copyOf(await(admin().listTopics()));
-    List<String> foreign = new ArrayList<>();
-    for (TopicRestore each : topics) {
-      String name = each.topic.name();
-      if (!existing.contains(name) && replicasOf(each) > brokers) {
-        throw new CommandException(
-            "topic %s needs %d replicas, but the cluster has %s; add brokers, or use --replicas 1",
-            name, replicasOf(each), Formats.count(brokers, "broker"));
+  private RestoreSpec specOf(Cut cut, List<StoredPartition> partitions) {
+    var spec =
+        RestoreSpec.newBuilder().setBackup(cut.getMetadata());
+    for (TopicImage.Builder topic :
+        spec.getBackupBuilder().getImageBuilder().getTopicsBuilderList()) {
+      var settings = topic.getOverridesBuilder();
+      if (replicas != null) {
+        settings.setReplicas(replicas);
       }
-      if (existing.contains(name) && each.inspect(transfer) == TopicRestore.State.FOREIGN) {
-        foreign.add(name);
+      if (includeDeleted
+          && !settings.getEverCompacted()
+          && settings.getRetentionBytes() + settings.getMaxPartitionBytes() > 0) {
+        settings
+            .clearRetentionBytes()
+            .clearMaxPartitionBytes()
+            .removeKafkaConfigs("retention.bytes");
+        warn(
+            "topic "
+                + topic.getName()
+                + " gets no size limit, so that the deleted records fit; set one with `topic alter`");
       }
     }
-    if (!foreign.isEmpty()) {
-      throw new CommandException(
-          "the cluster already has %s: %s; delete them, or choose others with --topic",
-          Formats.count(foreign.size(), "topic"), String.join(", ", foreign));
-    }
+    // The metadata has the time of the cut. Pruning can change which deleted entries there are.
+    long entries = partitions.stream().mapToLong(StoredPartition::entryCount).sum();
+    return spec.setFingerprint(
+            UUID.nameUUIDFromBytes(spec.build().toByteArray())
+                + "/"
+                + entries
+                + "/"
+                + includeDeleted).setReplaceUsers(users || onlyUsers).build();
   }
 
-  private int replicasOf(TopicRestore restore) {
-    return replicas == null ? restore.topic.replicas() : replicas;
-  }
-
-  private void restore(Transfer transfer, List<TopicRestore> topics)
+  private void restore(RestoreSpec spec, List<StoredPartition> partitions, Transfer transfer)
       throws IOException, InterruptedException {
-    for (TopicRestore topic : topics) {
-      topic.create(transfer, replicasOf(topic));
+    var brokers = new Brokers(admin(), requestTimeout());
+    RestorePlan plan = brokers.askLeader(Step.PLAN, 0, spec).getPlan();
+    var upload =
+        new PartitionRestore.Context(brokers, directory, transfer, plan, new ConcurrentHashMap<>());
+    if (!plan.getPublished()) {
+      transfer.forEach(partitions, each -> new PartitionRestore(upload, each).run(), () -> {});
     }
-    // A producer that gives up on one batch goes on with the next, which would leave a hole. So it
-    // never does. The restore times out instead, and drops all unsent records together.
-    var config =
-        ProducerConfig.builder()
-            .deliveryTimeout(ProducerConfig.MAX_DELIVERY_TIMEOUT)
-            .batchBytes(BATCH_BYTES)
-            .compression(compression);
-    Producer<byte[], byte[]> producer = client().producer(config.build());
-    try {
-      for (TopicRestore topic : topics) {
-        topic.load(transfer, producer);
+    brokers.askLeader(Step.PUBLISH, plan.getId(), spec).getNoticesList().forEach(this::warn);
+    upload
+        .failedBrokers()
+        .forEach(
+            (broker, error) ->
+                warn(
+                    "broker %s lacks replicas until it has copied them from the others: %s"
+                        .formatted(broker, error)));
+    new Transfer("started", progress())
+        .forEach(partitions, each -> awaitLeader(each.snapshot), () -> {});
+    brokers.askLeader(Step.END, plan.getId(), RestoreSpec.getDefaultInstance());
+  }
+
+  /** Waits until a leader serves all records of a partition, unless a growth still hides it. */
+  private void awaitLeader(SnapshotPartition restored) throws InterruptedException {
+    var partition =
+        new TopicPartition(restored.topic().getName(), restored.replica().getPartition());
+    if (partition.partition() < restored.topic().getOverrides().getPartitions()) {
+      long end =
+          await(admin().listOffsets(List.of(partition), OffsetSpec.latest()))
+              .get(partition)
+              .offset();
+      if (end < restored.endOffset()) {
+        throw new CommandException(
+            "%s ends at offset %d instead of %d; see `cluster status`",
+            restored, end, restored.endOffset());
       }
-    } finally {
-      producer.close(Duration.ZERO);
     }
-    for (TopicRestore topic : topics) {
-      topic.finish(transfer);
-    }
+  }
+
+  private void warn(String text) {
+    context.terminal().err().println("warning: " + text);
   }
 }

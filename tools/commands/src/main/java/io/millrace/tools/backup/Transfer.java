@@ -1,75 +1,107 @@
 package io.millrace.tools.backup;
 
-import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.OffsetSpec;
-import io.millrace.common.TopicPartition;
 import io.millrace.inspect.Formats;
-import io.millrace.inspect.RecordScanner;
-import io.millrace.protocol.batch.RecordView;
+import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.PartitionName;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Stopwatch;
+import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ExecutorCompletionService;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 
-/** The two ends of one backup or restore, and how much it has copied. Not thread-safe. */
+/** Works on several partitions at once, and shows how much it has done. */
 final class Transfer {
 
-  final MillraceClient client;
-  final BackupDirectory directory;
-  final Duration timeout;
-  final Progress progress;
+  /** Each thread has one file in memory. */
+  private static final int THREADS = 4;
 
+  private static final long TICK_MILLIS = 200;
+
+  /** The work on one partition. */
+  interface Task<T> {
+    void run(T partition) throws IOException, InterruptedException;
+  }
+
+  private final String verb;
+  private final Progress progress;
   private final Stopwatch stopwatch = Stopwatch.start();
-  private long records;
-  private long bytes;
+  private final AtomicLong records = new AtomicLong();
+  private final AtomicLong bytes = new AtomicLong();
 
-  Transfer(MillraceClient client, BackupDirectory directory, Duration timeout, Progress progress) {
-    this.client = client;
-    this.directory = directory;
-    this.timeout = timeout;
+  /** The verb begins the progress line, as in "copied 3 of 12 partitions". */
+  Transfer(String verb, Progress progress) {
+    this.verb = verb;
     this.progress = progress;
   }
 
-  <T> T await(Future<T> call) throws InterruptedException {
-    return Calls.await(call, timeout);
-  }
-
-  long offset(TopicPartition partition, OffsetSpec spec) throws InterruptedException {
-    return await(client.admin().listOffsets(List.of(partition), spec)).get(partition).offset();
-  }
-
-  /** Returns whether the cluster has a record other than the expected one at this offset. */
-  boolean differs(TopicPartition partition, long offset, RecordView expected) {
-    try (var scanner = RecordScanner.at(client, partition, offset)) {
-      var record = scanner.next(timeout);
-      return record != null && !RecordBatches.view(record, expected.offset()).equals(expected);
+  /**
+   * Runs a task for each partition, and stops at the first exception.
+   *
+   * @param tick runs on the calling thread several times per second
+   */
+  <T> void forEach(List<T> partitions, Task<T> task, Runnable tick) throws InterruptedException {
+    ExecutorService threads = Executors.newFixedThreadPool(THREADS);
+    try {
+      var results = new ExecutorCompletionService<T>(threads);
+      for (T partition : partitions) {
+        results.submit(
+            () -> {
+              task.run(partition);
+              return partition;
+            });
+      }
+      for (int done = 0; done < partitions.size(); ) {
+        Future<T> result = results.poll(TICK_MILLIS, TimeUnit.MILLISECONDS);
+        if (result != null) {
+          Calls.await(result, Duration.ZERO);
+          done++;
+        }
+        tick.run();
+        if (progress.due()) {
+          progress.show(
+              "%s %,d of %,d partitions; %s so far, %s/s",
+              verb,
+              done,
+              partitions.size(),
+              Formats.bytes(bytes()),
+              Formats.bytes(stopwatch.rate(bytes())));
+        }
+      }
+    } finally {
+      threads.shutdownNow();
+      threads.awaitTermination(1, TimeUnit.MINUTES);
+      progress.clear();
     }
   }
 
-  /** Counts a copied record, and shows the progress from time to time. */
-  void count(TopicPartition partition, long offset, long end, byte[] key, byte[] value) {
-    records++;
-    bytes += (key == null ? 0 : key.length) + (value == null ? 0 : value.length);
-    if (progress.due()) {
-      progress.show(
-          "%s at offset %,d of %,d; %s so far, %s/s",
-          PartitionName.of(partition),
-          offset,
-          end,
-          Formats.bytes(bytes),
-          Formats.bytes(stopwatch.rate(bytes)));
+  /** Counts copied batches. Any thread may call this. */
+  void count(List<ByteBuffer> batches) {
+    for (ByteBuffer batch : batches) {
+      records.addAndGet(BatchHeader.recordCount(batch, 0));
+      countBytes(batch.remaining());
     }
+  }
+
+  void countBytes(long count) {
+    bytes.addAndGet(count);
+  }
+
+  long bytes() {
+    return bytes.get();
   }
 
   /** Adds the totals to a command's result. */
   void report(Map<String, Object> fields) {
-    progress.clear();
-    fields.put("copiedRecords", records);
-    fields.put("copiedBytes", bytes);
+    fields.put("copiedRecords", records.get());
+    fields.put("copiedBytes", bytes());
     fields.put("elapsedMillis", stopwatch.nanos() / 1_000_000);
   }
 }

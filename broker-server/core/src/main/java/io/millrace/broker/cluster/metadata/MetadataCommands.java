@@ -14,6 +14,7 @@ import io.millrace.broker.cluster.message.ForgetBroker;
 import io.millrace.broker.cluster.message.GroupTerm;
 import io.millrace.broker.cluster.message.LossAccepted;
 import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.PartitionTarget;
 import io.millrace.broker.cluster.message.PublishPartitions;
 import io.millrace.broker.cluster.message.RegisterBroker;
@@ -58,11 +59,27 @@ public final class MetadataCommands {
    * @throws RejectedException if the command is malformed
    */
   public static <M extends Message> M toPart(MetadataCommand command, Parser<M> parser) {
+    return parseModuleFields(command, parser);
+  }
+
+  /** Likewise, for a module's part of an image. */
+  public static <M extends Message> M toPart(MetadataImage image, Parser<M> parser) {
+    return parseModuleFields(image, parser);
+  }
+
+  private static <M extends Message> M parseModuleFields(Message message, Parser<M> parser) {
     try {
-      return parser.parseFrom(command.getUnknownFields().toByteString());
+      return parser.parseFrom(message.getUnknownFields().toByteString());
     } catch (InvalidProtocolBufferException e) {
       throw new RejectedException("the command is malformed: %s", e.getMessage());
     }
+  }
+
+  /** Replaces a module's part of an image. */
+  public static void setPart(MetadataImage.Builder image, Message part) {
+    var fields = image.getUnknownFields().toBuilder();
+    part.getDescriptorForType().getFields().forEach(field -> fields.clearField(field.getNumber()));
+    image.setUnknownFields(fields.mergeFrom(MetadataParts.asFields(part)).build());
   }
 
   /**

@@ -106,7 +106,8 @@ final class MetadataImages {
             .setOverrides(topic.overrides())
             .setCreatedIndex(topic.createdIndex())
             .addAllPreviousCounts(topic.previousCounts())
-            .setLiftedSeal(topic.liftedSeal());
+            .setLiftedSeal(topic.liftedSeal())
+            .setRestoredMillis(topic.restoredMillis());
     for (PartitionEntry partition : topic.partitions()) {
       image.addPartitions(toImage(partition));
     }
@@ -152,7 +153,7 @@ final class MetadataImages {
     return images.stream().map(MetadataImages::of).toList();
   }
 
-  private static TopicEntry of(TopicImage image) {
+  static TopicEntry of(TopicImage image) {
     List<PartitionEntry> partitions =
         image.getPartitionsList().stream().map(MetadataImages::of).toList();
     return TopicEntry.of(
@@ -162,7 +163,8 @@ final class MetadataImages {
         partitions,
         image.getCreatedIndex(),
         image.getPreviousCountsList(),
-        image.getLiftedSeal());
+        image.getLiftedSeal(),
+        image.getRestoredMillis());
   }
 
   private static ReplicaImage toImage(ReplicaEntry replica) {

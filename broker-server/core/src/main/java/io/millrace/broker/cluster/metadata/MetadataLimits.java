@@ -97,7 +97,7 @@ public final class MetadataLimits {
   /** Deletions and replica repairs must work at any size. */
   private static boolean isLimited(MetadataState state, MetadataCommand command) {
     return switch (command.getCommandCase()) {
-      case CREATE_TOPIC, ALTER_TOPIC -> true;
+      case CREATE_TOPIC, ALTER_TOPIC, IMPORT_IMAGE -> true;
       case SET_TARGETS -> !command.getSetTargets().getCancel();
       default -> state.parts().all().stream().anyMatch(part -> part.isLimited(command));
     };

@@ -285,6 +285,9 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
     membersChanged |=
         !Objects.equals(applied.metadataGroup(), step.state().metadataGroup())
             || !applied.brokersById().equals(step.state().brokersById());
+    if (command.hasImportImage() && MetadataResults.isDone(step.result())) {
+      importSidecar(step.state().index(), command.getImportImage().getImage().getSidecar());
+    }
     applied = step.state();
     publish();
     changed = true;
@@ -295,6 +298,16 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
       listeners.forEach(listener -> listener.applied(command, before, step.state()));
     }
     return result;
+  }
+
+  /**
+   * Takes over the transactional ids of a backup, unless this cluster has issued producer ids. Two
+   * producers could then have the same one. Until then, the sidecar is empty.
+   */
+  private void importSidecar(long index, ByteString image) {
+    if (applied.nextProducerId() == MetadataState.FIRST_PRODUCER_ID) {
+      restoreSidecar(index, image);
+    }
   }
 
   private void publish() {
@@ -355,6 +368,11 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
   @Override
   public ByteString checkpoint() {
     membersChanged = false;
+    return copyOfState();
+  }
+
+  @Override
+  public ByteString copyOfState() {
     ByteString sidecarImage = sidecar == null ? ByteString.EMPTY : sidecar.checkpoint();
     return MetadataImages.toImage(applied).toBuilder()
         .setSidecar(sidecarImage)

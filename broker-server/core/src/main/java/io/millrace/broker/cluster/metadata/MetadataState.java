@@ -30,8 +30,8 @@ import org.jspecify.annotations.Nullable;
  * replicas reach the same state.
  *
  * @param index the log index of the last applied command plus {@code skipped}. It never decreases.
- * @param skipped the offset that unsafe recoveries added to the index. Clients and brokers may
- *     remember indexes from the lost part of the log, so those are never reused.
+ * @param skipped the offset that unsafe recoveries and restores added to the index. Clients and
+ *     brokers may remember indexes from the lost part of the log, so those are never reused.
  * @param namesById the names of the topics, for lookups by id
  * @param groups the consumer groups by name. Their offsets are stored in the partitions.
  * @param parts the parts that modules keep in the metadata

@@ -66,6 +66,7 @@ final class MetadataTransitions {
           ReassignmentTransitions.replicasLeft(state, draft, command.getReplicasLeft());
       case LOSS_ACCEPTED ->
           ReassignmentTransitions.lossAccepted(state, draft, command.getLossAccepted());
+      case IMPORT_IMAGE -> ImportTransition.apply(state, draft, command.getImportImage());
       case COMMAND_NOT_SET -> state.parts().requireKnown(command); // A module applies it.
     }
     return result;
@@ -97,7 +98,7 @@ final class MetadataTransitions {
           "topic %s has %d partitions but assignments for %d",
           name, settings.getPartitions(), partitions.size());
     }
-    draft.putTopic(TopicEntry.of(name, id, settings, partitions, draft.index, List.of(), 0));
+    draft.putTopic(TopicEntry.of(name, id, settings, partitions, draft.index, List.of(), 0, 0));
     return command.getId();
   }
 

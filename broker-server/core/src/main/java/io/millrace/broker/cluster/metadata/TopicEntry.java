@@ -24,6 +24,8 @@ import org.jspecify.annotations.Nullable;
  * @param previousCounts the partition count before each growth, oldest first
  * @param liftedSeal partitions accept writes unless their log has a higher seal. Each growth raises
  *     it.
+ * @param restoredMillis the elapsed time at which it was restored from a backup, or 0. The age of
+ *     an older record counts from then.
  */
 public record TopicEntry(
     String name,
@@ -33,7 +35,8 @@ public record TopicEntry(
     List<PartitionEntry> partitions,
     long createdIndex,
     List<Integer> previousCounts,
-    long liftedSeal) {
+    long liftedSeal,
+    long restoredMillis) {
 
   public TopicEntry {
     partitions = List.copyOf(partitions);
@@ -48,10 +51,19 @@ public record TopicEntry(
       List<PartitionEntry> partitions,
       long createdIndex,
       List<Integer> previousCounts,
-      long liftedSeal) {
+      long liftedSeal,
+      long restoredMillis) {
     TopicSettings settings = TopicSetting.effective(overrides);
     return new TopicEntry(
-        name, id, overrides, settings, partitions, createdIndex, previousCounts, liftedSeal);
+        name,
+        id,
+        overrides,
+        settings,
+        partitions,
+        createdIndex,
+        previousCounts,
+        liftedSeal,
+        restoredMillis);
   }
 
   /** Returns the number of added partitions that clients cannot see yet. */
@@ -90,19 +102,43 @@ public record TopicEntry(
   }
 
   TopicEntry with(TopicSettings changedOverrides) {
-    return of(name, id, changedOverrides, partitions, createdIndex, previousCounts, liftedSeal);
+    return of(
+        name,
+        id,
+        changedOverrides,
+        partitions,
+        createdIndex,
+        previousCounts,
+        liftedSeal,
+        restoredMillis);
   }
 
   TopicEntry with(int number, PartitionEntry changed) {
     List<PartitionEntry> copy = new ArrayList<>(partitions);
     copy.set(number, changed);
     return new TopicEntry(
-        name, id, overrides, settings, copy, createdIndex, previousCounts, liftedSeal);
+        name,
+        id,
+        overrides,
+        settings,
+        copy,
+        createdIndex,
+        previousCounts,
+        liftedSeal,
+        restoredMillis);
   }
 
   TopicEntry published(long seal) {
     TopicSettings all = overrides.toBuilder().setPartitions(partitions.size()).build();
-    return of(name, id, all, partitions, createdIndex, previousCounts, Math.max(liftedSeal, seal));
+    return of(
+        name,
+        id,
+        all,
+        partitions,
+        createdIndex,
+        previousCounts,
+        Math.max(liftedSeal, seal),
+        restoredMillis);
   }
 
   TopicEntry withAdded(List<PartitionEntry> added) {
@@ -110,7 +146,8 @@ public record TopicEntry(
     all.addAll(added);
     List<Integer> counts = new ArrayList<>(previousCounts);
     counts.add(partitions.size());
-    return new TopicEntry(name, id, overrides, settings, all, createdIndex, counts, liftedSeal);
+    return new TopicEntry(
+        name, id, overrides, settings, all, createdIndex, counts, liftedSeal, restoredMillis);
   }
 
   /** Returns the keys of all partitions, including those that are being added. */

@@ -62,6 +62,13 @@ public final class TopicSettingsRules {
     checkCombination(overrides, TopicSetting.effective(overrides));
   }
 
+  /** Checks the settings of a topic from a backup. Changes may have left some without an effect. */
+  public static void checkRestored(TopicSettings overrides) {
+    checkPartitions(overrides.getPartitions(), 1);
+    checkReplicas(overrides.getReplicas());
+    checkRanges(overrides);
+  }
+
   private static void checkReplicas(int replicas) {
     if (!REPLICAS.contains(replicas)) {
       throw invalid(

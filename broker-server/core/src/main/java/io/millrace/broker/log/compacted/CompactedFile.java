@@ -96,7 +96,8 @@ public final class CompactedFile implements AutoCloseable {
     return parsed;
   }
 
-  static ByteBuffer encode(CompactedFooter footer) {
+  /** Returns the bytes that follow the batches of a file with this footer. */
+  public static ByteBuffer encode(CompactedFooter footer) {
     byte[] bytes = footer.toByteArray();
     ByteBuffer encoded = ByteBuffer.allocate(bytes.length + TRAILER_BYTES).put(bytes);
     return encoded.putInt(bytes.length).putInt(Crc32c.of(encoded, 0, bytes.length)).flip();
@@ -160,6 +161,10 @@ public final class CompactedFile implements AutoCloseable {
   public boolean belongsTo(LogIdentity identity) {
     return footer.getTopicId().equals(identity.topicId().toString())
         && footer.getPartition() == identity.partition();
+  }
+
+  public CompactedFooter footer() {
+    return footer;
   }
 
   public CompactedInfo info() {

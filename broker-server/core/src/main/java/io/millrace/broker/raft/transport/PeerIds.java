@@ -20,6 +20,11 @@ public final class PeerIds {
     return new PeerId(PREFIX + Integer.toString(brokerId), 0, idx);
   }
 
+  /** Returns a replica's id in the form in which configurations store it. */
+  public static String nameOf(int brokerId, int idx) {
+    return of(brokerId, idx).toString();
+  }
+
   public static PeerId parse(String text) {
     PeerId peer = new PeerId();
     if (!peer.parse(text)) {

@@ -2,6 +2,7 @@ package io.millrace.broker.replica.compaction;
 
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.Backoff;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.Meters;
@@ -105,7 +106,8 @@ public final class CompactionManager implements AutoCloseable {
    * @return the offset below which the replica's segments may be deleted
    */
   public long check(
-      Replica replica, Partition partition, TopicSettings settings, boolean settingsAreCurrent) {
+      Replica replica, Partition partition, TopicEntry topic, boolean settingsAreCurrent) {
+    TopicSettings settings = topic.settings();
     boolean enabled = TopicSetting.isCompacted(settings);
     boolean diskLow = diskSpace.level() != DiskSpace.Level.NORMAL;
     CleanPoint point = partition.maintenance().cleanPoint();
@@ -124,7 +126,7 @@ public final class CompactionManager implements AutoCloseable {
       }
     } else if (enabled && settingsAreCurrent && replica.activeLeaderTerm() != 0) {
       rollIfIdle(replica.log(), partition);
-      advanceCleanPoint(replica, partition, settings, point);
+      advanceCleanPoint(replica, partition, topic, point);
     }
     return progress.release(prefix.info().getEndOffset(), diskLow ? 0 : releaseDelayNanos);
   }
@@ -142,7 +144,8 @@ public final class CompactionManager implements AutoCloseable {
   }
 
   private void advanceCleanPoint(
-      Replica replica, Partition partition, TopicSettings settings, CleanPoint point) {
+      Replica replica, Partition partition, TopicEntry topic, CleanPoint point) {
+    TopicSettings settings = topic.settings();
     PartitionLog log = replica.log();
     long maxBytes = settings.getMaxPartitionBytes();
     boolean lowOnSpace =
@@ -150,7 +153,8 @@ public final class CompactionManager implements AutoCloseable {
             || !replica.votersLowOnSpace().isEmpty()
             || (maxBytes > 0 && log.prefix().recordBytes() > maxBytes - maxBytes / 4);
     CompactedInfo file = log.compacted().info();
-    CompactionPolicy policy = new CompactionPolicy(settings, clock.elapsedMillis());
+    CompactionPolicy policy =
+        new CompactionPolicy(settings, clock.elapsedMillis(), topic.restoredMillis());
     long endOffset =
         policy.endOffset(file, log.segments(), partition.lastStableOffset(), lowOnSpace);
     CleanPoint next =

@@ -15,8 +15,9 @@ import java.util.List;
  * bytes, as long as the keys fit in one pass.
  *
  * @param nowMillis the elapsed time
+ * @param restoredMillis the elapsed time from which the age of older records counts, or 0
  */
-record CompactionPolicy(TopicSettings settings, long nowMillis) {
+record CompactionPolicy(TopicSettings settings, long nowMillis, long restoredMillis) {
 
   /** A record can be this much newer than its log time. */
   private static final long LOG_TIME_RESOLUTION_MILLIS = 1000;
@@ -72,6 +73,6 @@ record CompactionPolicy(TopicSettings settings, long nowMillis) {
   }
 
   private boolean hasAge(long sinceMillis, long ageMillis) {
-    return nowMillis - sinceMillis >= ageMillis;
+    return nowMillis - Math.max(sinceMillis, restoredMillis) >= ageMillis;
   }
 }

@@ -3,7 +3,6 @@ package io.millrace.broker.replica.repair;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.log.compacted.CompactedPrefix;
-import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.message.CompactedInfo;
 import io.millrace.protocol.message.ReplicaFetchRequest;
 import java.io.IOException;
@@ -64,17 +63,11 @@ final class CompactedTransfer {
   /** Checks that the batches continue at an offset, and returns the offset after them. */
   private static long verify(ByteBuffer batches, long baseOffset, PeerLog source)
       throws IOException {
-    long offset = baseOffset;
-    int position = batches.position();
-    do {
-      if (!BatchHeader.isIntact(batches, position)
-          || BatchHeader.baseOffset(batches, position) != offset) {
-        throw new IOException(
-            "broker " + source.broker() + " sent a corrupt batch at offset " + offset);
-      }
-      offset = BatchHeader.nextOffset(batches, position);
-      position += (int) BatchHeader.sizeInBytes(batches, position);
-    } while (position < batches.limit());
-    return offset;
+    List<ByteBuffer> verified =
+        CopiedBatches.split(batches, baseOffset, "broker " + source.broker());
+    if (verified.isEmpty()) {
+      throw new IOException("broker " + source.broker() + " sent no batch at offset " + baseOffset);
+    }
+    return CopiedBatches.offsetAfter(verified.get(verified.size() - 1));
   }
 }

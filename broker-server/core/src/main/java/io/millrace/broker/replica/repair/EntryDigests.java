@@ -82,7 +82,7 @@ final class EntryDigests {
       if (index == first) {
         digest.setFirstOffset(offset);
       }
-      digest.setNextOffset(RepairTarget.offsetAfter(batch.slice()));
+      digest.setNextOffset(CopiedBatches.offsetAfter(batch.slice()));
     }
     byte[] hash = sha.digest();
     return digest.setDigest(ByteString.copyFrom(Arrays.copyOf(hash, DIGEST_BYTES))).build();

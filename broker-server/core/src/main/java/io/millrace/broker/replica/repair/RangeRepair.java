@@ -438,7 +438,7 @@ final class RangeRepair {
       if (entry.index() != index || entry.term() != source.terms().termAt(index)) {
         throw RepairTarget.invalidEntry(source, index, "unexpected index or term");
       }
-      nextOffset = RepairTarget.offsetAfter(entry.batch());
+      nextOffset = CopiedBatches.offsetAfter(entry.batch());
       return entry.batch();
     }
   }

@@ -221,31 +221,14 @@ final class RepairTarget {
             .setMaxBytes(FETCH_BYTES)
             .build();
     RepairPeers.Entries response = send(source, request);
-    ByteBuffer bytes = response.batches();
-
     List<BatchEntry> entries = new ArrayList<>();
-    long offset = baseOffset;
-    for (long index = from; index < from + response.entries(); index++) {
-      int position = bytes.position();
-      long size =
-          bytes.remaining() < BatchHeader.SIZE ? -1 : BatchHeader.sizeInBytes(bytes, position);
-      if (size < BatchHeader.SIZE || size > bytes.remaining()) {
-        throw invalidEntry(source, index, "invalid length " + size);
-      }
-      ByteBuffer batch = bytes.slice(position, (int) size);
-      if (!BatchHeader.isIntact(batch, 0)) {
-        throw invalidEntry(source, index, "checksum mismatch");
-      }
-      long actualOffset = BatchHeader.baseOffset(batch, 0);
-      if (actualOffset != offset) {
-        throw invalidEntry(source, index, "base offset " + actualOffset + ", expected " + offset);
-      }
-      offset = offsetAfter(batch);
-      entries.add(new BatchEntry(index, BatchHeader.partitionLeaderEpoch(batch, 0), batch));
-      bytes.position(position + (int) size);
+    for (ByteBuffer batch :
+        CopiedBatches.split(response.batches(), baseOffset, "broker " + source.broker())) {
+      entries.add(
+          new BatchEntry(from + entries.size(), BatchHeader.partitionLeaderEpoch(batch, 0), batch));
     }
-    if (bytes.hasRemaining()) {
-      throw invalidEntry(source, from + response.entries(), "not declared in the response");
+    if (entries.size() != response.entries()) {
+      throw invalidEntry(source, from, "the response declares another number of entries");
     }
     return entries;
   }
@@ -270,13 +253,6 @@ final class RepairTarget {
     copiedBytes.addAndGet(response.batches().remaining());
     throttle(response.batches().remaining());
     return response;
-  }
-
-  /** Returns the next batch's base offset. Control batches consume no offsets. */
-  static long offsetAfter(ByteBuffer batch) {
-    return BatchHeader.isControl(batch, 0)
-        ? BatchHeader.baseOffset(batch, 0)
-        : BatchHeader.nextOffset(batch, 0);
   }
 
   static IOException invalidEntry(PeerLog source, long index, String problem) {

@@ -65,7 +65,7 @@ class CompactionPolicyTest {
   }
 
   private CompactionPolicy policy() {
-    return new CompactionPolicy(settings.build(), now);
+    return new CompactionPolicy(settings.build(), now, 0);
   }
 
   private static CompactedInfo file(long bytes) {

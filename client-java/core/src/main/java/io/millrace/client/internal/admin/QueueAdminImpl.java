@@ -53,15 +53,7 @@ final class QueueAdminImpl implements QueueAdmin {
 
   @Override
   public CompletableFuture<Description> create(QueueSpec spec) {
-    return create(spec, List.of());
-  }
-
-  @Override
-  public CompletableFuture<Description> create(QueueSpec spec, List<Backlog> backlog) {
     var request = createRequest(spec);
-    for (Backlog each : Checks.notNull("backlog", backlog)) {
-      request.addBacklogBuilder().setFirst(each.first()).setEnd(each.end());
-    }
     Deadline deadline = context.newDeadline();
     // Describing a partition also fixes the offset at which the queue starts.
     return admin.deliver(create(request, deadline).thenCompose(queue -> describe(queue, deadline)));

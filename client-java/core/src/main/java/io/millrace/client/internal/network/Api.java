@@ -77,6 +77,8 @@ public record Api<R extends Message>(ApiKind kind, Effect effect) {
   public static final Api<NetworkFaultsResponse> NETWORK_FAULTS =
       idempotent(ApiKind.NETWORK_FAULTS);
   public static final Api<ReassignResponse> REASSIGN = idempotent(ApiKind.REASSIGN);
+  public static final Api<BareResponse> BACKUP = readOnly(ApiKind.BACKUP);
+  public static final Api<BareResponse> RESTORE = idempotent(ApiKind.RESTORE);
   public static final Api<DecommissionResponse> DECOMMISSION = idempotent(ApiKind.DECOMMISSION);
   public static final Api<RebuildReplicaResponse> REBUILD_REPLICA =
       idempotent(ApiKind.REBUILD_REPLICA);
