@@ -17,7 +17,7 @@
     <it.guarantees>
       ClockStepIT, ConsumerBoundsIT, EmbeddedClusterIT, GroupsIT, KafkaTransactionIT, LeadershipIT,
       MinorityIT, NetworkFaultsIT, PowerLossIT, QueueBrokerIT, QueueConsumerIT, ResyncIT,
-      RetentionIT, TransactionIT
+      RetentionIT, TransactionIT, BackupIT
     </it.guarantees>
     <!-- Adds a short test for security, the console, the command line and the documentation. -->
     <it.default>

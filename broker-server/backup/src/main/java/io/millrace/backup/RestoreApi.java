@@ -49,6 +49,10 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
     RestoreRequest request = context.header(RestoreRequest.parser());
     ByteBuffer payload = ByteBuffer.wrap(ByteBufUtil.getBytes(context.payload()));
     String user = context.scope().user();
+    boolean needsLeader = request.getStepValue() < RestoreRequest.Step.OPEN_VALUE;
+    if (needsLeader && !(broker.metadataGroup().isReady() && broker.clock().isSynchronized())) {
+      throw new RejectedException(ErrorCode.NOT_READY, "this broker is not the metadata leader");
+    }
     awaitMetadata(Math.max(request.getPlanId(), request.getContext().getMetadataIndex()))
         .thenComposeAsync(state -> perform(request, payload, user, state), broker.diskPool())
         .whenComplete(
@@ -136,10 +140,7 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
 
   private RestoredMetadata metadataOf(RestoreSpec spec, String user, MetadataState state)
       throws InvalidProtocolBufferException {
-    if (!broker.metadataGroup().isReady() || !broker.clock().isSynchronized()) {
-      throw new RejectedException(
-          ErrorCode.NOT_READY, "this broker is not the metadata leader yet");
-    }
+
     return new RestoredMetadata(
         spec, state, broker.identity().clusterId(), user, broker.clock().now());
   }

@@ -64,6 +64,19 @@ class CompactionPolicyTest {
     assertThat(policy().advanceHorizon(point, file.build()).getTombstoneHorizon()).isEqualTo(10);
   }
 
+  @Test
+  void tombstonesOfARestoredTopicGetAFullRetentionPeriod() {
+    CleanPoint point =
+        CleanPoint.newBuilder().setNextHorizon(10).setNextHorizonSinceMillis(1).build();
+
+    assertThat(
+            new CompactionPolicy(settings.build(), now + 499, now).advanceHorizon(point, file(1)))
+        .isEqualTo(point);
+    assertThat(
+            new CompactionPolicy(settings.build(), now + 500, now).advanceHorizon(point, file(1)))
+        .isNotEqualTo(point);
+  }
+
   private CompactionPolicy policy() {
     return new CompactionPolicy(settings.build(), now, 0);
   }

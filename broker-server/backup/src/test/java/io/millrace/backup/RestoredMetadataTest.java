@@ -1,0 +1,148 @@
+package io.millrace.backup;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.millrace.auth.Users;
+import io.millrace.auth.message.UserImage;
+import io.millrace.auth.message.UsersImage;
+import io.millrace.backup.message.RestorePlan;
+import io.millrace.backup.message.RestoreSpec;
+import io.millrace.broker.cluster.message.MetadataCommand;
+import io.millrace.broker.cluster.message.MetadataImage;
+import io.millrace.broker.cluster.metadata.MetadataCommands;
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.common.Uuids;
+import io.millrace.broker.time.Moment;
+import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.TransactionPhase;
+import io.millrace.queue.message.DefinitionsImage;
+import io.millrace.transaction.message.RegistryImage;
+import java.io.IOException;
+import java.util.List;
+import java.util.UUID;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+class RestoredMetadataTest {
+
+  private static final Moment NOW = new Moment(5_000, 100_000);
+
+  private final RestoreSpec.Builder spec = RestoreSpec.newBuilder().setFingerprint("f");
+  private final MetadataImage.Builder backup = spec.getBackupBuilder().getImageBuilder();
+  private MetadataState cluster = MetadataState.EMPTY.with(Users.NONE).with(PendingRestore.NONE);
+
+  @Test
+  void indexesAndProducerIdsContinueAboveThoseOfTheBackup() throws IOException {
+    backup.setIndex(900).setNextProducerId(4001);
+
+    restore();
+
+    assertThat(cluster.index()).isGreaterThan(900);
+    assertThat(cluster.nextProducerId()).isEqualTo(4001);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"other, 70000, 99000, 4000", "other, 70000, 200000, 5000", "this, 3000, 7, 3000"})
+  void cutKeepsItsAgeOnThisClustersClock(String clusterId, long elapsed, long wall, long expected)
+      throws IOException {
+    spec.getBackupBuilder().setClusterId(clusterId).setElapsedMillis(elapsed).setWallMillis(wall);
+
+    assertThat(elapsed + plan().getTimeShiftMillis()).isEqualTo(expected);
+  }
+
+  @Test
+  void onlyTransactionsThatWereDecidedCommit() throws IOException {
+    var registry = RegistryImage.newBuilder();
+    registry.addIdsBuilder().setNumber(1).setPhase(TransactionPhase.TRANSACTION_OPEN);
+    registry.addIdsBuilder().setNumber(2).setPhase(TransactionPhase.TRANSACTION_COMMITTING);
+    registry.addIdsBuilder().setNumber(3).setPhase(TransactionPhase.TRANSACTION_ABORTING);
+    backup.setSidecar(registry.build().toByteString());
+
+    assertThat(plan().getCommittedTransactionsList()).containsExactly(2L);
+  }
+
+  @Test
+  void newClusterGetsAllUsersButTheCaller() throws IOException {
+    setUsers("admin");
+
+    assertThat(restore()).singleElement().asString().contains("admin", "current password");
+    assertThat(usersWithAcls()).containsExactly("billing");
+  }
+
+  @Test
+  void clusterInUseGetsUsersOnlyOnRequest() throws IOException {
+    setUsers("admin", "billing");
+
+    assertThat(restore()).anyMatch(notice -> notice.contains("not restored: billing"));
+    assertThat(usersWithAcls()).isEmpty();
+
+    spec.setReplaceUsers(true);
+    restore();
+    assertThat(usersWithAcls()).containsExactly("billing");
+  }
+
+  @Test
+  void replacedPlanCannotBePublished() throws IOException {
+    RestorePlan first = plan();
+    assertThat(plan()).as("a repeated command").isEqualTo(first);
+    spec.setFingerprint("another");
+    plan();
+
+    assertThatThrownBy(() -> apply(metadata().publishCommand(first)))
+        .hasMessageContaining("another one has begun");
+  }
+
+  @Test
+  void rejectsWhatThisBrokerCouldNotApply() {
+    backup.addTopicsBuilder().setName("../t").setId(Uuids.toBytes(new UUID(1, 1)));
+    assertThatThrownBy(this::plan)
+        .isInstanceOf(RejectedException.class)
+        .hasMessageContaining("name");
+
+    MetadataCommands.setPart(
+        backup.clearTopics(),
+        DefinitionsImage.newBuilder().addQueues(QueueInfo.getDefaultInstance()).build());
+    assertThatThrownBy(this::plan).hasMessageContaining("missing module");
+  }
+
+  /** Gives the cluster users without ACLs. The backup has admin and billing, each with one. */
+  private void setUsers(String... names) {
+    var current = UsersImage.newBuilder();
+    Stream.of(names).forEach(name -> current.addUsersBuilder().setName(name));
+    cluster = cluster.restore(current.build().toByteString());
+    var saved = UsersImage.newBuilder();
+    Stream.of("admin", "billing")
+        .forEach(name -> saved.addUsersBuilder().setName(name).addAclsBuilder());
+    MetadataCommands.setPart(backup, saved.build());
+  }
+
+  private Stream<String> usersWithAcls() {
+    return Users.of(cluster).byName().values().stream()
+        .filter(user -> user.getAclsCount() > 0)
+        .map(UserImage::getName);
+  }
+
+  private RestoredMetadata metadata() throws IOException {
+    return new RestoredMetadata(spec.build(), cluster, "this", "admin", NOW);
+  }
+
+  private RestorePlan plan() throws IOException {
+    apply(metadata().planCommand(broker -> true));
+    return PendingRestore.of(cluster).plan();
+  }
+
+  private List<String> restore() throws IOException {
+    RestorePlan plan = plan();
+    RestoredMetadata metadata = metadata();
+    apply(metadata.publishCommand(plan));
+    return metadata.notices();
+  }
+
+  private void apply(MetadataCommand command) {
+    cluster = RestoredMetadata.tryOut(command, cluster);
+  }
+}
