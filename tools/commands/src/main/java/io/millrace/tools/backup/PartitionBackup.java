@@ -2,6 +2,7 @@ package io.millrace.tools.backup;
 
 import io.millrace.backup.message.CapturedReplica;
 import io.millrace.broker.replica.repair.CopiedBatches;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.message.BackupRequest;
 import io.millrace.protocol.message.BackupRequest.Step;
 import io.millrace.tools.backup.BackupDirectory.RecordFile;
