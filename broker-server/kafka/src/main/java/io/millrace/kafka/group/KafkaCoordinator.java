@@ -221,6 +221,7 @@ final class KafkaCoordinator
     void checkCommit(
         String id, String instance, int epoch, long connectionId, Set<PartitionKey> partitions) {
       if (!migration.commitsAsClassic(id) && (epoch >= 0 || !entry().members().isEmpty())) {
+        rejectOffsetsOfDeletedTopic(id, epoch, partitions);
         consumers.checkCommit(id, epoch, partitions);
         consumers.checkCommitOrder(id, connectionId);
       } else {
@@ -228,7 +229,28 @@ final class KafkaCoordinator
       }
     }
 
-    /** The same for a TxnOffsetCommit. Producers from before KIP-447 name no member. */
+    /**
+     * Rejects the last commit of a member whose topic was deleted and created again. The request
+     * names the topic, so its offsets would pass for those of the new one. After
+     * STALE_MEMBER_EPOCH, Kafka's Java consumer would repeat the commit for five minutes, and would
+     * not release the old partition meanwhile.
+     */
+    private void rejectOffsetsOfDeletedTopic(
+        String id, int wireEpoch, Set<PartitionKey> partitions) {
+      if (mayHold(id).keySet().stream().anyMatch(held -> state().topic(held.topicId()) == null)) {
+        long epoch = MemberEpochs.fromWire(wireEpoch, entry().epoch());
+        if (partitions.stream()
+            .map(each -> state().topic(each.topicId()))
+            .anyMatch(topic -> topic != null && topic.createdIndex() > epoch)) {
+          throw Errors.UNKNOWN_TOPIC_OR_PARTITION.exception();
+        }
+      }
+    }
+
+    /**
+     * Like {@link #checkCommit}, for a TxnOffsetCommit. Producers from before KIP-447 name no
+     * member.
+     */
     void checkTransactionalCommit(
         String id, String instance, int epoch, Set<PartitionKey> partitions) {
       if (migration.commitsAsClassic(id)) {

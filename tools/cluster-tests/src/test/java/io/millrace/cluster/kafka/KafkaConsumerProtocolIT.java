@@ -137,6 +137,19 @@ class KafkaConsumerProtocolIT {
   }
 
   @Test
+  void lastCommitForADeletedTopicIsNeitherStoredInItsSuccessorNorRetried() throws Exception {
+    createTopic(name, 1);
+    try (var socket = new KafkaSocket(cluster, 1)) {
+      int epoch = heartbeat(socket, join("m")).memberEpoch();
+      admin.deleteTopics(List.of(name)).all().get();
+      createTopic(name, 1);
+
+      assertThat(commit(socket, "m", epoch, new TopicPartition(name, 0)))
+          .isEqualTo(Errors.UNKNOWN_TOPIC_OR_PARTITION);
+    }
+  }
+
+  @Test
   void staticMemberKeepsItsPartitionsAcrossARestartButCannotRunTwice() throws Exception {
     createTopic(name, 4);
     var other = member(Map.of());
