@@ -207,7 +207,10 @@ final class Caller implements Scope {
       // A copy takes thousands of requests, so only its main steps are logged.
       case BACKUP -> request.header(BackupRequest.parser()).getStep() == BackupRequest.Step.HOLD;
       case RESTORE ->
-          request.header(RestoreRequest.parser()).getStepValue() < RestoreRequest.Step.OPEN_VALUE;
+          switch (request.header(RestoreRequest.parser()).getStep()) {
+            case PLAN, PUBLISH, END -> true;
+            default -> false;
+          };
       default -> true;
     };
   }

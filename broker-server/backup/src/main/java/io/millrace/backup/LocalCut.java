@@ -5,6 +5,7 @@ import io.millrace.backup.message.CapturedMetadata;
 import io.millrace.backup.message.CapturedReplica;
 import io.millrace.backup.message.Cut;
 import io.millrace.broker.BrokerServices;
+import io.millrace.broker.cluster.message.BrokerImage;
 import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.message.GroupStateImage;
@@ -138,6 +139,8 @@ final class LocalCut {
   private CapturedMetadata describeMetadata(Checkpoint state) throws IOException {
     var image = MetadataImage.parseFrom(state.getState()).toBuilder();
     image.setIndex(state.getIndex() + image.getSkipped()); // Includes the entries of transactions.
+    List<ByteString> incarnations =
+        image.getBrokersList().stream().map(BrokerImage::getIncarnation).toList();
     image.clearBrokers().clearMetadataGroup().clearDeleted().clearLosses();
     for (GroupStateImage.Builder group : image.getGroupsBuilderList()) {
       group.clearMembers();
@@ -148,6 +151,7 @@ final class LocalCut {
     Moment now = broker.clock().now();
     return CapturedMetadata.newBuilder()
         .setImage(image)
+        .addAllIncarnations(incarnations)
         .setClusterId(broker.identity().clusterId())
         .setElapsedMillis(now.elapsed())
         .setWallMillis(now.wall())

@@ -26,6 +26,7 @@ import io.netty.buffer.ByteBufUtil;
 import io.netty.buffer.Unpooled;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -49,7 +50,11 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
     RestoreRequest request = context.header(RestoreRequest.parser());
     ByteBuffer payload = ByteBuffer.wrap(ByteBufUtil.getBytes(context.payload()));
     String user = context.scope().user();
-    boolean needsLeader = request.getStepValue() < RestoreRequest.Step.OPEN_VALUE;
+    boolean needsLeader =
+        switch (request.getStep()) {
+          case PLAN, PUBLISH, END -> true;
+          default -> false;
+        };
     if (needsLeader && !(broker.metadataGroup().isReady() && broker.clock().isSynchronized())) {
       throw new RejectedException(ErrorCode.NOT_READY, "this broker is not the metadata leader");
     }
@@ -97,8 +102,12 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
     if (pending.getFingerprint().equals(spec.getFingerprint()) && !deletedSince) {
       return completedFuture(progressOf(state));
     }
+    List<String> notices =
+        pending.getId() == 0 || pending.getPublished()
+            ? List.of()
+            : List.of("this restore replaces an unfinished one, whose upload is deleted");
     return commit(metadataOf(spec, user, state).planCommand(broker.liveness()::isReachable))
-        .thenApply(RestoreApi::progressOf);
+        .thenApply(planned -> progressOf(planned).toBuilder().addAllNotices(notices).build());
   }
 
   private RestoreProgress upload(RestoreRequest request, ByteBuffer payload, MetadataState state)
@@ -119,7 +128,7 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
     RestorePlan plan = PendingRestore.of(state).require(planId);
     RestoredMetadata metadata = metadataOf(spec, user, state);
     RestoreProgress progress =
-        RestoreProgress.newBuilder().addAllNotices(metadata.notices()).build();
+        RestoreProgress.newBuilder().addAllNotices(metadata.notices(plan)).build();
     if (plan.getPublished()) {
       return completedFuture(progress);
     }
@@ -141,8 +150,7 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
   private RestoredMetadata metadataOf(RestoreSpec spec, String user, MetadataState state)
       throws InvalidProtocolBufferException {
 
-    return new RestoredMetadata(
-        spec, state, broker.identity().clusterId(), user, broker.clock().now());
+    return new RestoredMetadata(spec, state, user, broker.clock().now());
   }
 
   private static RestoreProgress progressOf(MetadataState state) {

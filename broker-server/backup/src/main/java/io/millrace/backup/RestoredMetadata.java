@@ -15,6 +15,7 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.TopicImage;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataLimits;
 import io.millrace.broker.cluster.metadata.MetadataResults;
@@ -26,6 +27,7 @@ import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.time.Moment;
+import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.TransactionPhase;
@@ -33,6 +35,7 @@ import io.millrace.queue.message.DefinitionsImage;
 import io.millrace.transaction.message.RegistryImage;
 import io.millrace.transaction.message.TransactionState;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -55,7 +58,10 @@ final class RestoredMetadata {
   private final MetadataImage backup;
   private final RegistryImage transactions;
   private final MetadataState cluster;
+
+  /** A cluster that was rebuilt from the same settings has the same id, but other incarnations. */
   private final boolean sameCluster;
+
   private final String caller;
   private final Moment now;
 
@@ -63,14 +69,16 @@ final class RestoredMetadata {
    * @param cluster the metadata to which the backup is added
    * @param caller the user who restores
    */
-  RestoredMetadata(
-      RestoreSpec spec, MetadataState cluster, String clusterId, String caller, Moment now)
+  RestoredMetadata(RestoreSpec spec, MetadataState cluster, String caller, Moment now)
       throws InvalidProtocolBufferException {
     this.spec = spec;
     this.backup = spec.getBackup().getImage();
     this.transactions = RegistryImage.parseFrom(backup.getSidecar());
     this.cluster = cluster;
-    this.sameCluster = clusterId.equals(spec.getBackup().getClusterId());
+    this.sameCluster =
+        cluster.brokers().stream()
+            .map(each -> Uuids.toBytes(each.incarnation()))
+            .anyMatch(spec.getBackup().getIncarnationsList()::contains);
     this.caller = caller;
     this.now = now;
   }
@@ -87,9 +95,8 @@ final class RestoredMetadata {
     Placement.Load load = Placement.Load.of(cluster.topics());
     backup.getTopicsList().forEach(topic -> plan.addTopics(place(topic, isBrokerUp, load)));
     queues().forEach(queue -> plan.addQueueIds(queue.getId()));
-    var registry = RegistryImage.newBuilder();
     for (TransactionState state : transactions.getIdsList()) {
-      registry.addIds(finished(state));
+
       if (state.getPhase() == TransactionPhase.TRANSACTION_COMMITTING) {
         plan.addCommittedTransactions(state.getNumber());
       }
@@ -98,7 +105,7 @@ final class RestoredMetadata {
         MetadataImage.newBuilder()
             .setIndex(backup.getIndex())
             .setNextProducerId(backup.getNextProducerId())
-            .setSidecar(registry.build().toByteString());
+            .setSidecar(registry().toByteString());
     MetadataCommand command =
         command(image, plan, ImportImage.newBuilder().setReservedIndexes(plan.getQueueIdsCount()));
     MetadataState planned = tryOut(command, cluster);
@@ -115,15 +122,12 @@ final class RestoredMetadata {
     if (Math.max(backup.getIndex(), backup.getNextProducerId()) > MAX_COUNTER) {
       throw new RejectedException("the backup has an index or a producer id above %d", MAX_COUNTER);
     }
-    List<String> existing =
-        backup.getTopicsList().stream()
-            .map(TopicImage::getName)
-            .filter(name -> cluster.topic(name) != null)
-            .toList();
+    List<String> existing = topicNames().filter(name -> cluster.topic(name) != null).toList();
     if (!existing.isEmpty()) {
       throw new RejectedException(
           ErrorCode.TOPIC_EXISTS,
-          "the cluster already has %d of the topics: %.1000s; delete them, or choose others with --topic",
+          "the cluster already has %d of the topics: %.1000s; choose others with --topic, or delete these."
+              + " Running Kafka clients create a deleted topic again: stop them first, and save what they wrote",
           existing.size(),
           String.join(", ", existing));
     }
@@ -187,6 +191,23 @@ final class RestoredMetadata {
       }
     }
     return placed.build();
+  }
+
+  /**
+   * Returns the most recently used transactional ids that fit into the plan. The others have
+   * expired.
+   */
+  private RegistryImage registry() {
+    var registry = RegistryImage.newBuilder();
+    long room = Limit.METADATA_ENTRY_BYTES.max() / 2;
+    var newestFirst = Comparator.comparingLong(TransactionState::getUpdatedMillis).reversed();
+    for (TransactionState state : transactions.getIdsList().stream().sorted(newestFirst).toList()) {
+      room -= state.getSerializedSize();
+      if (room >= 0) {
+        registry.addIds(finished(state));
+      }
+    }
+    return registry.build();
   }
 
   /** Ends a transaction as the coordinator would after a long outage: an open one has timed out. */
@@ -268,9 +289,12 @@ final class RestoredMetadata {
     return group.build();
   }
 
+  private Set<ByteString> oldTopicIds() {
+    return backup.getTopicsList().stream().map(TopicImage::getId).collect(Collectors.toSet());
+  }
+
   private List<QueueInfo> queues() {
-    Set<ByteString> topics =
-        backup.getTopicsList().stream().map(TopicImage::getId).collect(Collectors.toSet());
+    Set<ByteString> topics = oldTopicIds();
     return MetadataCommands.toPart(backup, DefinitionsImage.parser()).getQueuesList().stream()
         .filter(queue -> topics.contains(queue.getTopicId()))
         .toList();
@@ -309,23 +333,91 @@ final class RestoredMetadata {
     return (spec.getReplaceUsers() || isClusterUnused()) && !user.getName().equals(caller);
   }
 
-  /** Describes where the published cluster differs from the backup. */
-  List<String> notices() {
-    List<String> notices = new ArrayList<>();
+  // Notices
+
+  /** Describes where the published cluster will differ from the backup, and what to do about it. */
+  List<String> notices(RestorePlan plan) {
     List<String> skipped =
-        differentUsers()
-            .filter(user -> !isRestored(user))
-            .map(UserImage::getName)
-            .collect(Collectors.toCollection(ArrayList::new));
-    if (skipped.remove(caller)) {
+        differentUsers().filter(user -> !isRestored(user)).map(UserImage::getName).toList();
+    List<String> notices = new ArrayList<>();
+    addNotice(
+        notices,
+        "this user runs the restore, and keeps the current password and ACLs",
+        skipped.stream().filter(caller::equals));
+    addNotice(
+        notices,
+        "the cluster is in use, so until you run `restore DIR --only-users`, these users and their ACLs are not restored",
+        skipped.stream().filter(name -> !name.equals(caller)));
+    addNotice(notices, "these transactions were open, and are now aborted", abortedTransactions());
+    addNotice(
+        notices,
+        "failed jobs stay in their queues until you restore or create these dead-letter topics",
+        missingDeadLetterTopics());
+    addNotice(
+        notices,
+        "a running Kafka consumer can keep a position beyond the restored records, and skip new ones;"
+            + " restart these groups before the producers",
+        runningGroups());
+    if (!plan.getPublished() && omitsClusterSettings(plan)) {
       notices.add(
-          "user %s runs the restore, and keeps the current password and ACLs".formatted(caller));
-    }
-    if (!skipped.isEmpty()) {
-      notices.add(
-          "the cluster is in use, so these users and their ACLs were not restored: %.1000s; to restore them, run: restore DIR --only-users"
-              .formatted(String.join(", ", skipped)));
+          "the cluster is in use, so it keeps its Kafka configs for brokers and for other groups;"
+              + " the backup has more, so set those again with a Kafka admin client");
     }
     return notices;
+  }
+
+  private static void addNotice(List<String> notices, String text, Stream<String> names) {
+    String list = names.collect(Collectors.joining(", "));
+    if (!list.isEmpty()) {
+      notices.add("%s: %.1000s".formatted(text, list));
+    }
+  }
+
+  private Stream<String> abortedTransactions() {
+    Set<ByteString> topics = oldTopicIds();
+    return transactions.getIdsList().stream()
+        .filter(state -> state.getPhase() == TransactionPhase.TRANSACTION_OPEN)
+        .filter(
+            state ->
+                state.getTopicsList().stream().anyMatch(each -> topics.contains(each.getTopicId())))
+        .map(TransactionState::getId);
+  }
+
+  private Stream<String> missingDeadLetterTopics() {
+    return queues().stream()
+        .map(queue -> DeadLetterNames.topic(queue.getTopic(), queue.getName()))
+        .filter(name -> cluster.topic(name) == null && topicNames().noneMatch(name::equals));
+  }
+
+  /**
+   * Returns the groups that have offsets in the restored topics, and Kafka members in this cluster.
+   */
+  private Stream<String> runningGroups() {
+    Set<ByteString> topics = oldTopicIds();
+    return backup.getGroupsList().stream()
+        .filter(
+            group ->
+                group.getUsed().getTopicsList().stream()
+                    .anyMatch(each -> topics.contains(each.getTopicId())))
+        .map(group -> cluster.groups().get(group.getGroup()))
+        .filter(group -> group != null && group.classic() != null && group.hasMembers())
+        .map(ConsumerGroupEntry::name);
+  }
+
+  private Stream<String> topicNames() {
+    return backup.getTopicsList().stream().map(TopicImage::getName);
+  }
+
+  /** Only the modules know their settings, so this compares the results with and without them. */
+  private boolean omitsClusterSettings(RestorePlan plan) {
+    MetadataCommand command = publishCommand(plan);
+    MetadataCommand.Builder withSettings = command.toBuilder();
+    withSettings.getImportImageBuilder().setClusterSettings(true);
+    long index = cluster.index() + 1;
+    return !cluster
+        .apply(index, command)
+        .state()
+        .parts()
+        .equals(cluster.apply(index, withSettings.build()).state().parts());
   }
 }

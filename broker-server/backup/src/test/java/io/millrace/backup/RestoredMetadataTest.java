@@ -3,6 +3,7 @@ package io.millrace.backup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.google.protobuf.ByteString;
 import io.millrace.auth.Users;
 import io.millrace.auth.message.UserImage;
 import io.millrace.auth.message.UsersImage;
@@ -47,9 +48,15 @@ class RestoredMetadataTest {
 
   @ParameterizedTest
   @CsvSource({"other, 70000, 99000, 4000", "other, 70000, 200000, 5000", "this, 3000, 7, 3000"})
-  void cutKeepsItsAgeOnThisClustersClock(String clusterId, long elapsed, long wall, long expected)
+  void cutKeepsItsAgeOnThisClustersClock(String origin, long elapsed, long wall, long expected)
       throws IOException {
-    spec.getBackupBuilder().setClusterId(clusterId).setElapsedMillis(elapsed).setWallMillis(wall);
+    var current = MetadataImage.newBuilder();
+    current.addBrokersBuilder().setId(1).setIncarnation(incarnation("this"));
+    cluster = cluster.restore(current.build().toByteString());
+    spec.getBackupBuilder()
+        .addIncarnations(incarnation(origin))
+        .setElapsedMillis(elapsed)
+        .setWallMillis(wall);
 
     assertThat(elapsed + plan().getTimeShiftMillis()).isEqualTo(expected);
   }
@@ -63,6 +70,20 @@ class RestoredMetadataTest {
     backup.setSidecar(registry.build().toByteString());
 
     assertThat(plan().getCommittedTransactionsList()).containsExactly(2L);
+  }
+
+  @Test
+  void transactionalIdsThatDoNotFitExpireOldestFirst() throws IOException {
+    var registry = RegistryImage.newBuilder();
+    for (int i = 1; i <= 17_000; i++) {
+      registry.addIdsBuilder().setId(i + "x".repeat(500)).setUpdatedMillis(i);
+    }
+    backup.setSidecar(registry.build().toByteString());
+
+    MetadataImage planned = metadata().planCommand(broker -> true).getImportImage().getImage();
+
+    assertThat(RegistryImage.parseFrom(planned.getSidecar()).getIds(0).getId())
+        .startsWith("17000x");
   }
 
   @Test
@@ -120,6 +141,10 @@ class RestoredMetadataTest {
     MetadataCommands.setPart(backup, saved.build());
   }
 
+  private static ByteString incarnation(String name) {
+    return Uuids.toBytes(new UUID(1, name.hashCode()));
+  }
+
   private Stream<String> usersWithAcls() {
     return Users.of(cluster).byName().values().stream()
         .filter(user -> user.getAclsCount() > 0)
@@ -127,7 +152,7 @@ class RestoredMetadataTest {
   }
 
   private RestoredMetadata metadata() throws IOException {
-    return new RestoredMetadata(spec.build(), cluster, "this", "admin", NOW);
+    return new RestoredMetadata(spec.build(), cluster, "admin", NOW);
   }
 
   private RestorePlan plan() throws IOException {
@@ -139,7 +164,7 @@ class RestoredMetadataTest {
     RestorePlan plan = plan();
     RestoredMetadata metadata = metadata();
     apply(metadata.publishCommand(plan));
-    return metadata.notices();
+    return metadata.notices(plan);
   }
 
   private void apply(MetadataCommand command) {

@@ -86,7 +86,9 @@ class BrokerTest {
           assertThat(ErrorCode.of(client.read().error().getCode()) == ErrorCode.UNKNOWN_API)
               .as("%s is unknown", kind)
               .isEqualTo(
-                  kind.name().matches("QUEUE_.*|TRANSACTION_.*|DEAD_LETTER|AUTHENTICATE|USER_.*"));
+                  kind.name()
+                      .matches(
+                          "QUEUE_.*|TRANSACTION_.*|DEAD_LETTER|AUTHENTICATE|USER_.*|BACKUP|RESTORE"));
         }
       }
       try (RawClient client = connect(broker)) {

@@ -122,6 +122,7 @@ class BackupIT {
     send("deleted");
     backUp();
     Path obsolete = backups.files(".records").get(0);
+    Path foreign = Files.createDirectories(backups.directory().resolve("topics/notes/drafts"));
     deleteAllRecords();
     for (String value : List.of("a", "b", "c")) {
       send(value);
@@ -129,6 +130,7 @@ class BackupIT {
     }
 
     assertThat(obsolete).doesNotExist();
+    assertThat(foreign).exists();
     assertThat(backups.files(".snapshot")).hasSize(2);
     assertThat(restoreAndDelete("--snapshot=3")).containsExactly("a", "b");
     assertThat(backUp("--keep=1", "--prune-only").get("prunedSnapshots").getAsInt()).isOne();
@@ -164,6 +166,31 @@ class BackupIT {
 
     assertThat(restoreAndDelete()).containsExactly("a", "b", "c");
     assertThat(restoreAndDelete("--snapshot=1")).containsExactly("a", "b");
+  }
+
+  @Test
+  void archiveFromBeforeAnEarlierRestoreIsNamed() {
+    create(TopicSpec.builder(topic));
+    send("archived");
+    backUp();
+    deleteAllRecords();
+    backUp();
+    source.admin().deleteTopic(topic).join();
+    backups.restore(original);
+
+    assertThat(backUp().get("missedRecords").getAsLong()).isZero();
+    assertThat(failedRestore("--include-deleted")).contains("--snapshot 1");
+  }
+
+  @Test
+  void warnsOfAbortedTransactionsAndMissingDeadLetterTopics() {
+    create(TopicSpec.builder(topic));
+    source.admin().queues().create(QueueSpec.of("warned", topic)).join();
+    Backups.abort(source, List.of(record(null, "open")), this::backUp);
+
+    assertThat(backups.run("restore", replacement).err())
+        .contains("now aborted", topic + ".warned.dlq")
+        .doesNotContain("Kafka");
   }
 
   @Test

@@ -82,7 +82,9 @@ final class AbortedRecords {
                 .flatMap(each -> decode(each.getOffsetsList()).stream())
                 .toList());
     for (Range range : sorted(undecided)) {
-      hasUnknownOutcomes |= aborted.addAll(range.without(open));
+      List<Range> unknown = range.without(open);
+      aborted.addAll(unknown);
+      hasUnknownOutcomes |= !unknown.isEmpty();
     }
     aborted.addAll(decode(table.getAbortedList()));
     var result = table.toBuilder().clearAborted();

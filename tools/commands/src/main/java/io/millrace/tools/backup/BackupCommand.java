@@ -1,5 +1,7 @@
 package io.millrace.tools.backup;
 
+import com.google.protobuf.ByteString;
+import io.millrace.backup.message.CapturedMetadata;
 import io.millrace.backup.message.CapturedReplica;
 import io.millrace.backup.message.Cut;
 import io.millrace.common.ErrorCode;
@@ -16,7 +18,9 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -107,12 +111,15 @@ public final class BackupCommand extends ClientCommand {
   private void addSnapshot(Map<String, Object> fields) throws IOException, InterruptedException {
     var newest = directory.snapshots().lastEntry();
     Cut previous = newest == null ? null : directory.readSnapshot(newest.getValue());
-    if (previous != null) {
-      checkContinues(previous);
-    }
+
     transfer = new Transfer("copied", progress());
     var cuts = new ClusterCut(brokers, name -> selected.isEmpty() || selected.contains(name));
-    Cut cut = copyUntilComplete(cuts);
+    Cut first = cuts.take();
+    if (previous != null) {
+      checkSameCluster(previous.getMetadata(), first.getMetadata());
+      checkHidesNoTopic(previous);
+    }
+    Cut cut = copyUntilComplete(first, cuts);
     if (!ClusterCut.topicNames(cut).containsAll(selected)) {
       throw new CommandException("one of the topics %s was deleted during the backup", selected);
     }
@@ -126,14 +133,28 @@ public final class BackupCommand extends ClientCommand {
     transfer.report(fields);
   }
 
-  /** A restore takes the newest snapshot, so that one must not hide the topics of the others. */
-  private void checkContinues(Cut previous) throws InterruptedException {
-    String clusterId = await(admin().describeCluster()).clusterId();
-    if (!previous.getMetadata().getClusterId().equals(clusterId)) {
+  /**
+   * Rejects another cluster, even one that was rebuilt with the same id. Otherwise a scheduled
+   * backup would add snapshots of the still empty cluster, and prune those that are needed to
+   * restore it.
+   */
+  private void checkSameCluster(CapturedMetadata previous, CapturedMetadata current) {
+    if (Collections.disjoint(randomIds(previous), randomIds(current))) {
       throw new CommandException(
-          "%s is a backup of cluster %s, but this is cluster %s; use another directory",
-          path, previous.getMetadata().getClusterId(), clusterId);
+          "%s is a backup of another cluster, or of this one before it was rebuilt (the ids are %s and %s); use another directory",
+          path, previous.getClusterId(), current.getClusterId());
     }
+  }
+
+  /** Topics outlive replaced brokers, and brokers outlive deleted topics. */
+  private static Set<ByteString> randomIds(CapturedMetadata metadata) {
+    Set<ByteString> ids = new HashSet<>(metadata.getIncarnationsList());
+    metadata.getImage().getTopicsList().forEach(topic -> ids.add(topic.getId()));
+    return ids;
+  }
+
+  /** A restore takes the newest snapshot, so that one must not hide the topics of the others. */
+  private void checkHidesNoTopic(Cut previous) throws InterruptedException {
     List<String> existing = await(admin().listTopics());
     for (String topic : ClusterCut.topicNames(previous)) {
       if (!selected.isEmpty() && !selected.contains(topic) && existing.contains(topic)) {
@@ -143,9 +164,10 @@ public final class BackupCommand extends ClientCommand {
     }
   }
 
-  private Cut copyUntilComplete(ClusterCut cuts) throws IOException, InterruptedException {
+  private Cut copyUntilComplete(Cut first, ClusterCut cuts)
+      throws IOException, InterruptedException {
     for (int number = 1; ; number++) {
-      Cut cut = cuts.take();
+      Cut cut = number == 1 ? first : cuts.take();
       Stopwatch stopwatch = Stopwatch.start();
       var round = new Round();
       transfer.forEach(SnapshotPartition.allOf(cut), round::copy, this::renewKeepFiles);
@@ -206,14 +228,19 @@ public final class BackupCommand extends ClientCommand {
 
   /** Warns about the records that came and went between two snapshots, and returns their number. */
   private long reportMissed(Cut previous, Cut cut) {
-    Map<String, Long> previousEnds = new HashMap<>();
-    SnapshotPartition.allOf(previous)
-        .forEach(each -> previousEnds.put(each.raftGroup(), each.endOffset()));
+    Map<String, SnapshotPartition> earlier = new HashMap<>();
+    SnapshotPartition.allOf(previous).forEach(each -> earlier.put(each.toString(), each));
     long total = 0;
     for (SnapshotPartition each : SnapshotPartition.allOf(cut)) {
       long start =
           Math.min(each.replica().getFirstOffset(), each.replica().getState().getLogStartOffset());
-      long missed = start - previousEnds.getOrDefault(each.raftGroup(), 0L);
+      SnapshotPartition before = earlier.get(each.toString());
+      // A topic that was created again starts at offset 0, but a restored one continues.
+      boolean continues =
+          before != null
+              && (before.raftGroup().equals(each.raftGroup())
+                  || each.topic().getRestoredMillis() > 0);
+      long missed = start - (continues ? before.endOffset() : 0);
       if (missed > 0) {
         total += missed;
         context

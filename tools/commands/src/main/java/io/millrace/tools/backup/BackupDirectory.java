@@ -40,6 +40,7 @@ import java.util.zip.CRC32C;
 final class BackupDirectory {
 
   private static final Pattern SNAPSHOT = Pattern.compile("(\\d{6,9})-\\p{XDigit}{8}\\.snapshot");
+  private static final Pattern TOPIC_ID = Pattern.compile("[\\p{XDigit}-]{36}");
   private static final int FORMAT = 2;
   private static final int ZSTD_LEVEL = 1;
   private static final Pattern RECORDS =
@@ -61,6 +62,9 @@ final class BackupDirectory {
   private final Path topics;
 
   BackupDirectory(Path root) {
+    if (Files.isRegularFile(root)) {
+      throw new CommandException("%s is a file; name the directory of the backup", root);
+    }
     this.root = root;
     this.topics = root.resolve("topics");
   }
@@ -224,23 +228,38 @@ final class BackupDirectory {
       disk.delete(old);
     }
     disk.syncDirectory(root.resolve("snapshots"));
-    pruneBelow(topics, firstNeeded);
+    for (Path topic : subdirectories(topics)) {
+      for (Path id : subdirectories(topic)) {
+        if (TOPIC_ID.matcher(id.getFileName().toString()).matches()) { // Otherwise it is not ours.
+          pruneTree(id, firstNeeded);
+          deleteIfEmpty(topic);
+        }
+      }
+    }
     return deleted;
   }
 
-  private void pruneBelow(Path parent, Map<Path, Long> firstNeeded) throws IOException {
-    for (Path child : list(parent).stream().filter(disk::isDirectory).toList()) {
-      Path directory = topics.relativize(child);
-      for (RecordFile file : recordFiles(directory)) {
-        if (file.range.end() <= firstNeeded.getOrDefault(directory, Long.MAX_VALUE)) {
-          disk.delete(file.path);
-        }
+  private void pruneTree(Path parent, Map<Path, Long> firstNeeded) throws IOException {
+    Path directory = topics.relativize(parent);
+    for (RecordFile file : recordFiles(directory)) {
+      if (file.range.end() <= firstNeeded.getOrDefault(directory, Long.MAX_VALUE)) {
+        disk.delete(file.path);
       }
-      clean(directory);
-      pruneBelow(child, firstNeeded);
-      if (list(child).isEmpty()) {
-        disk.delete(child);
-      }
+    }
+    clean(directory);
+    for (Path child : subdirectories(parent)) {
+      pruneTree(child, firstNeeded);
+    }
+    deleteIfEmpty(parent);
+  }
+
+  private List<Path> subdirectories(Path parent) throws IOException {
+    return list(parent).stream().filter(disk::isDirectory).toList();
+  }
+
+  private void deleteIfEmpty(Path directory) throws IOException {
+    if (list(directory).isEmpty()) {
+      disk.delete(directory);
     }
   }
 

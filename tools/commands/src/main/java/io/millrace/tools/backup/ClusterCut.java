@@ -147,7 +147,7 @@ final class ClusterCut {
     MetadataImage metadata = cut.getMetadata().getImage();
     // A follower can apply a committed entry, and act on it, before the leader does.
     if (metadata.getIndex() == 0 || metadata.getIndex() < cut.getSeenMetadataIndex()) {
-      problems.add("the metadata has no leader");
+      problems.add("the metadata has no leader, or one that is behind");
       return false;
     }
     Set<String> missing = new TreeSet<>();

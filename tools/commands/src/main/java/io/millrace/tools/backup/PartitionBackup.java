@@ -30,12 +30,7 @@ record PartitionBackup(
         stored.compactedDirectory(),
         stored.compacted(),
         request(Step.READ_COMPACTED).setCompacted(replica.getCompacted().getInfo()));
-    copyMissing(
-        stored.entriesDirectory(),
-        stored.entries(),
-        request(Step.READ_ENTRIES)
-            .setLastIndex(replica.getLastIndex())
-            .setLastTerm(replica.getLastTerm()));
+    copyMissing(stored.entriesDirectory(), stored.entries(), entriesRequest());
     return stored;
   }
 
@@ -51,7 +46,7 @@ record PartitionBackup(
     if (last == null || last.range().end() <= partition.entries().first()) {
       return newest;
     }
-    List<ByteBuffer> current = fetch(request(Step.READ_ENTRIES), last.range().end() - 1);
+    List<ByteBuffer> current = fetch(entriesRequest(), last.range().end() - 1);
     boolean continues =
         !current.isEmpty() && BackupDirectory.tagOf(current.get(0)).equals(last.tag());
     return continues ? newest : newest + 1;
@@ -86,6 +81,12 @@ record PartitionBackup(
     directory.writeRecords(place, new Range(range.first(), next), batches);
     transfer.count(batches);
     return next;
+  }
+
+  private BackupRequest.Builder entriesRequest() {
+    return request(Step.READ_ENTRIES)
+        .setLastIndex(partition.replica().getLastIndex())
+        .setLastTerm(partition.replica().getLastTerm());
   }
 
   private BackupRequest.Builder request(Step step) {

@@ -71,8 +71,7 @@ final class PartitionRestore {
     replica = source.replica();
     segmentStarts = new HashSet<>(replica.getSegmentStartsList());
     // The records before a log's first TIME entry have their time from the segment's header. That
-    // is not
-    // copied, so the log gets a TIME entry in front.
+    // is not copied, so the log gets a TIME entry in front.
     boolean needsTime = replica.getFirstLogTimeMillis() > 0 && source.entryCount() > 0;
     firstCopiedIndex = UploadedReplica.FIRST_INDEX + (needsTime ? 1 : 0);
     String name = source.snapshot.topic().getName();

@@ -2,6 +2,7 @@ package io.millrace.tools.backup;
 
 import io.millrace.backup.message.Cut;
 import io.millrace.backup.message.RestorePlan;
+import io.millrace.backup.message.RestoreProgress;
 import io.millrace.backup.message.RestoreSpec;
 import io.millrace.broker.cluster.message.TopicImage;
 import io.millrace.client.admin.OffsetSpec;
@@ -171,7 +172,7 @@ public final class RestoreCommand extends ClientCommand {
       includeDeleted(partitions, snapshots);
     }
     var verified = new Transfer("verified", progress());
-    verified.forEach(partitions, each -> each.verify(verified), () -> {});
+    verified.forEach(partitions, each -> each.prepare(verified), () -> {});
 
     Map<String, Object> fields = new LinkedHashMap<>();
     fields.put("snapshot", snapshots.lastKey());
@@ -201,21 +202,20 @@ public final class RestoreCommand extends ClientCommand {
 
   private void includeDeleted(
       List<StoredPartition> partitions, NavigableMap<Integer, Path> snapshots) throws IOException {
-    Map<String, StoredPartition> byRaftGroup = new HashMap<>();
-    partitions.forEach(each -> byRaftGroup.put(each.snapshot.raftGroup(), each));
+    Map<String, StoredPartition> byName = new HashMap<>();
+    partitions.forEach(each -> byName.put(each.snapshot.toString(), each));
     for (var snapshot : snapshots.descendingMap().entrySet()) {
       for (SnapshotPartition older :
           SnapshotPartition.allOf(directory.readSnapshot(snapshot.getValue()))) {
-        if (byRaftGroup.containsKey(older.raftGroup())) {
-          byRaftGroup.get(older.raftGroup()).includeDeleted(older, snapshot.getKey());
+        if (byName.containsKey(older.toString())) {
+          byName.get(older.toString()).includeDeleted(older, snapshot.getKey());
         }
       }
     }
   }
 
   private RestoreSpec specOf(Cut cut, List<StoredPartition> partitions) {
-    var spec =
-        RestoreSpec.newBuilder().setBackup(cut.getMetadata());
+    var spec = RestoreSpec.newBuilder().setBackup(cut.getMetadata());
     for (TopicImage.Builder topic :
         spec.getBackupBuilder().getImageBuilder().getTopicsBuilderList()) {
       var settings = topic.getOverridesBuilder();
@@ -242,13 +242,17 @@ public final class RestoreCommand extends ClientCommand {
                 + "/"
                 + entries
                 + "/"
-                + includeDeleted).setReplaceUsers(users || onlyUsers).build();
+                + includeDeleted)
+        .setReplaceUsers(users || onlyUsers)
+        .build();
   }
 
   private void restore(RestoreSpec spec, List<StoredPartition> partitions, Transfer transfer)
       throws IOException, InterruptedException {
     var brokers = new Brokers(admin(), requestTimeout());
-    RestorePlan plan = brokers.askLeader(Step.PLAN, 0, spec).getPlan();
+    RestoreProgress planned = brokers.askLeader(Step.PLAN, 0, spec);
+    planned.getNoticesList().forEach(this::warn);
+    RestorePlan plan = planned.getPlan();
     var upload =
         new PartitionRestore.Context(brokers, directory, transfer, plan, new ConcurrentHashMap<>());
     if (!plan.getPublished()) {

@@ -47,7 +47,8 @@ final class StoredPartition {
     CapturedReplica old = older.replica();
     Range first = entries.getFirst();
     boolean continues =
-        old.getGeneration() == replica.getGeneration()
+        old.getTopicId().equals(replica.getTopicId())
+            && old.getGeneration() == replica.getGeneration()
             && older.endOffset() >= replica.getFirstOffset();
     // Without their tombstones, the old records of a compacted topic would bring deleted keys back.
     if (continues && !snapshot.topic().getOverrides().getEverCompacted()) {
@@ -67,7 +68,7 @@ final class StoredPartition {
         && old.getState().getLogStartOffset()
             < Math.min(older.endOffset(), replica.getState().getLogStartOffset())) {
       omitted =
-          "%s starts at offset %s, because it is compacted or the backups have missed records; restore the older ones with --snapshot %s"
+          "%s starts at offset %s, because it is compacted, was restored or created again, or the backups have missed records; restore the older ones with --snapshot %s"
               .formatted(snapshot, replica.getState().getLogStartOffset(), number);
     }
   }
@@ -77,8 +78,11 @@ final class StoredPartition {
     return Optional.ofNullable(omitted);
   }
 
-  /** Checks every file, or throws {@link CommandException}. It must precede {@link #replica}. */
-  void verify(Transfer transfer) throws IOException, InterruptedException {
+  /**
+   * Checks every file, or throws {@link CommandException}. Then adds the aborted ranges among the
+   * deleted records to the {@link #replica}.
+   */
+  void prepare(Transfer transfer) throws IOException, InterruptedException {
     List<RecordFile> files = new ArrayList<>(compactedFiles());
     for (Range range : entries) {
       files.addAll(directory.recordFiles(snapshot.entriesDirectory(), range));
