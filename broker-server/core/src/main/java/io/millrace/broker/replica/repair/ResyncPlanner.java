@@ -81,17 +81,18 @@ final class ResyncPlanner {
     if (leader.isPresent()) {
       return chooseLeader(leader.get(), voting);
     }
-    int voters = otherVoters.size() + 1;
-    if (voting.size() > voters / 2) {
-      return Choice.waitFor(
-          "no leader yet; %d of %d replicas can elect one", voting.size(), voters);
-    }
+    // Comes first, because voters that all respond to this replica may not reach each other.
     LastEntry stoppedAt = local.stoppedAt();
     PeerLog bestVoter = voting.stream().max(BY_LAST_ENTRY).orElse(null);
     if (stoppedAt != null
         && bestVoter != null
         && bestVoter.isNewerThan(stoppedAt.getTerm(), stoppedAt.getIndex())) {
       return new Choice(bestVoter, false, "");
+    }
+    int voters = otherVoters.size() + 1;
+    if (voting.size() > voters / 2) {
+      return Choice.waitFor(
+          "no leader yet; %d of %d replicas can elect one", voting.size(), voters);
     }
     String unreachable = unreachable(otherVoters, peers);
     if (!unreachable.isEmpty()) {

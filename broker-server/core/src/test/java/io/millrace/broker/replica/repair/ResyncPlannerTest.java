@@ -129,6 +129,9 @@ class ResyncPlannerTest {
     PeerLog corrupt = peer(2, false, false, 0, 140, 2);
 
     assertThat(choose(behind, OTHERS, List.of(ahead)).source()).isEqualTo(ahead);
+    assertThat(choose(behind, OTHERS, List.of(peer(2, true, true, 0, 120, 2), ahead)).source())
+        .as("the two voters may not reach each other")
+        .isEqualTo(ahead);
     assertThat(choose(behind, OTHERS, List.of(corrupt, ahead)).source()).isEqualTo(ahead);
     assertThat(choose(behind, OTHERS, List.of(corrupt, peer(3, true, true, 0, 8, 2))).source())
         .as("entry 9 may be committed")
