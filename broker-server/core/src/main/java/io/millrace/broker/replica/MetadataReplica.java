@@ -45,7 +45,9 @@ public final class MetadataReplica {
   private final MetadataRaftGroup metadataGroup;
   private final Executor executor;
   private final MirroredProperties file;
-  private volatile int idx; // -1 until assigned. Written under this.
+  private volatile int idx;
+
+  private volatile boolean creationFailed; // -1 until assigned. Written under this.
 
   public MetadataReplica(
       DataDirectory directory,
@@ -70,9 +72,9 @@ public final class MetadataReplica {
     return idx < 0;
   }
 
-  /** Returns whether the given idx supersedes the local one. */
+  /** Returns whether the given idx supersedes the local one, or one that could not be created. */
   public boolean isReplacedBy(int laterIdx) {
-    return idx >= 0 && laterIdx > idx;
+    return (idx >= 0 || creationFailed) && laterIdx > idx;
   }
 
   /** Starts the replica if its idx has been assigned. */
@@ -125,7 +127,7 @@ public final class MetadataReplica {
       idx = givenIdx;
       start();
     } catch (IOException | RuntimeException e) {
-      // The peers keep announcing the new idx, which triggers a retry.
+      creationFailed = true; // The peers keep announcing the new idx, which triggers a retry.
       LOG.error("Failed to create the metadata replica", e);
     }
   }
