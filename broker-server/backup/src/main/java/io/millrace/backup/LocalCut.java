@@ -21,7 +21,7 @@ import io.millrace.broker.time.Moment;
 import io.millrace.common.ErrorCode;
 import java.io.IOException;
 import java.util.ArrayList;
-import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -52,7 +52,7 @@ final class LocalCut {
   static final long MAX_HOLD_MILLIS = 2000;
 
   private final BrokerServices broker;
-  private final Map<Replica, Long> leaderTerms = new HashMap<>();
+  private final Map<Replica, Long> leaderTerms = new LinkedHashMap<>();
   private final List<Runnable> releases = new ArrayList<>();
   private final AtomicBoolean released = new AtomicBoolean();
   private final long startMillis;
@@ -94,8 +94,8 @@ final class LocalCut {
    * @return a future that completes when {@link #captured} has the result
    */
   CompletableFuture<Void> capture() throws IOException {
-    Map<Replica, Checkpoint> states = new HashMap<>();
-    Map<Replica, CapturedReplica.Builder> logs = new HashMap<>();
+    Map<Replica, Checkpoint> states = new LinkedHashMap<>();
+    Map<Replica, CapturedReplica.Builder> logs = new LinkedHashMap<>();
     for (Replica replica : leaderTerms.keySet()) {
       logs.put(replica, describeLog(replica)); // First, so that it has all that the state needs.
       states.computeIfAbsent(replica, Replica::copyOfState);

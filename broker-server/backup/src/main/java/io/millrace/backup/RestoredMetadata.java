@@ -23,6 +23,7 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.cluster.metadata.message.GroupStateImage;
 import io.millrace.broker.cluster.metadata.message.GroupTopicImage;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.limit.Limit;
@@ -40,7 +41,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.UUID;
 import java.util.function.IntPredicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -178,7 +178,8 @@ final class RestoredMetadata {
     List<Integer> down = brokers.stream().filter(id -> !up.contains(id)).toList();
     TopicSettingsRules.checkBrokers(replicas, brokers.size(), up.size());
 
-    var placed = topic.toBuilder().setId(Uuids.toBytes(UUID.randomUUID())).clearPartitions();
+    var placed =
+        topic.toBuilder().setId(Uuids.toBytes(Platform.current().randomUuid())).clearPartitions();
     for (List<Integer> chosen :
         Placement.place(topic.getPartitionsCount(), replicas, up, down, load)) {
       var partition = placed.addPartitionsBuilder();

@@ -4,6 +4,7 @@ import io.millrace.backup.message.CapturedReplica;
 import io.millrace.backup.message.RestorePlan;
 import io.millrace.backup.message.RestoreProgress;
 import io.millrace.broker.api.RequestLimits;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
@@ -173,7 +174,7 @@ public final class UploadedReplica {
 
   private void complete(long index) throws IOException {
     // A state that exceeds this could not be loaded, and fails to parse instead.
-    int maxStateBytes = (int) Math.min(1 << 30, Runtime.getRuntime().maxMemory() / 8);
+    int maxStateBytes = (int) Math.min(1 << 30, Platform.current().maxHeapBytes() / 8);
     var original = CapturedReplica.parseFrom(AtomicFile.read(disk, stateUpload, maxStateBytes));
     PartitionImage state = conversion.state(original.getState());
     PartitionState.checkVersion(state);

@@ -26,6 +26,7 @@ import io.millrace.broker.cluster.ProducerIds;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.ControlLoop;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.config.HostPort;
@@ -201,7 +202,7 @@ final class ApiLayer {
     new AdminApis(
             context.self,
             Broker.VERSION,
-            System.nanoTime(),
+            Platform.current().nanoTime(),
             status,
             faults,
             admin,

@@ -9,6 +9,7 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.config.HostPort;
@@ -387,7 +388,9 @@ public final class Broker implements AutoCloseable {
     extensions.all().forEach(Extension::close);
     raft.network.close();
     api.server.close();
-    raft.peerLoops.shutdownGracefully(0, 2, TimeUnit.SECONDS).awaitUninterruptibly(3000);
+    Platform.current()
+        .awaitUninterruptibly(
+            raft.peerLoops.shutdownGracefully(0, 2, TimeUnit.SECONDS), TimeUnit.SECONDS.toNanos(3));
     closeOrWarn("the Raft transport", raft.transport::close);
     context.clockFile.close();
     context.stopThreads();

@@ -4,6 +4,7 @@ import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.credentials.PeerCredentials;
@@ -17,7 +18,7 @@ import io.millrace.broker.time.ClockFile;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.batch.BatchPermit;
 import io.millrace.protocol.message.ReachedLimit;
-import io.netty.util.HashedWheelTimer;
+import io.netty.util.Timer;
 import java.io.IOException;
 import java.time.Instant;
 import java.util.List;
@@ -54,7 +55,7 @@ final class BrokerContext {
   final List<Supplier<Stream<ReachedLimit>>> reachedLimits = new CopyOnWriteArrayList<>();
 
   /** A coarse timer for request deadlines. */
-  final HashedWheelTimer timer;
+  final Timer timer;
 
   /** A precise timer for short, non-blocking tasks. */
   final ThreadScheduler scheduler;
@@ -106,7 +107,7 @@ final class BrokerContext {
     readPool = executors.newPool("readers", 4);
     diskPool = executors.newPool("disk", 2);
     adminPool = executors.newPool("admin", 8);
-    int processors = Runtime.getRuntime().availableProcessors();
+    int processors = Platform.current().processors();
     decompressionPool = executors.newPool("decompress", Math.min(BatchPermit.COUNT, processors));
   }
 

@@ -12,6 +12,7 @@ import io.millrace.broker.cluster.controller.LeaderBalancer;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.config.BrokerConfig;
@@ -19,7 +20,6 @@ import io.millrace.broker.group.GroupService;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.peer.PeerClient;
-import java.util.UUID;
 
 /** Wires the services on top of the metadata log: registration, leaders and consumer groups. */
 final class ClusterLayer {
@@ -57,7 +57,8 @@ final class ClusterLayer {
     ClusterRpc rpc = new ClusterRpc(raft.network, localMover::move);
     mover = rpc;
     metadata =
-        new ClusterMetadata(context.self, group, leaders, peers, rpc, scheduler, UUID::randomUUID);
+        new ClusterMetadata(
+            context.self, group, leaders, peers, rpc, scheduler, Platform.current()::randomUuid);
     announcer =
         new LeaderAnnouncer(
             id,

@@ -31,11 +31,11 @@ public final class RaftPools {
 
   private static final Executor STATE = newPool(64);
   private static final Executor PROPOSALS = newPool(32);
-  private static final Executor CALLBACKS = new WorkerPool("raft-callback", 64);
-  private static final Executor HEARTBEATS = new WorkerPool("raft-heartbeat", 16);
-  private static final Executor TIMERS = new WorkerPool("raft-timer", 16);
-  private static final Executor CATCH_UP = new WorkerPool("raft-catch-up", 8);
-  private static final Executor CHECKPOINTS = new WorkerPool("raft-checkpoint", 64);
+  private static final Executor CALLBACKS = newDedicatedPool("raft-callback", 64);
+  private static final Executor HEARTBEATS = newDedicatedPool("raft-heartbeat", 16);
+  private static final Executor TIMERS = newDedicatedPool("raft-timer", 16);
+  private static final Executor CATCH_UP = newDedicatedPool("raft-catch-up", 8);
+  private static final Executor CHECKPOINTS = newDedicatedPool("raft-checkpoint", 64);
 
   /** One single-threaded pool per follower broker id. */
   private static final Map<Integer, Executor> ENTRIES = new ConcurrentHashMap<>();
@@ -44,11 +44,21 @@ public final class RaftPools {
 
   /** Returns a pool for steps of the replication path that runs up to {@code limit} at a time. */
   public static Executor newPool(int limit) {
-    return new LimitedExecutor(RUN_QUEUE, limit);
+    return limitedPool(limit);
   }
 
   /** Returns a pool with threads of its own, for tasks that must not queue behind replication. */
   public static Executor newDedicatedPool(String name, int maxThreads) {
+    return workerPool(name, maxThreads);
+  }
+
+  // The simulation redirects the calls of these two methods.
+
+  private static Executor limitedPool(int limit) {
+    return new LimitedExecutor(RUN_QUEUE, limit);
+  }
+
+  private static Executor workerPool(String name, int maxThreads) {
     return new WorkerPool(name, maxThreads);
   }
 

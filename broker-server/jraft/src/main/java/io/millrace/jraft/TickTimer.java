@@ -8,6 +8,7 @@ import java.util.TreeMap;
 import java.util.concurrent.Delayed;
 import java.util.concurrent.Executor;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.RunnableFuture;
 import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -42,7 +43,7 @@ public final class TickTimer {
   private final long beginning = System.nanoTime();
   private final ReentrantLock lock = new ReentrantLock();
   private final Condition earlier = lock.newCondition();
-  private final TreeMap<Long, List<Task>> byTick = new TreeMap<>(); // guarded by lock
+  private final TreeMap<Long, List<RunnableFuture<?>>> byTick = new TreeMap<>(); // guarded by lock
   private boolean started; // guarded by lock
 
   TickTimer(String threadName, long tickMillis, Executor pool) {
@@ -74,6 +75,13 @@ public final class TickTimer {
     int grainTicks = unit.toMillis(delay) >= LONG_DELAY_MILLIS ? longTicks : 1;
     long tick = tickOf(dueNanos, grainTicks, nearest);
     Task task = new Task(action, dueNanos);
+    runAt(beginning + tick * tickNanos, task);
+    return task;
+  }
+
+  /** Takes the {@link System#nanoTime} of a tick. The simulation redirects this call. */
+  private void runAt(long nanoTime, RunnableFuture<?> task) {
+    long tick = (nanoTime - beginning) / tickNanos;
     lock.lock();
     try {
       if (!started) {
@@ -90,7 +98,6 @@ public final class TickTimer {
     } finally {
       lock.unlock();
     }
-    return task;
   }
 
   /** Rounds a deadline up, or to the nearest multiple of {@code grainTicks}. */
@@ -111,7 +118,7 @@ public final class TickTimer {
     }
   }
 
-  private List<Task> awaitTick() throws InterruptedException {
+  private List<RunnableFuture<?>> awaitTick() throws InterruptedException {
     lock.lock();
     try {
       while (true) {
@@ -130,20 +137,20 @@ public final class TickTimer {
     }
   }
 
-  private void start(List<Task> due) {
-    due.removeIf(Task::isCancelled);
+  private void start(List<RunnableFuture<?>> due) {
+    due.removeIf(RunnableFuture::isCancelled);
     boolean alone = due.size() <= TASKS_PER_RUN;
     for (int from = 0; from < due.size(); from += TASKS_PER_RUN) {
-      List<Task> chunk = due.subList(from, Math.min(due.size(), from + TASKS_PER_RUN));
+      List<RunnableFuture<?>> chunk = due.subList(from, Math.min(due.size(), from + TASKS_PER_RUN));
       pool.execute(() -> runAll(chunk, alone));
     }
   }
 
-  private static void runAll(List<Task> tasks, boolean alone) {
+  private static void runAll(List<RunnableFuture<?>> tasks, boolean alone) {
     Run run = new Run(alone);
     CURRENT.set(run);
     try {
-      for (Task task : tasks) {
+      for (Runnable task : tasks) {
         task.run();
         runDeferred(run.afterTask);
       }

@@ -3,6 +3,7 @@ package io.millrace.queue;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
@@ -191,7 +192,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
         service.store,
         windowStart(state.firstUnfinished()),
         backlog().getEnd(),
-        new SplittableRandom(),
+        new SplittableRandom(Platform.current().random().nextLong()),
         batcher::add);
   }
 

@@ -19,6 +19,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -132,7 +133,7 @@ final class PartitionQueues implements PartitionExtension {
   }
 
   private synchronized Set<Long> queueIds() {
-    return Set.copyOf(states.keySet());
+    return new TreeSet<>(states.keySet());
   }
 
   @Override

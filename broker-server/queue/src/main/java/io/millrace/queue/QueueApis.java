@@ -12,6 +12,7 @@ import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.EventLog;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
@@ -54,7 +55,6 @@ import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
-import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
@@ -147,7 +147,8 @@ public record QueueApis(
             .build();
     return service
         .metadata
-        .submit(MetadataCommands.createTopic(name, UUID.randomUUID(), settings), timeout)
+        .submit(
+            MetadataCommands.createTopic(name, Platform.current().randomUuid(), settings), timeout)
         .thenAccept(
             result -> {
               ErrorCode code = MetadataResults.code(result);

@@ -4,6 +4,7 @@ import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.config.BrokerConfig;
@@ -57,7 +58,7 @@ public final class QueueService implements AutoCloseable {
 
   /** The heap for leased records that are not yet sent. */
   final ByteBudget responses =
-      new ByteBudget(Math.min(64 << 20, Runtime.getRuntime().maxMemory() / 8));
+      new ByteBudget(Math.min(64 << 20, Platform.current().maxHeapBytes() / 8));
 
   private final PartitionLookup partitions;
   private final List<QueueThread> threads;
@@ -77,7 +78,7 @@ public final class QueueService implements AutoCloseable {
     ledDeliveries = new ByteBudget(memory.limit());
     store = new IndexStore(indexDirectory, config.get(QueueExtension.INDEX_MEMORY_BYTES));
     deadLetters = new DeadLetterWriter(metadata, partitions, leaders);
-    int count = Math.min(MAX_THREADS, Runtime.getRuntime().availableProcessors());
+    int count = Math.min(MAX_THREADS, Platform.current().processors());
     threads = Stream.generate(() -> new QueueThread(executors)).limit(count).toList();
   }
 

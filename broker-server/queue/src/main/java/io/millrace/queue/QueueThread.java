@@ -3,8 +3,7 @@ package io.millrace.queue;
 import io.millrace.broker.common.BrokerExecutors;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Future;
-import java.util.concurrent.ScheduledThreadPoolExecutor;
-import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 
@@ -15,11 +14,10 @@ final class QueueThread implements Executor, AutoCloseable {
 
   final QueueLog.Cache cache = new QueueLog.Cache();
 
-  private final ScheduledThreadPoolExecutor executor;
+  private final ScheduledExecutorService executor;
 
   QueueThread(BrokerExecutors executors) {
-    executor = executors.newScheduler("queues", 1);
-    executor.setRejectedExecutionHandler(new ThreadPoolExecutor.DiscardPolicy());
+    executor = executors.newBackgroundScheduler("queues", 1);
   }
 
   @Override

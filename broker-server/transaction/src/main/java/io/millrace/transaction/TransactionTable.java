@@ -13,7 +13,7 @@ import io.millrace.transaction.message.StagedCommit;
 import io.millrace.transaction.message.TableEntry;
 import io.millrace.transaction.message.TableImage;
 import java.util.ArrayList;
-import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -84,7 +84,7 @@ final class TransactionTable {
 
   private final Map<String, List<StagedCommit>> stagedByGroup = new TreeMap<>();
 
-  private final Set<Enlistment> enlistments = new HashSet<>();
+  private final Set<Enlistment> enlistments = new LinkedHashSet<>();
   private final OffsetRanges aborted = new OffsetRanges();
   private final Map<String, Long> abortedBytesByOwner = new TreeMap<>();
   private final TableMemory memory;

@@ -3,6 +3,7 @@ package io.millrace.broker.admin;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.api.Routes;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.protocol.frame.ApiKind;
@@ -50,7 +51,7 @@ public record AdminApis(
         .setIncarnation(self.incarnation().toString())
         .setVersion(version)
         .setPid(ProcessHandle.current().pid())
-        .setUptimeMillis(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - startNanos))
+        .setUptimeMillis(TimeUnit.NANOSECONDS.toMillis(Platform.current().nanoTime() - startNanos))
         .setMetadataLeader(status.metadataLeader(self.id()))
         .addAllReplicas(status.replicas(request))
         .addAllGauges(status.gauges())

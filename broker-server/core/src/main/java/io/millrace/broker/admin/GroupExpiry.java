@@ -6,6 +6,7 @@ import io.millrace.broker.api.DeduplicatingErrorLog;
 import io.millrace.broker.api.GroupApis;
 import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.group.GroupCoordinator;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.Partition;
@@ -222,7 +223,7 @@ public final class GroupExpiry {
 
   private static <T> T await(CompletableFuture<T> future) throws InterruptedException {
     try {
-      return future.get();
+      return Platform.current().get(future);
     } catch (ExecutionException e) {
       throw Errors.exception(Errors.info(requireNonNull(e.getCause())));
     }

@@ -12,6 +12,7 @@ import io.millrace.broker.cluster.metadata.RaftMember;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.EventLog;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.raft.RaftGroupMembers;
 import io.millrace.broker.raft.Replica;
@@ -108,7 +109,7 @@ public final class ReplicaAdmin {
    */
   private int awaitInSyncMajority(RaftGroupId id, PartitionEntry assignment) {
     List<Integer> voters = assignment.voters().stream().map(ReplicaEntry::broker).toList();
-    long startNanos = System.nanoTime();
+    long startNanos = Platform.current().nanoTime();
     while (true) {
       OptionalLong required = requiredIndex(id, assignment);
       Map<Integer, ReplicaStateResponse> states = queryPeers(id, assignment);
@@ -162,8 +163,8 @@ public final class ReplicaAdmin {
     if (replica == null || !replica.isLeader()) {
       return;
     }
-    raftGroups.moveLeader(id, successor).join();
-    long startNanos = System.nanoTime();
+    Platform.current().join(raftGroups.moveLeader(id, successor));
+    long startNanos = Platform.current().nanoTime();
     while (replica.isLeader() || replica.leader() == 0) {
       if (!pause(startNanos, TRANSFER_TIMEOUT_MILLIS)) {
         throw rejected("could not transfer leadership of %s to broker %d", nameOf(id), successor);
@@ -256,7 +257,7 @@ public final class ReplicaAdmin {
     }
     raftGroups.freezeMetadataMembers(true);
     try {
-      long startNanos = System.nanoTime();
+      long startNanos = Platform.current().nanoTime();
       while (!(leadsMetadataAlone() && metadataGroup.isReady())) {
         Replica replica = replicas.running(MetadataRaftGroup.NAME);
         if (replica == null) {
@@ -284,7 +285,8 @@ public final class ReplicaAdmin {
   }
 
   private void submit(MetadataCommand command) {
-    MetadataResult result = metadata.submit(command, COMMAND_TIMEOUT_MILLIS).join();
+    MetadataResult result =
+        Platform.current().join(metadata.submit(command, COMMAND_TIMEOUT_MILLIS));
     if (!MetadataResults.isDone(result)) {
       throw new MillraceException(MetadataResults.code(result), result.getErrorText());
     }
@@ -295,7 +297,7 @@ public final class ReplicaAdmin {
     Set<Integer> brokers = new TreeSet<>();
     assignment.replicas().forEach(replica -> brokers.add(replica.broker()));
     brokers.remove(brokerId);
-    return raftGroups.queryReplicas(id, brokers).join();
+    return Platform.current().join(raftGroups.queryReplicas(id, brokers));
   }
 
   /** Resolves a partition, or the metadata group if the topic name is empty. */
@@ -323,11 +325,11 @@ public final class ReplicaAdmin {
 
   /** Sleeps for one poll interval, or returns false if the timeout has elapsed. */
   private static boolean pause(long startNanos, long timeoutMillis) {
-    if (System.nanoTime() - startNanos > TimeUnit.MILLISECONDS.toNanos(timeoutMillis)) {
+    if (Platform.current().nanoTime() - startNanos > TimeUnit.MILLISECONDS.toNanos(timeoutMillis)) {
       return false;
     }
     try {
-      Thread.sleep(POLL_MILLIS);
+      Platform.current().sleep(TimeUnit.MILLISECONDS.toNanos(POLL_MILLIS));
       return true;
     } catch (InterruptedException e) {
       throw interrupted();

@@ -12,7 +12,7 @@ import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.LeaderHint;
 import java.util.ArrayList;
-import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -76,7 +76,7 @@ public final class CoordinatorRuntime
 
   // Confined to the thread.
   private final List<Coordinator> coordinators = new ArrayList<>();
-  private final Map<Coordinator, Tick> ticks = new HashMap<>();
+  private final Map<Coordinator, Tick> ticks = new LinkedHashMap<>();
   private @Nullable MetadataState seen;
 
   /**

@@ -3,6 +3,7 @@ package io.millrace.broker.cluster;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.common.Platform;
 import io.millrace.protocol.message.AlterTopicRequest;
 import io.millrace.protocol.message.AlterTopicResponse;
 import io.millrace.protocol.message.CreateTopicRequest;
@@ -41,7 +42,7 @@ public interface MetadataService {
   default String submitAndWait(MetadataCommand command, long timeoutMillis)
       throws InterruptedException {
     try {
-      return submit(command, timeoutMillis).get().getErrorText();
+      return Platform.current().get(submit(command, timeoutMillis)).getErrorText();
     } catch (ExecutionException e) {
       throw new IllegalStateException("submit must not fail exceptionally", e.getCause());
     }

@@ -11,6 +11,7 @@ import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.ReplicaEntry;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.datadir.LocalBroker;
 import java.io.IOException;
 import java.util.ArrayList;
@@ -352,7 +353,8 @@ public final class Reconciler {
       if (stopped) {
         return STOPPED;
       }
-      MetadataResult result = future.get(2 * REPORT_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
+      MetadataResult result =
+          Platform.current().get(future, TimeUnit.MILLISECONDS.toNanos(2 * REPORT_TIMEOUT_MILLIS));
       if (!MetadataResults.isDone(result)) {
         return result.getErrorText();
       }

@@ -1,5 +1,6 @@
 package io.millrace.broker.common;
 
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
@@ -27,17 +28,19 @@ public final class ControlLoop implements AutoCloseable {
   private static final long CLOSE_TIMEOUT_MILLIS = 10_000;
 
   private final Task task;
-  private final Thread thread;
+  private final String name;
+  private final ExecutorService thread;
   private final Semaphore wakeUps = new Semaphore(0);
   private volatile boolean closed;
 
   public ControlLoop(BrokerExecutors executors, String name, Task task) {
     this.task = task;
-    this.thread = executors.newThread(name, this::run);
+    this.name = name;
+    this.thread = executors.newPool(name, 1);
   }
 
   public void start() {
-    thread.start();
+    thread.execute(this::run);
   }
 
   /** Requests a run as soon as possible. Never blocks. */
@@ -50,12 +53,12 @@ public final class ControlLoop implements AutoCloseable {
   private void run() {
     try {
       while (!closed) {
-        if (wakeUps.tryAcquire(runOnce(), TimeUnit.MILLISECONDS)) {
+        if (Platform.current().tryAcquire(wakeUps, TimeUnit.MILLISECONDS.toNanos(runOnce()))) {
           wakeUps.drainPermits();
         }
       }
     } catch (InterruptedException e) {
-      LOG.debug("Thread {} was interrupted", thread.getName());
+      LOG.debug("Thread {} was interrupted", name);
     }
   }
 
@@ -74,7 +77,7 @@ public final class ControlLoop implements AutoCloseable {
    */
   public void closeNow() {
     closed = true;
-    thread.interrupt();
+    thread.shutdownNow();
     close();
   }
 
@@ -83,13 +86,14 @@ public final class ControlLoop implements AutoCloseable {
   public void close() {
     closed = true;
     wakeUps.release();
+    thread.shutdown();
     try {
-      thread.join(CLOSE_TIMEOUT_MILLIS);
+      thread.awaitTermination(CLOSE_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
-    if (thread.isAlive()) {
-      LOG.warn("Thread {} did not stop within {} ms", thread.getName(), CLOSE_TIMEOUT_MILLIS);
+    if (!thread.isTerminated()) {
+      LOG.warn("Thread {} did not stop within {} ms", name, CLOSE_TIMEOUT_MILLIS);
     }
   }
 }

@@ -2,7 +2,7 @@ package io.millrace.broker.common;
 
 import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -13,7 +13,7 @@ public final class ThreadScheduler implements Scheduler, AutoCloseable {
   private static final Logger LOG = LoggerFactory.getLogger(ThreadScheduler.class);
   private static final Scheduled NEVER = () -> {};
 
-  private final ScheduledThreadPoolExecutor executor;
+  private final ScheduledExecutorService executor;
 
   public ThreadScheduler(BrokerExecutors executors, String name) {
     executor = executors.newScheduler(name, 1);
@@ -21,7 +21,7 @@ public final class ThreadScheduler implements Scheduler, AutoCloseable {
 
   @Override
   public long nowMillis() {
-    return TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
+    return TimeUnit.NANOSECONDS.toMillis(Platform.current().nanoTime());
   }
 
   @Override

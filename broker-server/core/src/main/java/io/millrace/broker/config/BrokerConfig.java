@@ -3,6 +3,7 @@ package io.millrace.broker.config;
 import static io.millrace.broker.config.ConfigKey.integer;
 import static io.millrace.broker.config.ConfigKey.size;
 
+import io.millrace.broker.common.Platform;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -156,7 +157,7 @@ public final class BrokerConfig {
           derived(
               "network.client.threads",
               integer(1, 256),
-              config -> Math.min(16, Math.max(2, Runtime.getRuntime().availableProcessors()))),
+              config -> Math.min(16, Math.max(2, Platform.current().processors()))),
           "Event loops for clients, 1 to 256. Default: one per processor, between 2 and 16.");
 
   public static final ConfigKey<Integer> NETWORK_PEER_THREADS =
@@ -164,7 +165,7 @@ public final class BrokerConfig {
           derived(
               "network.peer.threads",
               integer(1, 64),
-              config -> Runtime.getRuntime().availableProcessors() > 4 ? 2 : 1),
+              config -> Platform.current().processors() > 4 ? 2 : 1),
           "Event loops for broker connections in each direction, 1 to 64."
               + " Default: 1, or 2 with more than four processors.");
 
@@ -322,7 +323,7 @@ public final class BrokerConfig {
           derived(
               "catchup.bytes.per.second",
               size(64 * KIB),
-              config -> 16L * MIB * Runtime.getRuntime().availableProcessors()),
+              config -> 16L * MIB * Platform.current().processors()),
           "Rate at which this broker sends its backlog to lagging followers, in addition to new"
               + " records. A follower that the quorum needs is exempt. Minimum: 64 KiB. Default:"
               + " 16 MiB per processor.");
@@ -417,7 +418,7 @@ public final class BrokerConfig {
       Properties properties = new Properties();
       properties.load(reader);
       properties.replaceAll((key, value) -> substitute((String) value, System.getenv()));
-      return of(properties, Runtime.getRuntime().maxMemory(), moduleKeys);
+      return of(properties, Platform.current().maxHeapBytes(), moduleKeys);
     } catch (NoSuchFileException e) {
       throw new ConfigException("Configuration file " + file + " does not exist", e);
     } catch (IOException | IllegalArgumentException e) {

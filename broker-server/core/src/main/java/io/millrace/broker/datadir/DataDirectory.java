@@ -2,6 +2,7 @@ package io.millrace.broker.datadir;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
@@ -44,10 +45,11 @@ public final class DataDirectory implements AutoCloseable {
 
   private final Path path;
   private final Id id;
-  private final DirectoryLock lock;
+  private final @Nullable DirectoryLock lock;
   private final LastRunFile lastRun;
 
-  private DataDirectory(Disk disk, Path path, Id id, DirectoryLock lock) throws IOException {
+  private DataDirectory(Disk disk, Path path, Id id, @Nullable DirectoryLock lock)
+      throws IOException {
     this.path = path;
     this.id = id;
     this.lock = lock;
@@ -79,15 +81,17 @@ public final class DataDirectory implements AutoCloseable {
       } else {
         disk.createDirectory(dataDir);
       }
-      Files.createDirectories(dataDir); // The lock needs a real file, even with a simulated disk.
-      PrivateFiles.restrict(dataDir);
-      DirectoryLock lock = DirectoryLock.acquire(dataDir);
+      if (disk.isShared()) {
+        PrivateFiles.restrict(Files.createDirectories(dataDir));
+      }
+      DirectoryLock lock = lock(disk, dataDir);
       try (lock) {
         requireEmpty(disk, dataDir); // Another format may have finished before we got the lock.
         disk.createDirectory(DataLayout.raft(dataDir));
         disk.createDirectory(DataLayout.metadataLog(dataDir));
         initializer.create(disk, DataLayout.raft(dataDir));
-        LocalBroker identity = new LocalBroker(clusterId, brokerId, UUID.randomUUID());
+        LocalBroker identity =
+            new LocalBroker(clusterId, brokerId, Platform.current().randomUuid());
         Map<String, String> values = new LinkedHashMap<>();
         values.put("cluster", clusterId);
         values.put("broker", Integer.toString(brokerId));
@@ -120,9 +124,11 @@ public final class DataDirectory implements AutoCloseable {
   public static DataDirectory open(Disk disk, Path dataDir, int brokerId, String clusterId) {
     try {
       readId(disk, dataDir, brokerId, clusterId); // Leaves no lock file in a foreign directory.
-      DirectoryLock lock = DirectoryLock.acquire(dataDir);
+      DirectoryLock lock = lock(disk, dataDir);
       try {
-        PrivateFiles.restrict(dataDir);
+        if (disk.isShared()) {
+          PrivateFiles.restrict(dataDir);
+        }
         return new DataDirectory(disk, dataDir, readId(disk, dataDir, brokerId, clusterId), lock);
       } catch (IOException | RuntimeException e) {
         try (lock) {
@@ -140,7 +146,7 @@ public final class DataDirectory implements AutoCloseable {
 
   /** Returns false if the directory was moved, deleted or replaced since it was opened. */
   public boolean isInPlace() throws IOException {
-    return lock.isAt(path);
+    return lock == null || lock.isAt(path);
   }
 
   public Path topics() {
@@ -202,7 +208,9 @@ public final class DataDirectory implements AutoCloseable {
   @Override
   public void close() {
     try {
-      lock.close();
+      if (lock != null) {
+        lock.close();
+      }
     } catch (IOException e) {
       throw new DataDirectoryException("unlock", path, e);
     }
@@ -240,6 +248,10 @@ public final class DataDirectory implements AutoCloseable {
             + " --config FILE --join --cluster-id %s` (in a local cluster: `bin/millrace cluster wipe"
             + " %s`). Partitions with no other replica will be lost",
         reason, dataDir, clusterId.isEmpty() ? "ID" : clusterId, brokerId);
+  }
+
+  private static @Nullable DirectoryLock lock(Disk disk, Path dataDir) throws IOException {
+    return disk.isShared() ? DirectoryLock.acquire(dataDir) : null;
   }
 
   private static Id readId(Disk disk, Path dataDir, int brokerId, String clusterId)

@@ -6,7 +6,7 @@ import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionMetrics;
 import io.millrace.broker.partition.Status;
 import io.millrace.common.ErrorCode;
-import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.Executor;
@@ -36,7 +36,7 @@ public final class FetchCoordinator implements AutoCloseable {
   private final AtomicInteger rotation = new AtomicInteger();
 
   // Guarded by this.
-  private final Set<PendingFetch> waiting = new HashSet<>();
+  private final Set<PendingFetch> waiting = new LinkedHashSet<>();
   private boolean closed;
 
   /**

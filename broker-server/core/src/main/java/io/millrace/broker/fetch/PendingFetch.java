@@ -2,6 +2,7 @@ package io.millrace.broker.fetch;
 
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.common.Scheduler;
+import io.millrace.broker.common.SeededIdentity;
 import io.millrace.broker.partition.Callbacks;
 import io.millrace.broker.partition.FetchWaiter;
 import io.millrace.broker.partition.Partition;
@@ -42,7 +43,7 @@ import org.slf4j.LoggerFactory;
  * <p>Thread-safe. Attempts run one at a time on the reader executor, and wakeups during an attempt
  * are coalesced. The first of completion, cancellation and shutdown wins.
  */
-final class PendingFetch implements FetchWaiter {
+final class PendingFetch extends SeededIdentity implements FetchWaiter {
 
   private static final Logger LOG = LoggerFactory.getLogger(PendingFetch.class);
 

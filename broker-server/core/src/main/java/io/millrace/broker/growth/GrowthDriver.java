@@ -3,6 +3,7 @@ package io.millrace.broker.growth;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
@@ -10,6 +11,7 @@ import io.millrace.broker.partition.growth.BarrierHold;
 import io.millrace.protocol.message.BarrierProgressRequest;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -92,12 +94,12 @@ public record GrowthDriver(
   }
 
   private Map<Integer, Integer> newestBarriers(TopicEntry topic) {
-    return progress.collect(topic, request(topic, "", 0)).join();
+    return Platform.current().join(progress.collect(topic, request(topic, "", 0)));
   }
 
   /** Takes the holds before asking, so that no hold is opened by a response older than itself. */
   private void checkHolds(TopicEntry topic, List<Partition> led) {
-    Map<BarrierHold, Integer> holds = new HashMap<>();
+    Map<BarrierHold, Integer> holds = new LinkedHashMap<>();
     for (Partition partition : led) {
       for (BarrierHold hold : partition.holds().takeUnchecked()) {
         holds.put(hold, partition.id().partition());
@@ -112,7 +114,7 @@ public record GrowthDriver(
           var response = byGroup.computeIfAbsent(request, each -> progress.collect(topic, each));
           checks.add(response.thenAccept(reached -> hold.checked(moves.check(partition, reached))));
         });
-    checks.forEach(CompletableFuture::join);
+    checks.forEach(Platform.current()::join);
   }
 
   private static BarrierProgressRequest request(TopicEntry topic, String group, long queueId) {

@@ -57,6 +57,11 @@ public interface Disk {
   /** Returns an id that changes with every reboot, that is, whenever the page cache is lost. */
   String bootId();
 
+  /** Returns false if the files exist only in this process, so that nobody else could use them. */
+  default boolean isShared() {
+    return true;
+  }
+
   /** Returns the write buffers shared by all logs on this disk. */
   WriteBufferPool writeBuffers();
 }

@@ -6,7 +6,6 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.ClosedChannelException;
 import java.nio.file.Path;
-import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
@@ -36,7 +35,7 @@ public final class FileCache {
   private final Disk disk;
   private final int maxIdle;
   private final Set<Handle> idle = new LinkedHashSet<>();
-  private final Set<Handle> open = new HashSet<>();
+  private final Set<Handle> open = new LinkedHashSet<>();
   private boolean closed;
 
   public FileCache(Disk disk, int maxIdle) {

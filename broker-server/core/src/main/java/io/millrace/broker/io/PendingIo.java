@@ -1,5 +1,6 @@
 package io.millrace.broker.io;
 
+import io.millrace.broker.common.Platform;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
@@ -8,7 +9,7 @@ public final class PendingIo {
 
   /** An operation that is in progress until it is closed. */
   public final class Operation implements AutoCloseable {
-    private final long startNanos = System.nanoTime();
+    private final long startNanos = Platform.current().nanoTime();
 
     @Override
     public void close() {
@@ -28,7 +29,7 @@ public final class PendingIo {
   public long longestNanos() {
     long longest = 0;
     for (Operation operation : operations) {
-      longest = Math.max(longest, System.nanoTime() - operation.startNanos);
+      longest = Math.max(longest, Platform.current().nanoTime() - operation.startNanos);
     }
     return longest;
   }

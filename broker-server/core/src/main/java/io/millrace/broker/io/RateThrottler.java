@@ -1,5 +1,6 @@
 package io.millrace.broker.io;
 
+import io.millrace.broker.common.Platform;
 import java.io.InterruptedIOException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
@@ -39,7 +40,8 @@ public final class RateThrottler {
   }
 
   public static RateThrottler ofSystem(long bytesPerSecond) {
-    return new RateThrottler(bytesPerSecond, System::nanoTime, TimeUnit.NANOSECONDS::sleep);
+    return new RateThrottler(
+        bytesPerSecond, Platform.current()::nanoTime, Platform.current()::sleep);
   }
 
   /** Blocks until {@code bytes} may be transferred or the caller is cancelled. */

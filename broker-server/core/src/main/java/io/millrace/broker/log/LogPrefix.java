@@ -1,5 +1,6 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.log.compacted.message.Chunk;
 import io.millrace.broker.log.segment.CorruptIndexException;
 import io.millrace.broker.log.segment.EpochTable;
@@ -198,7 +199,7 @@ public final class LogPrefix {
     // Fsync first, so that the recovery point lies in a segment that is kept.
     syncer.sync();
     for (LogSegment segment : view.segments().subList(0, view.segments().size() - kept.size())) {
-      dropped.add(new Dropped(segment, System.nanoTime()));
+      dropped.add(new Dropped(segment, Platform.current().nanoTime()));
       readable.add(new LogView(List.of(segment), segment.end(), view.epochs()));
       droppedBytes.addAndGet(segment.fileBytes());
     }
@@ -248,7 +249,7 @@ public final class LogPrefix {
       while (!dropped.isEmpty() && !state.closed) {
         state.checkNotFailed();
         long delay = droppedBytes() > maxBytes ? minDelayNanos : delayNanos;
-        long remaining = delay - (System.nanoTime() - dropped.peek().sinceNanos);
+        long remaining = delay - (Platform.current().nanoTime() - dropped.peek().sinceNanos);
         if (remaining > 0) {
           return remaining;
         }

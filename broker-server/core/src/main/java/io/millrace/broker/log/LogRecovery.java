@@ -2,6 +2,7 @@ package io.millrace.broker.log;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.Quarantine;
@@ -121,7 +122,7 @@ final class LogRecovery {
 
   /** Recovers the log and positions the appender at its end. */
   Result run(LogAppender appender) throws IOException {
-    long start = System.nanoTime();
+    long start = Platform.current().nanoTime();
     if (!disk.exists(directory)) {
       disk.createDirectory(directory);
     }
@@ -141,7 +142,7 @@ final class LogRecovery {
     openSegments(appender);
 
     RecoveryPoint point = recoveryPoint(state.view);
-    long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - start);
+    long millis = TimeUnit.NANOSECONDS.toMillis(Platform.current().nanoTime() - start);
     return new Result(
         point,
         modified || point.position() == 0 || hint.bootChanged(),

@@ -1,5 +1,6 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.PendingIo;
 import io.millrace.broker.log.segment.LogSegment;
 import java.io.IOException;
@@ -44,9 +45,9 @@ final class LogSyncer {
         state.checkNotFailed();
         // The interval timer may fire after the log was closed.
         if (!state.closed && isDirty()) {
-          long startNanos = System.nanoTime();
+          long startNanos = Platform.current().nanoTime();
           sync(state.view);
-          state.listener.synced(System.nanoTime() - startNanos);
+          state.listener.synced(Platform.current().nanoTime() - startNanos);
         }
       }
     }

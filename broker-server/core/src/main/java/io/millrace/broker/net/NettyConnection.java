@@ -5,6 +5,7 @@ import static java.util.Objects.requireNonNull;
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.credentials.PeerTls;
 import io.millrace.broker.credentials.PeerTranscript;
@@ -15,7 +16,7 @@ import io.netty.channel.socket.SocketChannel;
 import io.netty.handler.ssl.SslHandler;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
@@ -65,7 +66,7 @@ final class NettyConnection implements Connection {
   private final StallDetector received = new StallDetector();
   private final String remote;
   private final InetAddress address;
-  private final long openedNanos = System.nanoTime();
+  private final long openedNanos = Platform.current().nanoTime();
 
   private volatile Role role = Role.NEW;
   private volatile Account account = Account.NEW_CONNECTIONS;
@@ -75,7 +76,7 @@ final class NettyConnection implements Connection {
   private volatile int pauseReasons;
   private volatile boolean receiving;
   private volatile int inFlightRequests;
-  private @Nullable Set<Runnable> closeActions = new HashSet<>();
+  private @Nullable Set<Runnable> closeActions = new LinkedHashSet<>();
   private Transport transport = Transport.PLAINTEXT;
   private @Nullable PeerTranscript challenge;
   private long throttleMillis;
@@ -308,7 +309,7 @@ final class NettyConnection implements Connection {
 
   /** Counts a request. Peers are never paused, because they limit their own in-flight requests. */
   void requestStarted() {
-    received.begin(System.nanoTime());
+    received.begin(Platform.current().nanoTime());
     inFlightRequests++;
     if (role != Role.PEER && inFlightRequests >= config.requestsPerConnection()) {
       pause(REQUESTS);
@@ -384,7 +385,7 @@ final class NettyConnection implements Connection {
     if ((pauseReasons & reason) != 0) {
       pauseReasons &= ~reason;
       if (pauseReasons == 0) {
-        received.begin(System.nanoTime());
+        received.begin(Platform.current().nanoTime());
         channel.config().setAutoRead(true);
         onResume.run();
       }
@@ -452,7 +453,7 @@ final class NettyConnection implements Connection {
 
   /** Records a socket read for stall detection. */
   void received(int bytes, boolean partialFrame) {
-    long now = System.nanoTime();
+    long now = Platform.current().nanoTime();
     if (receiving) {
       received.transferred(bytes, now);
     } else {

@@ -3,6 +3,7 @@ package io.millrace.broker.net;
 import com.google.protobuf.Message;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
@@ -22,7 +23,7 @@ final class NettyResponder implements Responder {
   private final NettyConnection connection;
   private final ApiKind kind;
   private final int correlation;
-  private final long startNanos = System.nanoTime();
+  private final long startNanos = Platform.current().nanoTime();
   private final AtomicBoolean responded = new AtomicBoolean();
   private volatile Runnable releaseRequest = () -> {};
 
@@ -155,6 +156,6 @@ final class NettyResponder implements Responder {
     connection
         .metrics()
         .requests(kind)
-        .record(System.nanoTime() - startNanos, TimeUnit.NANOSECONDS);
+        .record(Platform.current().nanoTime() - startNanos, TimeUnit.NANOSECONDS);
   }
 }

@@ -5,6 +5,7 @@ import io.millrace.broker.api.Connection;
 import io.millrace.broker.api.Routes;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.Meters;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.credentials.PeerTls;
@@ -16,24 +17,24 @@ import io.netty.bootstrap.ServerBootstrap;
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.channel.AdaptiveRecvByteBufAllocator;
 import io.netty.channel.Channel;
+import io.netty.channel.ChannelFactory;
 import io.netty.channel.ChannelFuture;
 import io.netty.channel.ChannelInitializer;
 import io.netty.channel.ChannelOption;
 import io.netty.channel.EventLoopGroup;
-import io.netty.channel.socket.SocketChannel;
+import io.netty.channel.ServerChannel;
 import io.netty.channel.socket.nio.NioChannelOption;
-import io.netty.channel.socket.nio.NioServerSocketChannel;
 import io.netty.handler.flow.FlowControlHandler;
 import io.netty.util.AttributeKey;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import jdk.net.ExtendedSocketOptions;
@@ -76,7 +77,8 @@ public final class NettyServer implements AutoCloseable {
   private final ByteBufAllocator allocator;
   private final EventLoopGroup acceptLoop;
   private final EventLoopGroup clientLoops;
-  private final Set<NettyConnection> connections = ConcurrentHashMap.newKeySet();
+  private final Set<NettyConnection> connections =
+      new ConcurrentSkipListSet<>(Comparator.comparingLong(NettyConnection::id));
   private final List<Channel> listening = new CopyOnWriteArrayList<>();
   private final ExecutorService tlsReadPool;
   private volatile @Nullable ServerTls clientTls;
@@ -158,7 +160,7 @@ public final class NettyServer implements AutoCloseable {
     ServerBootstrap bootstrap =
         new ServerBootstrap()
             .group(acceptLoop, clientLoops)
-            .channel(NioServerSocketChannel.class)
+            .channelFactory((ChannelFactory<ServerChannel>) Platform.current()::newServerSocket)
             .option(ChannelOption.SO_REUSEADDR, true)
             .option(ChannelOption.SO_BACKLOG, BACKLOG)
             .childOption(ChannelOption.ALLOCATOR, allocator)
@@ -169,7 +171,8 @@ public final class NettyServer implements AutoCloseable {
                 new AdaptiveRecvByteBufAllocator(256, FIRST_READ_BYTES, MAX_READ_BYTES))
             .childAttr(FORWARDED, forwarded)
             .childHandler(new Initializer(handlers));
-    ChannelFuture bound = bootstrap.bind(address).awaitUninterruptibly();
+    ChannelFuture bound = bootstrap.bind(address);
+    Platform.current().awaitUninterruptibly(bound, Long.MAX_VALUE);
     if (!bound.isSuccess()) {
       throw new IOException(
           "Cannot listen on %s:%s: %s. Free the port or change the listen setting"
@@ -196,12 +199,17 @@ public final class NettyServer implements AutoCloseable {
    */
   public boolean drain(long maxMillis) {
     beginShutdown();
-    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(maxMillis);
+    long deadline = Platform.current().nanoTime() + TimeUnit.MILLISECONDS.toNanos(maxMillis);
     while (connections.stream().anyMatch(NettyConnection::hasPendingClientWork)) {
-      if (System.nanoTime() - deadline >= 0) {
+      if (Platform.current().nanoTime() - deadline >= 0) {
         return false;
       }
-      LockSupport.parkNanos(DRAIN_POLL_NANOS);
+      try {
+        Platform.current().sleep(DRAIN_POLL_NANOS);
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+        return false;
+      }
     }
     return true;
   }
@@ -236,22 +244,26 @@ public final class NettyServer implements AutoCloseable {
   public void close() {
     shuttingDown = true;
     for (Channel port : listening) {
-      port.close().awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS);
+      Platform.current()
+          .awaitUninterruptibly(port.close(), TimeUnit.SECONDS.toNanos(CLOSE_SECONDS));
     }
     connections.forEach(connection -> connection.close(CloseReason.SHUTDOWN));
     List<EventLoopGroup> groups = List.of(acceptLoop, clientLoops, shared.peerLoops);
     groups.forEach(group -> group.shutdownGracefully(0, CLOSE_SECONDS, TimeUnit.SECONDS));
     groups.forEach(
-        group -> group.terminationFuture().awaitUninterruptibly(CLOSE_SECONDS, TimeUnit.SECONDS));
+        group ->
+            Platform.current()
+                .awaitUninterruptibly(
+                    group.terminationFuture(), TimeUnit.SECONDS.toNanos(CLOSE_SECONDS)));
     tlsReadPool.shutdown();
   }
 
   private void checkTimeouts() {
-    long now = System.nanoTime();
+    long now = Platform.current().nanoTime();
     connections.forEach(connection -> connection.checkTimeouts(now));
   }
 
-  private final class Initializer extends ChannelInitializer<SocketChannel> {
+  private final class Initializer extends ChannelInitializer<Channel> {
     private final BiConsumer<Channel, NettyConnection> handlers;
 
     Initializer(BiConsumer<Channel, NettyConnection> handlers) {
@@ -259,7 +271,7 @@ public final class NettyServer implements AutoCloseable {
     }
 
     @Override
-    protected void initChannel(SocketChannel channel) {
+    protected void initChannel(Channel channel) {
       shared.metrics.accepted.increment();
       // These calls have no effect on platforms without the option.
       channel.config().setOption(KEEP_IDLE, 60);

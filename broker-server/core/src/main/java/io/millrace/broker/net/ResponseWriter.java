@@ -3,6 +3,7 @@ package io.millrace.broker.net;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.FileRange;
 import io.netty.buffer.ByteBuf;
@@ -54,7 +55,7 @@ final class ResponseWriter {
     budget.charge(response.bytes());
     metrics.bufferedBytesOut.addAndGet(response.bufferedBytes());
     if (pendingBytes.get() == 0) {
-      stallDetector.begin(System.nanoTime());
+      stallDetector.begin(Platform.current().nanoTime());
     }
     pendingBytes.addAndGet(response.bytes());
     queue.add(response);
@@ -214,10 +215,10 @@ final class ResponseWriter {
     pendingBytes.addAndGet(-response.bytes());
     budget.release(response.bytes());
     metrics.bufferedBytesOut.addAndGet(-response.bufferedBytes());
-    stallDetector.begin(System.nanoTime()); // The next response starts now.
+    stallDetector.begin(Platform.current().nanoTime()); // The next response starts now.
   }
 
   private void transferred(long bytes) {
-    stallDetector.transferred(bytes, System.nanoTime());
+    stallDetector.transferred(bytes, Platform.current().nanoTime());
   }
 }

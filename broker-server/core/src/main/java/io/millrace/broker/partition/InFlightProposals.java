@@ -8,7 +8,7 @@ import io.millrace.common.ErrorCode;
 import java.util.ArrayDeque;
 import java.util.Collection;
 import java.util.Deque;
-import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.function.LongSupplier;
@@ -35,7 +35,7 @@ final class InFlightProposals {
   private final DiskSpace diskSpace;
   private final RaftGroup raft;
   private final LongSupplier storedBytes;
-  private final Set<Proposal> proposals = new HashSet<>();
+  private final Set<Proposal> proposals = new LinkedHashSet<>();
   private final Deque<Unwritten> unwritten = new ArrayDeque<>();
   private long maxPartitionBytes;
   private long writtenIndex;

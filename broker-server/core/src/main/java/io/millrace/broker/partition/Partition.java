@@ -318,6 +318,8 @@ public final class Partition implements ReplicaStateMachine {
   @Override
   public void applyBatchEnd(long lastIndex) {
     verifyLogEndOffset(lastIndex);
+    assert highWatermark >= notifiedHighWatermark : "the high watermark never decreases";
+    assert logStartOffset <= highWatermark : "only committed records are deleted";
     if (highWatermark != notifiedHighWatermark) {
       notifiedHighWatermark = highWatermark;
       waiters.forEach(FetchWaiter::dataArrived);

@@ -1,5 +1,6 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.broker.state.BatchId;
@@ -76,7 +77,7 @@ abstract sealed class Proposal implements ProposalCallback {
     /** Null if the producer is not idempotent. */
     final @Nullable BatchId id;
 
-    final long createdNanos = System.nanoTime();
+    final long createdNanos = Platform.current().nanoTime();
 
     private @Nullable Consumer<AppendResult> done;
     private List<Consumer<AppendResult>> parked = List.of();

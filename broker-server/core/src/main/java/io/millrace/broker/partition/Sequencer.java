@@ -2,6 +2,7 @@ package io.millrace.broker.partition;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
@@ -412,11 +413,13 @@ final class Sequencer {
         }
       }
       if (proposal != null) {
+        assert proposal != local || proposal.term == term
+            : "a proposal commits only in its own term";
         inFlight.applied(proposal, index);
         Consumer<AppendResult> original = proposal.takeFirst();
         if (original != null) {
           metrics.commitLatency.record(
-              System.nanoTime() - proposal.createdNanos, TimeUnit.NANOSECONDS);
+              Platform.current().nanoTime() - proposal.createdNanos, TimeUnit.NANOSECONDS);
           int records = BatchHeader.recordCount(batch, batch.position());
           metrics.topic(id.topicName()).produced().add(records, batch.remaining());
           callbacks.add(original, AppendResult.ack(baseOffset, term, false));

@@ -4,6 +4,7 @@ import io.millrace.broker.config.HostPort;
 import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -19,7 +20,7 @@ public final class BrokerAddresses implements PeerNetwork.AddressBook {
   private final Map<Integer, HostPort> configured;
 
   public BrokerAddresses(Map<Integer, HostPort> configured) {
-    this.configured = Map.copyOf(configured);
+    this.configured = new TreeMap<>(configured);
   }
 
   @Override

@@ -2,9 +2,9 @@ package io.millrace.broker.peer;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Platform;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -99,7 +99,7 @@ public final class FailureDetector implements AutoCloseable {
   }
 
   /** A random non-zero id that distinguishes this process from earlier runs. */
-  private final long epoch = 1 + ThreadLocalRandom.current().nextLong(Long.MAX_VALUE);
+  private final long epoch = 1 + Platform.current().random().nextLong(Long.MAX_VALUE);
 
   private final Pinger pinger;
   private final LongSupplier nanoClock;

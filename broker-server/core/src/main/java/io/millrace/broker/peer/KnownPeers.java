@@ -33,7 +33,13 @@ public final class KnownPeers implements PeerNetwork.PeerCheck {
   private static final String INDEX_SUFFIX = ".index";
   private static final Logger LOG = LoggerFactory.getLogger(KnownPeers.class);
 
-  private record Registration(String incarnation, long metadataIndex) {}
+  private record Registration(String incarnation, long metadataIndex) {
+    boolean wasReplacedBy(@Nullable Registration other) {
+      return other != null
+          && other.metadataIndex > metadataIndex
+          && !other.incarnation.equals(incarnation);
+    }
+  }
 
   private final DataDirectory directory;
   private final MirroredProperties file;
@@ -93,8 +99,12 @@ public final class KnownPeers implements PeerNetwork.PeerCheck {
 
   /** Applies the incarnations in a committed metadata state, and fsyncs any change. */
   public synchronized void learn(Map<Integer, UUID> incarnations, long metadataIndex) {
+    Map<Integer, Registration> before = Map.copyOf(registrations);
     incarnations.forEach((id, incarnation) -> update(id, incarnation.toString(), metadataIndex));
     Map<Integer, Registration> current = Map.copyOf(registrations);
+    assert current.entrySet().stream()
+            .noneMatch(e -> e.getValue().wasReplacedBy(before.get(e.getKey())))
+        : "metadata entry " + metadataIndex + " undoes the replacement of a disk";
     if (current.entrySet().stream().allMatch(e -> isStored(e.getKey(), e.getValue()))) {
       return;
     }

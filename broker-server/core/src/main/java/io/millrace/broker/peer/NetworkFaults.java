@@ -1,5 +1,6 @@
 package io.millrace.broker.peer;
 
+import io.millrace.broker.common.Platform;
 import java.util.Collections;
 import java.util.Locale;
 import java.util.Map;
@@ -7,7 +8,6 @@ import java.util.Set;
 import java.util.StringJoiner;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.function.DoubleSupplier;
 
@@ -81,7 +81,7 @@ public final class NetworkFaults {
   private volatile long clockSkewMillis;
 
   public NetworkFaults() {
-    this(() -> ThreadLocalRandom.current().nextDouble());
+    this(() -> Platform.current().random().nextDouble());
   }
 
   NetworkFaults(DoubleSupplier random) {

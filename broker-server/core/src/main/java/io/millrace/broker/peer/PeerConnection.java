@@ -3,6 +3,7 @@ package io.millrace.broker.peer;
 import com.google.protobuf.Message;
 import io.millrace.broker.common.Backoff;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.PeerCredentials;
 import io.millrace.broker.credentials.PeerTls;
@@ -15,6 +16,7 @@ import io.millrace.protocol.message.PeerChannel;
 import io.netty.bootstrap.Bootstrap;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.Channel;
+import io.netty.channel.ChannelFactory;
 import io.netty.channel.ChannelFuture;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInboundHandlerAdapter;
@@ -22,13 +24,11 @@ import io.netty.channel.ChannelInitializer;
 import io.netty.channel.ChannelOption;
 import io.netty.channel.ConnectTimeoutException;
 import io.netty.channel.EventLoop;
-import io.netty.channel.socket.SocketChannel;
-import io.netty.channel.socket.nio.NioSocketChannel;
 import io.netty.handler.flush.FlushConsolidationHandler;
 import io.netty.handler.ssl.SslHandler;
-import io.netty.util.HashedWheelTimer;
 import io.netty.util.ReferenceCountUtil;
 import io.netty.util.Timeout;
+import io.netty.util.Timer;
 import io.netty.util.TimerTask;
 import java.net.ConnectException;
 import java.net.InetSocketAddress;
@@ -72,7 +72,7 @@ final class PeerConnection {
       NameResolver names,
       PeerNetwork.PeerCheck check,
       PeerCredentials credentials,
-      HashedWheelTimer timer,
+      Timer timer,
       NetworkFaults faults,
       int maxFrameBytes,
       FailureDetector detector) {}
@@ -289,7 +289,7 @@ final class PeerConnection {
     Bootstrap bootstrap =
         new Bootstrap()
             .group(eventLoop)
-            .channel(NioSocketChannel.class)
+            .channelFactory((ChannelFactory<Channel>) Platform.current()::newSocket)
             .option(ChannelOption.TCP_NODELAY, true)
             .option(ChannelOption.SO_KEEPALIVE, true)
             .option(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_TIMEOUT_MILLIS)
@@ -397,9 +397,9 @@ final class PeerConnection {
     state = next;
   }
 
-  private final class Initializer extends ChannelInitializer<SocketChannel> {
+  private final class Initializer extends ChannelInitializer<Channel> {
     @Override
-    protected void initChannel(SocketChannel created) {
+    protected void initChannel(Channel created) {
       if (shared.credentials().tls() != null) {
         SslHandler tls = shared.credentials().tls().newClient(created.alloc());
         tls.setHandshakeTimeoutMillis(TLS_TIMEOUT_MILLIS);

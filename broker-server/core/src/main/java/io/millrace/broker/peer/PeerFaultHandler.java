@@ -1,5 +1,6 @@
 package io.millrace.broker.peer;
 
+import io.millrace.broker.common.Platform;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.MalformedFrameException;
@@ -43,7 +44,7 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
    * @param peer supplies the remote broker id, or 0 for a client or an unidentified peer
    */
   public PeerFaultHandler(NetworkFaults faults, IntSupplier peer) {
-    this(faults, peer, System::nanoTime);
+    this(faults, peer, Platform.current()::nanoTime);
   }
 
   PeerFaultHandler(NetworkFaults faults, IntSupplier peer, LongSupplier nanoClock) {

@@ -1,6 +1,7 @@
 package io.millrace.broker.peer;
 
 import com.google.protobuf.Message;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.credentials.PeerCredentials;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.frame.ApiKind;
@@ -11,8 +12,8 @@ import io.millrace.protocol.message.PeerPingRequest;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.EventLoop;
 import io.netty.channel.EventLoopGroup;
-import io.netty.util.HashedWheelTimer;
 import io.netty.util.ReferenceCountUtil;
+import io.netty.util.Timer;
 import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.Map;
@@ -107,12 +108,12 @@ public final class PeerNetwork implements AutoCloseable {
       PeerCheck check,
       PeerCredentials credentials,
       EventLoopGroup eventLoops,
-      HashedWheelTimer timer,
+      Timer timer,
       NetworkFaults faults,
       ClusterClock clock,
       int maxFrameBytes,
       int silenceMillis) {
-    this.detector = new FailureDetector(new Pinger(), System::nanoTime, silenceMillis);
+    this.detector = new FailureDetector(new Pinger(), Platform.current()::nanoTime, silenceMillis);
     this.context =
         new PeerConnection.Context(
             identity, addresses, names, check, credentials, timer, faults, maxFrameBytes, detector);

@@ -1,6 +1,7 @@
 package io.millrace.broker.raft;
 
 import com.google.protobuf.ByteString;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.PendingIo;
 import io.millrace.broker.log.PartitionLog;
@@ -127,7 +128,7 @@ final class Checkpointer {
 
   private void captureAndWrite(long index, long term, Executor writer) {
     Checkpoint checkpoint = capture(index, term);
-    writing.acquireUninterruptibly(); // Waits for the previous write.
+    Platform.current().acquireUninterruptibly(writing); // Waits for the previous write.
     if (checkpoint == null || stopped) {
       writing.release();
     } else {

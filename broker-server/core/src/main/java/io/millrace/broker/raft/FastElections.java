@@ -1,5 +1,6 @@
 package io.millrace.broker.raft;
 
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.raft.transport.PeerIds;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -138,7 +139,7 @@ public final class FastElections implements AutoCloseable {
   }
 
   private void expedite(List<Replica> affected, int deadBroker, int firstTimeoutMillis) {
-    long now = System.nanoTime();
+    long now = Platform.current().nanoTime();
     synchronized (elections) {
       boolean checking = !elections.isEmpty();
       int waiting =
@@ -187,7 +188,7 @@ public final class FastElections implements AutoCloseable {
 
   private void check() {
     synchronized (elections) {
-      long now = System.nanoTime();
+      long now = Platform.current().nanoTime();
       endWhere(
           (replica, election) ->
               now - election.sinceNanos() > TimeUnit.MILLISECONDS.toNanos(MAX_DURATION_MILLIS));

@@ -7,6 +7,7 @@ import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.entity.RaftOutter.SnapshotMeta;
 import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.broker.raft.storage.CheckpointSnapshotStorage;
@@ -139,7 +140,7 @@ final class PrefixTruncator {
 
   private boolean isPending(long wanted) {
     return pendingFirstIndex >= wanted
-        && System.nanoTime() - pendingSinceNanos
+        && Platform.current().nanoTime() - pendingSinceNanos
             < TimeUnit.MILLISECONDS.toNanos(PENDING_TIMEOUT_MILLIS);
   }
 
@@ -155,7 +156,7 @@ final class PrefixTruncator {
             // JRaft will truncate up to the snapshot that preceded this request.
             if (before > 0) {
               pendingFirstIndex = before + 1;
-              pendingSinceNanos = System.nanoTime();
+              pendingSinceNanos = Platform.current().nanoTime();
             }
             snapshotInFlight.set(false);
             onProgress.run();

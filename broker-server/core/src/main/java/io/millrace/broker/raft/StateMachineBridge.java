@@ -82,6 +82,8 @@ final class StateMachineBridge extends StateMachineAdapter {
   private void applyAll(Iterator iterator) {
     long bytes = 0;
     while (iterator.hasNext()) {
+      assert iterator.getIndex() > appliedIndex && iterator.getTerm() >= appliedTerm
+          : "entries are applied once, in the order of the log";
       ByteBuffer batch = iterator.getData();
       ProposalCallback local =
           iterator.done() instanceof ProposalClosure proposal ? proposal.callback : null;

@@ -7,6 +7,7 @@ import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.peer.PeerLinks;
 import io.millrace.broker.raft.Replica;
@@ -14,8 +15,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.function.IntPredicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -136,9 +137,12 @@ public final class LeaderTransfers implements AutoCloseable {
 
   private CompletableFuture<LeaderMover.Result> transfer(
       Partition partition, Replica replica, int to) {
-    return partition
-        .closeForTransfer()
-        .orTimeout(DRAIN_MILLIS, TimeUnit.MILLISECONDS)
+    CompletableFuture<Void> closed = partition.closeForTransfer();
+    worker.schedule(
+        () -> closed.completeExceptionally(new TimeoutException()),
+        DRAIN_MILLIS,
+        TimeUnit.MILLISECONDS);
+    return closed
         .handleAsync(
             (drained, failure) -> {
               // With a hung disk the drain may never finish. The in-flight batches have long been
@@ -166,10 +170,11 @@ public final class LeaderTransfers implements AutoCloseable {
 
   /** Transfers all partition leaderships before shutdown, waiting up to {@code maxMillis}. */
   public void transferAll(long maxMillis) throws InterruptedException {
-    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(maxMillis);
+    long deadline = Platform.current().nanoTime() + TimeUnit.MILLISECONDS.toNanos(maxMillis);
     List<Partition> led = beginTransfers(true);
-    while (led.stream().anyMatch(p -> p.leaderTerm() != 0) && System.nanoTime() < deadline) {
-      TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+    while (led.stream().anyMatch(p -> p.leaderTerm() != 0)
+        && Platform.current().nanoTime() < deadline) {
+      Platform.current().sleep(TimeUnit.MILLISECONDS.toNanos(POLL_MILLIS));
     }
     long kept = led.stream().filter(p -> p.leaderTerm() != 0).count();
     LOG.info("Transferred leadership of {} of {} partitions", led.size() - kept, led.size());
@@ -205,7 +210,7 @@ public final class LeaderTransfers implements AutoCloseable {
     List<Integer> candidates = voters.stream().filter(replica::canTransferTo).toList();
     return candidates.isEmpty() || voters.size() + (canVote ? 1 : 0) <= members.size() / 2
         ? null
-        : candidates.get(ThreadLocalRandom.current().nextInt(candidates.size()));
+        : candidates.get(Platform.current().random().nextInt(candidates.size()));
   }
 
   @Override

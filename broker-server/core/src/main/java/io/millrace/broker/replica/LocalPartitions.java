@@ -9,6 +9,7 @@ import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.segment.LogIdentity;
@@ -196,7 +197,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
       ids.stream()
           .map(id -> CompletableFuture.runAsync(() -> createOne(id, failures), threads))
           .toList()
-          .forEach(CompletableFuture::join);
+          .forEach(Platform.current()::join);
     } finally {
       threads.shutdown();
     }

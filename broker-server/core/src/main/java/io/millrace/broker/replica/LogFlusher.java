@@ -2,6 +2,7 @@ package io.millrace.broker.replica;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryPoint;
@@ -68,7 +69,8 @@ final class LogFlusher {
     for (Replica replica : running.get()) {
       if (usesInterval(replica) && replica.log().dirty() && recentlySynced.add(replica)) {
         long intervalMillis = replica.log().config().fsyncIntervalMillis();
-        long nextNanos = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(intervalMillis);
+        long nextNanos =
+            Platform.current().nanoTime() + TimeUnit.MILLISECONDS.toNanos(intervalMillis);
         executor.execute(() -> sync(replica, nextNanos));
       }
     }
@@ -81,7 +83,9 @@ final class LogFlusher {
       replica.storageFailed(e);
     }
     executor.schedule(
-        () -> recentlySynced.remove(replica), nextNanos - System.nanoTime(), TimeUnit.NANOSECONDS);
+        () -> recentlySynced.remove(replica),
+        nextNanos - Platform.current().nanoTime(),
+        TimeUnit.NANOSECONDS);
   }
 
   /** Saves the recovery points that have changed. On failure, the older ones remain valid. */

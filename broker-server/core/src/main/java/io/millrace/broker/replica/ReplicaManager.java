@@ -7,6 +7,7 @@ import io.micrometer.core.instrument.Timer;
 import io.millrace.broker.common.ControlLoop;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Meters;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.RateThrottler;
 import io.millrace.broker.log.FsyncPolicy;
@@ -42,8 +43,6 @@ import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.ScheduledThreadPoolExecutor;
-import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -68,7 +67,7 @@ import org.slf4j.LoggerFactory;
  * <p>Only a running replica has a Raft node, so a replica under repair cannot vote.
  *
  * <p>Threading: thread-safe. Transitions block on disk I/O, so they run on a pool while holding the
- * slot's monitor. Queries take no slot monitor.
+ * slot's lock. Queries take no slot lock.
  */
 public final class ReplicaManager implements AutoCloseable {
 
@@ -115,9 +114,11 @@ public final class ReplicaManager implements AutoCloseable {
             context.rebooted(),
             locator);
     transitions = context.executors().newScheduler("replicas", TRANSITION_THREADS);
-    syncs = newBackgroundScheduler("log-sync", SYNC_THREADS);
-    repairs = newBackgroundScheduler("repair", REPAIR_THREADS);
-    fastElections = new FastElections(this::allRunning, newBackgroundScheduler("elections", 1));
+    syncs = context.executors().newBackgroundScheduler("log-sync", SYNC_THREADS);
+    repairs = context.executors().newBackgroundScheduler("repair", REPAIR_THREADS);
+    fastElections =
+        new FastElections(
+            this::allRunning, context.executors().newBackgroundScheduler("elections", 1));
     flusher = new LogFlusher(hardState, this::allRunning, syncs);
     syncs.scheduleWithFixedDelay(this::resizeReplicationWindows, 1, 1, TimeUnit.SECONDS);
 
@@ -139,13 +140,6 @@ public final class ReplicaManager implements AutoCloseable {
         .disks()
         .setLocal(() -> diskSpace.level() != DiskSpace.Level.NORMAL, this::isDiskHung);
     diskSpace.onChange(context.network()::pingNow);
-  }
-
-  /** Creates a scheduler that ignores tasks submitted during shutdown. */
-  private ScheduledExecutorService newBackgroundScheduler(String name, int threads) {
-    ScheduledThreadPoolExecutor scheduler = context.executors().newScheduler(name, threads);
-    scheduler.setRejectedExecutionHandler(new ThreadPoolExecutor.DiscardPolicy());
-    return scheduler;
   }
 
   /** Starts a replica asynchronously. Does nothing if its group has already been started. */
@@ -179,7 +173,7 @@ public final class ReplicaManager implements AutoCloseable {
   void stop(String raftGroup) {
     ReplicaSlot slot = slots.get(raftGroup);
     if (slot != null) {
-      stopAsync(slot).join();
+      Platform.current().join(stopAsync(slot));
       slots.remove(raftGroup, slot);
     }
   }
@@ -202,7 +196,8 @@ public final class ReplicaManager implements AutoCloseable {
     if (slot == null) {
       throw new IOException("the replica has been removed");
     }
-    synchronized (slot) {
+    Platform.current().lock(slot.lock);
+    try {
       if (!EnumSet.of(State.RUNNING, State.BACKOFF, State.REPAIRING).contains(slot.state)) {
         throw new IOException("a replica in state " + slot.state + " cannot be rebuilt");
       }
@@ -214,6 +209,8 @@ public final class ReplicaManager implements AutoCloseable {
       } finally {
         restartOrRepair(slot);
       }
+    } finally {
+      slot.lock.unlock();
     }
   }
 
@@ -251,7 +248,8 @@ public final class ReplicaManager implements AutoCloseable {
     if (slot == null) {
       return;
     }
-    synchronized (slot) {
+    Platform.current().lock(slot.lock);
+    try {
       if (slot.replica != replica) {
         return; // It has stopped. The next check switches its successor.
       }
@@ -264,6 +262,8 @@ public final class ReplicaManager implements AutoCloseable {
         syncOrFail(replica);
         hardState.saveAcksBeforeFsync(raftGroup, false);
       }
+    } finally {
+      slot.lock.unlock();
     }
   }
 
@@ -310,22 +310,22 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   /**
-   * Runs an action under the slot's monitor after a delay, if the slot is then in state {@code
-   * from}.
+   * Runs an action under the slot's lock after a delay, if the slot is then in state {@code from}.
    */
   private void transition(ReplicaSlot slot, State from, long delayMillis, Runnable action) {
     Runnable guarded =
         () -> {
-          synchronized (slot) {
-            try {
-              if (slot.state == from) {
-                action.run();
-              }
-            } catch (RuntimeException e) {
-              // Transitions handle all expected failures. This one left the slot in an unknown
-              // state.
-              context.executors().fatalErrorHandler().uncaughtException(Thread.currentThread(), e);
+          Platform.current().lock(slot.lock);
+          try {
+            if (slot.state == from) {
+              action.run();
             }
+          } catch (RuntimeException e) {
+            // Transitions handle all expected failures. This one left the slot in an unknown
+            // state.
+            context.executors().fatalErrorHandler().uncaughtException(Thread.currentThread(), e);
+          } finally {
+            slot.lock.unlock();
           }
         };
     if (!closed) {
@@ -353,7 +353,7 @@ public final class ReplicaManager implements AutoCloseable {
       return;
     }
     slot.powerLossHandled = true;
-    slot.startedNanos = System.nanoTime();
+    slot.startedNanos = Platform.current().nanoTime();
     slot.unsynced = false;
     slot.state = State.RUNNING;
     flusher.started(slot.replica);
@@ -382,7 +382,8 @@ public final class ReplicaManager implements AutoCloseable {
   private void replicaFailed(ReplicaSlot slot, String reason) {
     PartitionLog log = requireNonNull(slot.replica).log();
     slot.reason = reason;
-    slot.recordUptime(TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - slot.startedNanos));
+    slot.recordUptime(
+        TimeUnit.NANOSECONDS.toMillis(Platform.current().nanoTime() - slot.startedNanos));
     closeFiles(slot);
     if (stateOf(slot).health() == StoredHealth.STORED_SUSPECT && !log.failed()) {
       saveLastEntry(slot, log);
@@ -454,7 +455,7 @@ public final class ReplicaManager implements AutoCloseable {
     repairs.schedule(() -> attemptRepair(slot, job), delayMillis, TimeUnit.MILLISECONDS);
   }
 
-  /** Runs without the slot's monitor, so that a long repair can be cancelled. */
+  /** Runs without the slot's lock, so that a long repair can be cancelled. */
   private void attemptRepair(ReplicaSlot slot, RepairJob job) {
     switch (job.attempt()) {
       case DONE -> transition(slot, State.REPAIRING, 0, () -> repairCompleted(slot, job));
@@ -481,7 +482,8 @@ public final class ReplicaManager implements AutoCloseable {
   }
 
   private void stopSlot(ReplicaSlot slot) {
-    synchronized (slot) {
+    Platform.current().lock(slot.lock);
+    try {
       slot.state = State.STOPPED;
       slot.reason = "stopped";
       Replica replica = slot.replica;
@@ -489,6 +491,8 @@ public final class ReplicaManager implements AutoCloseable {
       if (replica != null && !slot.unsynced) {
         flusher.saveRecoveryPoints(List.of(replica));
       }
+    } finally {
+      slot.lock.unlock();
     }
   }
 
@@ -509,7 +513,7 @@ public final class ReplicaManager implements AutoCloseable {
     List<Replica> led = allRunning().stream().filter(Replica::isLeader).toList();
     int followers = led.stream().mapToInt(each -> each.memberBrokers().size() - 1).max().orElse(0);
     ReplicationWindow window =
-        ReplicationWindow.of(Runtime.getRuntime().maxMemory(), led.size(), Math.max(1, followers));
+        ReplicationWindow.of(Platform.current().maxHeapBytes(), led.size(), Math.max(1, followers));
     led.forEach(replica -> replica.setReplicationWindow(window));
   }
 
@@ -630,7 +634,7 @@ public final class ReplicaManager implements AutoCloseable {
     repairs.shutdown();
     scrubber.stop();
     fastElections.close();
-    slots.values().stream().map(this::stopAsync).toList().forEach(CompletableFuture::join);
+    slots.values().stream().map(this::stopAsync).toList().forEach(Platform.current()::join);
     scrubLoop.close();
     transitions.shutdown();
   }

@@ -7,12 +7,13 @@ import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.StateMachineFactory;
 import io.millrace.broker.replica.repair.RepairJob;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
 /**
  * The state of one Raft group on this broker across restarts of its replica. Only {@link
- * ReplicaManager} changes a slot, while holding its monitor. Volatile fields may be read without
- * it.
+ * ReplicaManager} changes a slot, while holding its lock. Volatile fields may be read without it.
  */
 final class ReplicaSlot {
 
@@ -30,6 +31,7 @@ final class ReplicaSlot {
   }
 
   final ReplicaSpec spec;
+  final Lock lock = new ReentrantLock();
 
   /** Null for a placeholder, which only reports why a replica was not started. */
   private final @Nullable StateMachineFactory factory;

@@ -7,6 +7,7 @@ import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.PartitionLog;
@@ -21,8 +22,7 @@ import java.io.IOException;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ScheduledThreadPoolExecutor;
-import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
@@ -76,7 +76,7 @@ public final class RetentionManager implements AutoCloseable {
   private final long maxSegments;
   private final int deleteDelayMillis;
   private final Supplier<DiskSpace.Level> diskLevel;
-  private final ScheduledThreadPoolExecutor thread;
+  private final ScheduledExecutorService thread;
   private final StalledLeaderDetector stalledLeaders = new StalledLeaderDetector();
   private final Set<String> woken = ConcurrentHashMap.newKeySet();
 
@@ -115,8 +115,7 @@ public final class RetentionManager implements AutoCloseable {
     this.deleteDelayMillis = config.get(BrokerConfig.SEGMENT_DELETE_DELAY_MILLIS);
     this.diskLevel = diskLevel;
     this.maxSegments = (long) SEGMENTS_PER_PARTITION * config.get(BrokerConfig.MAX_PARTITIONS);
-    this.thread = executors.newScheduler("retention", 1);
-    thread.setRejectedExecutionHandler(new ThreadPoolExecutor.DiscardPolicy());
+    this.thread = executors.newBackgroundScheduler("retention", 1);
   }
 
   public void start() {
@@ -224,7 +223,10 @@ public final class RetentionManager implements AutoCloseable {
       return;
     }
     if (stalledLeaders.shouldStepDown(
-        raftGroup, partition.isBlockedByFullDisks(), replica.appliedIndex(), System.nanoTime())) {
+        raftGroup,
+        partition.isBlockedByFullDisks(),
+        replica.appliedIndex(),
+        Platform.current().nanoTime())) {
       replica.stepDownAndRestart(
           "a majority of the replicas has no disk space for the uncommitted records");
       return;

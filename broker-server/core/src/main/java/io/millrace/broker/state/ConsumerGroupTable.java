@@ -244,6 +244,7 @@ public final class ConsumerGroupTable {
 
   private synchronized void put(String group, GroupOffsets updated) {
     GroupOffsets before = groups.put(group, updated);
+    assert before == null || updated.fenceEpoch() >= before.fenceEpoch() : "a fence never falls";
     if (before != null) {
       tombstones.remove(new Tombstone(before.fenceEpoch(), group));
     }

@@ -1,5 +1,6 @@
 package io.millrace.broker.time;
 
+import io.millrace.broker.common.Platform;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -91,8 +92,8 @@ public final class ClusterClock {
   /** Returns a clock that reads this machine's clocks. Fault tests shift its wall clock. */
   public static ClusterClock ofSystem(LongSupplier shiftMillis) {
     return new ClusterClock(
-        () -> System.currentTimeMillis() + shiftMillis.getAsLong(),
-        () -> System.nanoTime() / 1_000_000);
+        () -> Platform.current().wallMillis() + shiftMillis.getAsLong(),
+        () -> Platform.current().nanoTime() / 1_000_000);
   }
 
   public Moment now() {

@@ -143,19 +143,51 @@ class ArchitectureTest {
   void onlyClusterClockReadsTheWallClock() {
     Pattern read =
         Pattern.compile(
-            "java.lang.System.currentTimeMillis.*|java.time.\\w+.(now|system|tick).*"
+            "java.lang.System.currentTimeMillis.*|.*Platform.wallMillis.*|java.time.\\w+.(now|system|tick).*"
                 + "|java.util.(Date.<init>\\(\\)|\\w*Calendar.*)|.*Utils.nowMs.*");
     noClasses()
         .that()
         .haveNameMatching(
             "io.millrace.(broker|jraft|auth|queue|transaction|backup|kafka|http)\\..*")
         .and()
-        .doNotHaveSimpleName("ClusterClock")
+        .haveNameNotMatching(".*\\.(ClusterClock|SystemPlatform)")
         .should()
         .accessTargetWhere(
             DescribedPredicate.describe(
                 "it reads the wall clock",
                 access -> read.matcher(access.getTarget().getFullName()).matches()))
+        .check(MAIN);
+  }
+
+  /** Anything that bypasses the platform would keep a seed of the simulation from replaying. */
+  @Test
+  void brokerGetsTimeChanceThreadsAndSocketsFromItsPlatform() {
+    Pattern bypass =
+        Pattern.compile(
+            String.join(
+                "|",
+                "java.lang.(System.nanoTime|Math.random|Runtime.(maxMemory|availableProcessors)).*",
+                "java.util.(UUID.randomUUID|\\w*Random.<init>\\(\\)|concurrent.ThreadLocalRandom).*",
+                "java.lang.(Thread.(<init>|sleep|join)|Object.wait).*",
+                "java.util.concurrent.(Executors|ForkJoinPool|\\w*ThreadPoolExecutor|TimeUnit.sleep).*",
+                "java.util.concurrent.(CountDownLatch.await|locks.(LockSupport|Condition)|\\w*Future.get\\().*",
+                "java.util.concurrent.CompletableFuture.(orTimeout|completeOnTimeout|delayedExecutor).*",
+                "java.util.concurrent.CompletableFuture.\\w+Async\\((?!.*Executor).*",
+                "io.netty.(util.HashedWheelTimer|.*EventLoopGroup.<init>|bootstrap.\\w+.channel\\().*"));
+    noClasses()
+        .that()
+        .haveNameMatching("io.millrace.(broker|queue|transaction|backup)\\..*")
+        // Secrets need real chance. A thread of BrokerExecutors.newThread never starts in a
+        // simulation.
+        .and()
+        .resideOutsideOfPackage("..broker.credentials")
+        .and()
+        .haveNameNotMatching(".*\\.(SystemPlatform|Platform|BrokerExecutors|BrokerMain)(\\$.*)?")
+        .should()
+        .accessTargetWhere(
+            DescribedPredicate.describe(
+                "it bypasses the platform",
+                access -> bypass.matcher(access.getTarget().getFullName()).matches()))
         .check(MAIN);
   }
 

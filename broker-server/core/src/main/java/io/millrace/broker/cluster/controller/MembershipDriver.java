@@ -8,6 +8,7 @@ import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.RaftMember;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Platform;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -105,11 +106,12 @@ public final class MembershipDriver {
         queries.put(work.key(), raftGroups.queryMembers(work.key(), brokersOf(work)));
       }
     }
-    long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(QUERY_TIMEOUT_MILLIS);
+    long deadline =
+        Platform.current().nanoTime() + TimeUnit.MILLISECONDS.toNanos(QUERY_TIMEOUT_MILLIS);
     for (Work work : claimed) {
       CompletableFuture<List<LedRaftGroups.MemberState>> members = queries.get(work.key());
       if (members != null) {
-        step(work, await(members, deadline - System.nanoTime(), List.of()));
+        step(work, await(members, deadline - Platform.current().nanoTime(), List.of()));
       }
     }
     raftGroups.reportProgress(new TreeMap<>(progress));
@@ -304,7 +306,7 @@ public final class MembershipDriver {
   private static <T> T await(CompletableFuture<T> future, long nanos, T fallback)
       throws InterruptedException {
     try {
-      return future.get(Math.max(0, nanos), TimeUnit.NANOSECONDS);
+      return Platform.current().get(future, Math.max(0, nanos));
     } catch (ExecutionException e) {
       FatalErrorHandler.reportIfError(e);
       LOG.warn("Membership change failed", e.getCause());

@@ -2,6 +2,7 @@ package io.millrace.broker.log.compacted;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
@@ -63,7 +64,7 @@ public final class CompactedPrefix {
   private final Owner owner;
   private final ReentrantLock writeLock = new ReentrantLock();
   private volatile @Nullable CompactedFile current;
-  private volatile long copiedUntilNanos = System.nanoTime();
+  private volatile long copiedUntilNanos = Platform.current().nanoTime();
   private boolean closed;
   private @Nullable CorruptLogException corruption;
 
@@ -116,7 +117,7 @@ public final class CompactedPrefix {
 
   /** Records that another broker has fetched data for a repair. */
   public void markCopied() {
-    copiedUntilNanos = System.nanoTime() + COPY_IDLE_NANOS;
+    copiedUntilNanos = Platform.current().nanoTime() + COPY_IDLE_NANOS;
   }
 
   /**
@@ -124,7 +125,7 @@ public final class CompactedPrefix {
    * start over.
    */
   public boolean isBeingCopied() {
-    return System.nanoTime() - copiedUntilNanos < 0;
+    return Platform.current().nanoTime() - copiedUntilNanos < 0;
   }
 
   /**

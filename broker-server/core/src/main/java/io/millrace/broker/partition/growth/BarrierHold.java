@@ -1,5 +1,6 @@
 package io.millrace.broker.partition.growth;
 
+import io.millrace.broker.common.SeededIdentity;
 import java.util.Set;
 
 /**
@@ -9,7 +10,7 @@ import java.util.Set;
  * <p>A hold is not replicated. It starts with all barriers closed, so its owner replaces it
  * whenever the group may have moved backwards. Thread-safe.
  */
-public final class BarrierHold {
+public final class BarrierHold extends SeededIdentity {
 
   /**
    * The result of checking a group's progress in the other partitions.

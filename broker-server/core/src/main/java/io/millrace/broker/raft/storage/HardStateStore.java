@@ -3,6 +3,7 @@ package io.millrace.broker.raft.storage;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryPoint;
@@ -22,6 +23,8 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -73,7 +76,10 @@ public final class HardStateStore implements AutoCloseable {
   /** Groups with a fault that is not yet persisted. Guarded by this. */
   private final Set<String> dirtyGroups = new HashSet<>();
 
-  private final Thread writer;
+  private final ScheduledExecutorService writer;
+
+  /** Whether a retry of a failed write is scheduled. Writer thread only. */
+  private boolean retryScheduled;
 
   @SuppressWarnings("NullAway.Init") // Set by load.
   private HardStateFile a;
@@ -90,7 +96,7 @@ public final class HardStateStore implements AutoCloseable {
     this.disk = disk;
     this.directory = directory;
     this.fileBytes = fileBytes;
-    this.writer = executors.newThread("hard-state", this::writeLoop);
+    this.writer = executors.newBackgroundScheduler("hard-state", 1);
   }
 
   /** Creates an empty store in a newly formatted directory. */
@@ -119,7 +125,7 @@ public final class HardStateStore implements AutoCloseable {
       throws IOException {
     HardStateStore store = new HardStateStore(disk, directory, fileBytes, executors);
     store.load();
-    store.writer.start();
+    store.writer.execute(store::scheduleRetryIfNeeded);
     return store;
   }
 
@@ -331,55 +337,69 @@ public final class HardStateStore implements AutoCloseable {
       durable.completeExceptionally(new IOException("the hard state store is closed"));
     } else {
       queue.add(new Change(record, durable));
-      notifyAll();
     }
     return durable;
   }
 
-  private static void await(CompletableFuture<Void> durable) throws IOException {
+  private void await(CompletableFuture<Void> durable) throws IOException {
+    Platform.current().startWrite(writer, this::writeQueued);
     RaftPools.beforeBlocking();
     try {
-      durable.join();
+      Platform.current().join(durable);
     } catch (CompletionException e) {
       Throwable cause = requireNonNull(e.getCause());
       throw new IOException("cannot persist Raft hard state: " + cause.getMessage(), cause);
     }
   }
 
-  private void writeLoop() {
-    List<Change> batch = new ArrayList<>();
-    try {
-      boolean open = true;
-      while (open) {
-        open = takeBatch(batch);
-        commit(batch);
-        batch.clear();
+  /** Does nothing if an earlier batch has taken the caller's update along. */
+  private void writeQueued() {
+    synchronized (this) {
+      if (queue.isEmpty()) {
+        return;
       }
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-    } finally {
-      // After a fatal error, release the waiting threads so that the broker can stop.
+    }
+    writeBatch();
+  }
+
+  private void writeBatch() {
+    List<Change> batch = takeBatch();
+    try {
+      commit(batch);
+    } catch (Error e) {
+      // Release the waiting threads, so that the broker can stop.
       synchronized (this) {
         closed = true;
         reject(batch, new IOException("the hard state store is closed"));
       }
+      throw e;
+    }
+    scheduleRetryIfNeeded();
+  }
+
+  private synchronized void scheduleRetryIfNeeded() {
+    if (!retryScheduled && (needsRewrite || !dirtyGroups.isEmpty())) {
+      retryScheduled = true;
+      writer.schedule(
+          () -> {
+            retryScheduled = false;
+            writeBatch();
+          },
+          RETRY_MILLIS,
+          TimeUnit.MILLISECONDS);
     }
   }
 
-  /** Waits for updates or a due retry. Returns false if this is the last batch. */
-  private synchronized boolean takeBatch(List<Change> batch) throws InterruptedException {
-    boolean retryDue = false;
-    while (queue.isEmpty() && !closed && !retryDue) {
-      retryDue = needsRewrite || !dirtyGroups.isEmpty();
-      wait(retryDue ? RETRY_MILLIS : 0);
-    }
+  /** Returns the queued updates, after those that an earlier write has failed to store. */
+  private synchronized List<Change> takeBatch() {
+    List<Change> batch = new ArrayList<>();
     dirtyGroups.retainAll(states.keySet());
     for (String group : dirtyGroups) {
       batch.add(new Change(state(group).record().toBuilder(), new CompletableFuture<>()));
     }
     batch.addAll(queue);
     queue.clear();
-    return !closed;
+    return batch;
   }
 
   private void commit(List<Change> batch) {
@@ -550,10 +570,11 @@ public final class HardStateStore implements AutoCloseable {
   public void close() throws IOException {
     synchronized (this) {
       closed = true;
-      notifyAll();
     }
+    writer.execute(this::writeBatch);
+    writer.shutdown();
     try {
-      writer.join(10_000);
+      writer.awaitTermination(10, TimeUnit.SECONDS);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }

@@ -8,6 +8,7 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
 import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.peer.PeerRequestException;
 import io.millrace.jraft.TickTimer;
@@ -18,7 +19,7 @@ import io.millrace.protocol.message.RaftResponseHeader;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.PooledByteBufAllocator;
 import java.util.ArrayList;
-import java.util.IdentityHashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -83,7 +84,7 @@ public final class HeartbeatSender {
             request,
             callback,
             timeoutMillis,
-            System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(timeoutMillis));
+            Platform.current().nanoTime() + TimeUnit.MILLISECONDS.toNanos(timeoutMillis));
     boolean first;
     boolean full;
     synchronized (this) {
@@ -160,13 +161,13 @@ public final class HeartbeatSender {
 
   /** Returns the time until the earliest deadline. */
   private static long millisLeft(List<Pending> heartbeats) {
-    long nanos = heartbeats.get(0).deadlineNanos() - System.nanoTime();
+    long nanos = heartbeats.get(0).deadlineNanos() - Platform.current().nanoTime();
     return Math.max(1, TimeUnit.NANOSECONDS.toMillis(nanos));
   }
 
   /** Completes the heartbeats that these responses belong to. */
   public void onResponses(List<HeartbeatBatch.Item> responses) {
-    Map<Executor, List<Runnable>> byExecutor = new IdentityHashMap<>();
+    Map<Executor, List<Runnable>> byExecutor = new LinkedHashMap<>();
     for (HeartbeatBatch.Item response : responses) {
       Pending heartbeat = inFlight.remove(response.number());
       if (heartbeat != null) {
@@ -194,7 +195,7 @@ public final class HeartbeatSender {
   }
 
   private static void failCallbacks(List<Pending> heartbeats, Throwable error) {
-    Map<Executor, List<Runnable>> byExecutor = new IdentityHashMap<>();
+    Map<Executor, List<Runnable>> byExecutor = new LinkedHashMap<>();
     for (Pending heartbeat : heartbeats) {
       InvokeCallback callback = heartbeat.callback();
       byExecutor

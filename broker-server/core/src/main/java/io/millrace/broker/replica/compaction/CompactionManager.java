@@ -6,6 +6,7 @@ import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.Backoff;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.Meters;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.LogFailedException;
 import io.millrace.broker.log.PartitionLog;
@@ -24,8 +25,7 @@ import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 import java.util.WeakHashMap;
-import java.util.concurrent.ScheduledThreadPoolExecutor;
-import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -41,7 +41,8 @@ public final class CompactionManager implements AutoCloseable {
 
   private static final Logger LOG = LoggerFactory.getLogger(CompactionManager.class);
 
-  private static final long MAP_BYTES = Math.min(Runtime.getRuntime().maxMemory() / 16, 256L << 20);
+  private static final long MAP_BYTES =
+      Math.min(Platform.current().maxHeapBytes() / 16, 256L << 20);
   private static final long MAX_RELEASE_DELAY_MILLIS = 10_000;
   private static final long MIN_RETRY_MILLIS = 1000;
   private static final long MAX_RETRY_MILLIS = 60_000;
@@ -61,9 +62,9 @@ public final class CompactionManager implements AutoCloseable {
     long release(long compactedOffset, long delayNanos) {
       if (pendingOffset == releasedOffset) {
         pendingOffset = compactedOffset;
-        pendingSinceNanos = System.nanoTime();
+        pendingSinceNanos = Platform.current().nanoTime();
       }
-      if (System.nanoTime() - pendingSinceNanos >= delayNanos) {
+      if (Platform.current().nanoTime() - pendingSinceNanos >= delayNanos) {
         releasedOffset = pendingOffset;
       }
       return Math.min(releasedOffset, compactedOffset);
@@ -74,7 +75,7 @@ public final class CompactionManager implements AutoCloseable {
   private final DiskSpace diskSpace;
   private final Counter writtenBytes;
   private final Counter failures;
-  private final ScheduledThreadPoolExecutor thread;
+  private final ScheduledExecutorService thread;
   private final Map<Replica, Progress> replicas = new WeakHashMap<>();
 
   /** Compacted segments stay this long, so that a slightly lagging follower needs no resync. */
@@ -94,8 +95,7 @@ public final class CompactionManager implements AutoCloseable {
         Meters.counter(meters, "millrace.compaction.failures", "Failed compaction passes");
     this.releaseDelayNanos =
         TimeUnit.MILLISECONDS.toNanos(Math.min(deleteDelayMillis, MAX_RELEASE_DELAY_MILLIS));
-    this.thread = executors.newScheduler("compaction", 1);
-    thread.setRejectedExecutionHandler(new ThreadPoolExecutor.DiscardPolicy());
+    this.thread = executors.newBackgroundScheduler("compaction", 1);
   }
 
   /**
@@ -199,7 +199,7 @@ public final class CompactionManager implements AutoCloseable {
             (int) (MAP_BYTES / OffsetMap.BYTES_PER_KEY),
             diskSpace.limits().reserveBytes() / 2,
             SegmentDefaults.millisFor(settings.getRetentionMillis()));
-    long startNanos = System.nanoTime();
+    long startNanos = Platform.current().nanoTime();
     new Compactor(
             replica.log(),
             partition.transactions().aborted(),
@@ -216,7 +216,7 @@ public final class CompactionManager implements AutoCloseable {
         file.getEndOffset(),
         file.getRecords(),
         file.getBytes(),
-        TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - startNanos));
+        TimeUnit.NANOSECONDS.toMillis(Platform.current().nanoTime() - startNanos));
   }
 
   /** Accepts no further passes. A running one ends when its log is closed. */

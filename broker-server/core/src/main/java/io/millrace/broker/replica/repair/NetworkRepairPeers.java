@@ -6,6 +6,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.protocol.frame.ApiKind;
@@ -154,7 +155,7 @@ public final class NetworkRepairPeers implements RepairPeers {
       throw new IOException("the repair was cancelled");
     }
     try {
-      return response.get();
+      return Platform.current().get(response);
     } catch (ExecutionException e) {
       throw new IOException(requireNonNull(e.getCause()).getMessage(), e.getCause());
     }

@@ -2,6 +2,7 @@ package io.millrace.broker.replica.repair;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.ReadableLog;
@@ -83,7 +84,7 @@ public final class RepairJob {
 
   /** Advances the repair as far as currently possible. */
   public Outcome attempt() {
-    lock.lock();
+    Platform.current().lock(lock);
     try {
       if (target.isCancelled()) {
         return Outcome.ABORTED;
@@ -154,7 +155,7 @@ public final class RepairJob {
 
   /** Reports which records could be kept, or returns null if the job is busy. Queries the peers. */
   public @Nullable PartitionSalvageResponse salvagePlan() throws IOException, InterruptedException {
-    if (!lock.tryLock(LOCK_TIMEOUT_MILLIS, TimeUnit.MILLISECONDS)) {
+    if (!Platform.current().tryLock(lock, TimeUnit.MILLISECONDS.toNanos(LOCK_TIMEOUT_MILLIS))) {
       return null;
     }
     try {
@@ -202,7 +203,7 @@ public final class RepairJob {
   /** Aborts the repair and waits until its files are closed. */
   public void cancel() {
     target.cancel();
-    lock.lock();
+    Platform.current().lock(lock);
     try {
       rangeRepair.close();
       target.close();

@@ -1,5 +1,6 @@
 package io.millrace.broker.replica.repair;
 
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.ReadableLog;
@@ -245,7 +246,7 @@ public final class ReplicaSource {
       return null;
     }
     try {
-      return EntryDigests.of(source.log(), request, System::nanoTime);
+      return EntryDigests.of(source.log(), request, Platform.current()::nanoTime);
     } catch (IOException | RuntimeException e) {
       source.onFailure().accept(e);
       throw e;

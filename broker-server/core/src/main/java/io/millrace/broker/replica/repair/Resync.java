@@ -1,5 +1,6 @@
 package io.millrace.broker.replica.repair;
 
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.BatchEntry;
@@ -192,14 +193,14 @@ final class Resync {
   private List<BatchEntry> fetchNext(PeerLog source, PartitionLog log)
       throws IOException, InterruptedException {
     long last = log.lastIndex();
-    long startNanos = System.nanoTime();
-    while (System.nanoTime() - startNanos < STALL_TIMEOUT_NANOS) {
+    long startNanos = Platform.current().nanoTime();
+    while (Platform.current().nanoTime() - startNanos < STALL_TIMEOUT_NANOS) {
       List<BatchEntry> entries =
           target.fetch(source, last + 1, log.termAt(last), log.logEndOffset());
       if (!entries.isEmpty()) {
         return entries;
       }
-      Thread.sleep(POLL_MILLIS);
+      Platform.current().sleep(TimeUnit.MILLISECONDS.toNanos(POLL_MILLIS));
     }
     throw new SourceChangedException(source, "it has not written entry " + (last + 1));
   }

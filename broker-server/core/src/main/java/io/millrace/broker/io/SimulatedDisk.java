@@ -21,7 +21,8 @@ import java.util.function.Consumer;
 import java.util.function.Predicate;
 
 /**
- * An in-memory disk that loses unsynced data. Thread-safe, and deterministic for a seed.
+ * An in-memory disk that loses unsynced data, for tests and the simulation. Thread-safe, and
+ * deterministic for a seed.
  *
  * <p>After power loss, each unsynced page is old, new or torn at a sector boundary. A file's size
  * lies between its synced and current size, and any subset of unsynced directory operations
@@ -30,6 +31,7 @@ import java.util.function.Predicate;
  * <p>Modifying operations are numbered from 1, and any of them can be made to fail or kill the
  * process.
  */
+@SuppressWarnings("NullAway") // Which fields of an operation are set depends on its kind.
 public final class SimulatedDisk implements Disk {
 
   private static final int PAGE = 4096;
@@ -440,6 +442,11 @@ public final class SimulatedDisk implements Disk {
   @Override
   public synchronized boolean isDirectory(Path path) {
     return directories.contains(path);
+  }
+
+  @Override
+  public boolean isShared() {
+    return false;
   }
 
   @Override
