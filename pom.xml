@@ -25,6 +25,7 @@
     <module>broker-server/kafka</module>
     <module>tools/commands</module>
     <module>tools/lab</module>
+    <module>tools/simulation</module>
     <module>tools/release</module>
     <module>broker-server/test</module>
     <module>examples/patterns</module>
@@ -206,6 +207,11 @@
       </dependency>
       <dependency>
         <groupId>io.millrace</groupId>
+        <artifactId>millrace-simulation</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.millrace</groupId>
         <artifactId>millrace-cli</artifactId>
         <version>${project.version}</version>
       </dependency>
@@ -268,6 +274,11 @@
         <groupId>at.yawk.lz4</groupId>
         <artifactId>lz4-java</artifactId>
         <version>${lz4.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.ow2.asm</groupId>
+        <artifactId>asm</artifactId>
+        <version>9.9.1</version>
       </dependency>
       <dependency>
         <groupId>com.github.luben</groupId>

@@ -23,21 +23,18 @@ import java.util.Map;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
  * Repeatedly cuts the power of all brokers at once. With {@code fsync=always}, no acknowledged
  * record may be lost and every partition must elect a leader.
  *
- * <p>{@code -Dmillrace.powerLossRounds=N} sets the rounds of the long test, and {@code
- * -Dmillrace.powerLossSeed=N} reproduces a run.
+ * <p>{@code -Dmillrace.powerLossSeed=N} reproduces a run.
  */
 class PowerLossIT {
 
-  private static final int ROUNDS = Integer.getInteger("millrace.powerLossRounds", 12);
+  private static final int ROUNDS = 3;
   private static final long SEED = Long.getLong("millrace.powerLossSeed", System.nanoTime());
   private static final int PARTITIONS = 3;
   private static final String TOPIC = "ledger";
@@ -53,17 +50,7 @@ class PowerLossIT {
 
   @Test
   void nothingAcknowledgedIsMissingAfterPowerLossOfAll() throws Exception {
-    losePower(3);
-  }
 
-  @Test
-  @Tag("faults")
-  @Timeout(1800)
-  void nothingAcknowledgedIsMissingAfterManyPowerLosses() throws Exception {
-    losePower(ROUNDS);
-  }
-
-  private void losePower(int rounds) throws Exception {
     System.out.println("power loss seed " + SEED);
     for (int id = 1; id <= 3; id++) {
       disks.put(id, new SimulatedDisk(SEED + id));
@@ -85,11 +72,11 @@ class PowerLossIT {
                     .build())
             .get();
       }
-      for (int round = 1; round <= rounds; round++) {
+      for (int round = 1; round <= ROUNDS; round++) {
         try {
           runUntilPowerLoss(cluster);
           verify(cluster);
-          System.out.println("power loss " + round + " of " + rounds + ": intact");
+          System.out.println("power loss " + round + " of " + ROUNDS + ": intact");
         } catch (Exception | AssertionError e) {
           throw new AssertionError("seed " + SEED + ", round " + round, e);
         }

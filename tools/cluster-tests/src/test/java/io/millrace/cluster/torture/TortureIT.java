@@ -3,7 +3,6 @@ package io.millrace.cluster.torture;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.client.admin.FsyncPolicy;
-import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.fault.torture.Fault;
 import io.millrace.tools.fault.torture.Report;
 import io.millrace.tools.fault.torture.Setup;
@@ -13,13 +12,10 @@ import io.millrace.tools.fault.torture.Torture;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
-import java.util.Objects;
 import java.util.stream.Stream;
 import net.jqwik.api.Arbitraries;
 import net.jqwik.api.Arbitrary;
-import net.jqwik.api.Assume;
 import net.jqwik.api.Combinators;
 import net.jqwik.api.EdgeCasesMode;
 import net.jqwik.api.Example;
@@ -42,10 +38,6 @@ class TortureIT {
 
   private static final int RECORDS_PER_SECOND = 100;
   private static final Setup PLAIN = new Setup(2, FsyncPolicy.ALWAYS, false, false, false);
-  private static final Duration SHRINKING_LIMIT = Duration.ofMinutes(10);
-
-  /** Null until a schedule has failed. jqwik creates one instance for each property. */
-  private Stopwatch shrinking;
 
   /** Takes about a minute. The seed is fixed, so that every build tests the same schedule. */
   @Property(tries = 1, seed = "1", edgeCases = EdgeCasesMode.NONE, shrinking = ShrinkingMode.OFF)
@@ -92,16 +84,14 @@ class TortureIT {
     }
   }
 
+  /**
+   * One new schedule and setup for the real clients. The simulation tries many, and shrinks them.
+   */
   @Tag("torture")
-  @Property(tries = 5, edgeCases = EdgeCasesMode.NONE, shrinking = ShrinkingMode.FULL)
-  void threeBrokersSurviveAnySchedule(@ForAll("schedules") List<Step> schedule) throws Exception {
-    tryGenerated(3, schedule);
-  }
-
-  @Tag("torture")
-  @Property(tries = 3, edgeCases = EdgeCasesMode.NONE, shrinking = ShrinkingMode.FULL)
-  void fiveBrokersSurviveAnySchedule(@ForAll("schedules") List<Step> schedule) throws Exception {
-    tryGenerated(5, schedule);
+  @Property(tries = 1, edgeCases = EdgeCasesMode.NONE, shrinking = ShrinkingMode.OFF)
+  void survivesAnySchedule(@ForAll("schedules") List<Step> schedule, @ForAll long setup)
+      throws Exception {
+    assertSurvives(setup % 2 == 0 ? 3 : 5, Setup.random(setup), schedule);
   }
 
   @Tag("torture")
@@ -149,7 +139,6 @@ class TortureIT {
         .withSizeDistribution(RandomDistribution.uniform());
   }
 
-  /** Shrinks towards short faults that do not overlap. */
   private static Arbitrary<Step> steps(int maxSeconds) {
     return Combinators.combine(
             Arbitraries.of(TortureTarget.FAULTS),
@@ -157,23 +146,6 @@ class TortureIT {
             Arbitraries.integers().between(1, maxSeconds).map(seconds -> seconds * 1000),
             Arbitraries.of(Then.class))
         .as(Step::new);
-  }
-
-  /**
-   * Runs a generated schedule, unless shrinking has used up its time. From then on every smaller
-   * schedule is skipped, so jqwik reports the smallest one that has failed.
-   *
-   * <p>jqwik's own limit, {@link ShrinkingMode#BOUNDED}, only stops waiting for the shrinker. Its
-   * thread would go on starting clusters beside the tests that follow, and make them fail too.
-   */
-  private void tryGenerated(int brokers, List<Step> schedule) throws Exception {
-    Assume.that(shrinking == null || !shrinking.hasElapsed(SHRINKING_LIMIT));
-    try {
-      assertSurvives(brokers, Setup.random(schedule.toString().hashCode()), schedule);
-    } catch (Exception | AssertionError failure) {
-      shrinking = Objects.requireNonNullElseGet(shrinking, Stopwatch::start);
-      throw failure;
-    }
   }
 
   private static Path newDirectory() throws IOException {

@@ -171,7 +171,7 @@ public final class LoadVerifier {
   }
 
   /** Registers an intact record that was read back. */
-  synchronized void read(int key, long number, int partition, long offset) {
+  public synchronized void read(int key, long number, int partition, long offset) {
     if (!advance(partition, offset)) {
       return;
     }

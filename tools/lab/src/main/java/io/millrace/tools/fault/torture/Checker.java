@@ -19,7 +19,7 @@ import java.util.Set;
  * violations of a run. The guarantees for a single producer are checked by {@link LoadVerifier}.
  * Thread-safe.
  */
-final class Checker {
+public final class Checker {
 
   private static final int MAX_EXAMPLES = 5;
 
@@ -39,16 +39,16 @@ final class Checker {
   }
 
   /** Returns a lower bound of the high watermark, from all acks, reads and lookups so far. */
-  synchronized long highWatermark(TopicPartition partition) {
+  public synchronized long highWatermark(TopicPartition partition) {
     return log(partition).highWatermark;
   }
 
-  synchronized void acked(TopicPartition partition, long offset) {
+  public synchronized void acked(TopicPartition partition, long offset) {
     log(partition).highWatermark = Math.max(highWatermark(partition), offset + 1);
   }
 
   /** Checks that an offset holds the same value whenever a client sees it. */
-  synchronized void observed(TopicPartition partition, long offset, byte[] value) {
+  public synchronized void observed(TopicPartition partition, long offset, byte[] value) {
     acked(partition, offset);
     int hash = Arrays.hashCode(value);
     int first = log(partition).valueHashes.computeIfAbsent(offset, key -> hash);
@@ -60,12 +60,12 @@ final class Checker {
         offset);
   }
 
-  void observed(ConsumerRecord<byte[], byte[]> record) {
+  public void observed(ConsumerRecord<byte[], byte[]> record) {
     observed(record.topicPartition(), record.offset(), record.value());
   }
 
   /** Checks a lookup of {@code latest} against the {@link #highWatermark} at its invocation. */
-  synchronized void latest(TopicPartition partition, long knownBefore, long offset) {
+  public synchronized void latest(TopicPartition partition, long knownBefore, long offset) {
     check(
         offset >= knownBefore,
         Violation.STALE,
@@ -77,12 +77,12 @@ final class Checker {
   }
 
   /** Registers a record that the consumer group is about to acknowledge. */
-  synchronized void processed(TopicPartition partition, long offset) {
+  public synchronized void processed(TopicPartition partition, long offset) {
     log(partition).processed.set(Math.toIntExact(offset));
   }
 
   /** Checks a lookup of the consumer group's offset. Lookups must not overlap in time. */
-  synchronized void committed(TopicPartition partition, long offset) {
+  public synchronized void committed(TopicPartition partition, long offset) {
     Log log = log(partition);
     int unprocessed = log.processed.nextClearBit(0);
     check(
@@ -102,30 +102,30 @@ final class Checker {
     log.committedOffset = offset;
   }
 
-  synchronized boolean isFullyProcessed(TopicPartition partition) {
+  public synchronized boolean isFullyProcessed(TopicPartition partition) {
     return log(partition).processed.nextClearBit(0) >= highWatermark(partition);
   }
 
   /** Adopts the violations that a producer's verifier has found. */
-  synchronized void include(LoadVerifier verifier) {
+  public synchronized void include(LoadVerifier verifier) {
     violations.addAll(verifier.examples());
   }
 
   /** Reports a violation unless the condition holds. */
-  void check(boolean condition, Violation violation, String format, Object... arguments) {
+  public void check(boolean condition, Violation violation, String format, Object... arguments) {
     if (!condition) {
       report(violation, String.format(Locale.ROOT, format, arguments));
     }
   }
 
-  synchronized void report(Violation violation, String details) {
+  public synchronized void report(Violation violation, String details) {
     if (counts.merge(violation, 1, Integer::sum) <= MAX_EXAMPLES) {
       violations.add(violation + ": " + details);
     }
   }
 
   /** Returns the first violations of each kind. */
-  synchronized List<String> violations() {
+  public synchronized List<String> violations() {
     return List.copyOf(violations);
   }
 }

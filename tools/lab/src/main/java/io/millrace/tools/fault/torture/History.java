@@ -4,7 +4,6 @@ import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
 import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.cli.Waits;
 import io.millrace.tools.records.Outcomes;
 import java.time.Instant;
@@ -13,13 +12,14 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
 /** The operations and faults of a run. Times are seconds since its start. Thread-safe. */
-final class History {
+public final class History {
 
   /** How an operation ended. {@code FAIL} promises that it had no effect. */
-  enum Status {
+  public enum Status {
     OK,
     FAIL,
     UNKNOWN
@@ -41,15 +41,26 @@ final class History {
     }
   }
 
-  private final Stopwatch clock = Stopwatch.start();
+  private final LongSupplier nanoClock;
+  private final long startNanos;
   private final Instant startTime = Instant.now().truncatedTo(ChronoUnit.MILLIS);
   private final List<Operation> operations = new ArrayList<>();
   private final List<Band> bands = new ArrayList<>();
 
+  History() {
+    this(System::nanoTime);
+  }
+
+  /** Creates a history that starts now on a monotonic clock, in nanoseconds. */
+  public History(LongSupplier nanoClock) {
+    this.nanoClock = nanoClock;
+    this.startNanos = nanoClock.getAsLong();
+  }
+
   /** Invokes an operation, waits for it and records it. Throws if the client never completes it. */
   <T> Result<T> call(String name, Object arguments, Supplier<Future<T>> operation)
       throws InterruptedException {
-    long invoked = System.nanoTime();
+    long invoked = nanoClock.getAsLong();
     try {
       T value = Calls.await(operation.get(), Torture.RECOVERY_TIMEOUT);
       return new Result<>(completed(name, arguments + " -> " + value, invoked, null), value);
@@ -76,13 +87,14 @@ final class History {
   }
 
   /** Records an operation that has just ended. The error is null if it succeeded. */
-  synchronized Status completed(String name, String details, long invokedNanos, Throwable error) {
+  public synchronized Status completed(
+      String name, String details, long invokedNanos, Throwable error) {
     Status status = Status.OK;
     if (error != null) {
       status = Outcomes.outcomeOf(error) == Outcome.NOT_DONE ? Status.FAIL : Status.UNKNOWN;
     }
     String text = error == null ? details : details + " -> " + abbreviate(error.getMessage());
-    double invoked = (invokedNanos - clock.startNanos()) / 1e9;
+    double invoked = (invokedNanos - startNanos) / 1e9;
     operations.add(new Operation(name, text, invoked, seconds(), status));
     return status;
   }
@@ -92,15 +104,15 @@ final class History {
     return String.format("%.1000s", message);
   }
 
-  synchronized void faultStarted(Fault fault, int broker) {
+  public synchronized void faultStarted(Fault fault, int broker) {
     bands.add(new Band(fault, broker, seconds(), Double.POSITIVE_INFINITY));
-    completed("fault", fault + " " + broker, System.nanoTime(), null);
+    completed("fault", fault + " " + broker, nanoClock.getAsLong(), null);
   }
 
-  synchronized void faultsEnded() {
+  public synchronized void faultsEnded() {
     bands.replaceAll(
         band -> new Band(band.fault, band.broker, band.start, Math.min(band.end, seconds())));
-    completed("heal", "", System.nanoTime(), null);
+    completed("heal", "", nanoClock.getAsLong(), null);
   }
 
   /** Returns whether a fault was active at any time in the interval. */
@@ -109,11 +121,11 @@ final class History {
         .anyMatch(band -> band.fault == fault && band.start <= to && band.end >= from);
   }
 
-  double seconds() {
-    return clock.seconds();
+  public double seconds() {
+    return (nanoClock.getAsLong() - startNanos) / 1e9;
   }
 
-  synchronized Report report(List<String> violations) {
+  public synchronized Report report(List<String> violations) {
     return new Report(
         startTime, seconds(), List.copyOf(operations), List.copyOf(bands), violations);
   }

@@ -21,14 +21,14 @@ import java.util.stream.Collectors;
  * extension also promises the record for a further time. An ack proves nothing about the lease,
  * since repeating it succeeds. Thread-safe.
  */
-final class QueueChecker {
+public final class QueueChecker {
 
   private static final double NEVER = Double.POSITIVE_INFINITY;
 
   /** Allows for rounding and for drift between the wall clock and the history's clock. */
   private static final double CLOCK_TOLERANCE = 0.05;
 
-  enum Action {
+  public enum Action {
     EXTEND,
     ACK,
     RETRY,
@@ -36,7 +36,7 @@ final class QueueChecker {
     REJECT
   }
 
-  record RecordId(int partition, long offset) {
+  public record RecordId(int partition, long offset) {
     @Override
     public String toString() {
       return "offset " + offset + " of partition " + partition;
@@ -44,7 +44,7 @@ final class QueueChecker {
   }
 
   /** One delivery of a record to a worker. */
-  static final class Lease {
+  public static final class Lease {
     private final RecordId id;
     private final String key;
     private final double due;
@@ -92,27 +92,27 @@ final class QueueChecker {
    * @param clocksSkewed whether a broker's clock was wrong at any time in an interval. Delays may
    *     then end early.
    */
-  QueueChecker(QueueSpec queue, Checker checker, BiPredicate<Double, Double> clocksSkewed) {
+  public QueueChecker(QueueSpec queue, Checker checker, BiPredicate<Double, Double> clocksSkewed) {
     this.queue = queue;
     this.checker = checker;
     this.clocksSkewed = clocksSkewed;
   }
 
-  synchronized Lease received(RecordId id, String key, double due, double time) {
+  public synchronized Lease received(RecordId id, String key, double due, double time) {
     var lease = new Lease(id, key, due, time);
     leases.computeIfAbsent(id, absent -> new ArrayList<>()).add(lease);
     return lease;
   }
 
   /** Registers a call before it is made. Extensions must ask for the queue's lease time. */
-  synchronized void invoked(Lease lease, Action action, double time) {
+  public synchronized void invoked(Lease lease, Action action, double time) {
     if (action != Action.EXTEND) {
       lease.settlement = action;
       lease.settled = time;
     }
   }
 
-  synchronized void completed(
+  public synchronized void completed(
       Lease lease, Action action, History.Status status, double invoked, double time) {
     if (status == History.Status.FAIL && action != Action.EXTEND) {
       lease.settlement = null;
@@ -141,12 +141,12 @@ final class QueueChecker {
     lease.killedAttempt = attempt;
   }
 
-  synchronized void deadLettered(RecordId id, int attempts) {
+  public synchronized void deadLettered(RecordId id, int attempts) {
     deadLetters.put(id, attempts);
   }
 
   /** Runs all checks on a drained queue, given the high watermark of each partition. */
-  synchronized void verify(List<Long> highWatermarks) {
+  public synchronized void verify(List<Long> highWatermarks) {
     for (int partition = 0; partition < highWatermarks.size(); partition++) {
       for (long offset = 0; offset < highWatermarks.get(partition); offset++) {
         checkFinished(new RecordId(partition, offset));

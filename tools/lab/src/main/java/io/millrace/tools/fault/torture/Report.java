@@ -10,7 +10,7 @@ import java.util.Locale;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 
-/** The result of a torture run. */
+/** The result of a torture run or a simulation. */
 public final class Report {
 
   private static final String PAGE =
@@ -53,12 +53,24 @@ public final class Report {
     this.violations = violations;
   }
 
+  public int operationCount() {
+    return operations.size();
+  }
+
+  public int faultCount() {
+    return faults.size();
+  }
+
+  public double seconds() {
+    return seconds;
+  }
+
   /** Returns examples of each broken guarantee. The run passed if there are none. */
   public List<String> violations() {
     return violations;
   }
 
-  String verdict() {
+  public String verdict() {
     return String.format(
         Locale.ROOT,
         "%s: %,d operations and %d faults in %.0f s",

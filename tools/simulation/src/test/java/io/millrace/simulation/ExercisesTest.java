@@ -1,12 +1,13 @@
-package io.millrace.cluster.docs;
+package io.millrace.simulation;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.junit.platform.engine.discovery.DiscoverySelectors.selectMethod;
 
+import io.millrace.tools.MillraceCommand;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -16,20 +17,16 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
-import org.junit.platform.launcher.core.LauncherDiscoveryRequestBuilder;
-import org.junit.platform.launcher.core.LauncherFactory;
-import org.junit.platform.launcher.listeners.SummaryGeneratingListener;
 
-/** Checks the patches in docs/exercises against the tests that its table names. */
-class ExercisesIT {
+/** Checks the patches in docs/exercises against the simulations that its table names. */
+class ExercisesTest {
 
   private static final Path ROOT = Path.of("../..");
   private static final Path EXERCISES = ROOT.resolve("docs/exercises");
-  private static final Pattern ROW = Pattern.compile("\\((\\S+\\.patch)\\).*`(\\w+#\\w+)`");
+  private static final Pattern ROW = Pattern.compile("\\((\\S+\\.patch)\\).*`(--.+)`");
   private static final String CLASS_PATH = System.getProperty("java.class.path");
-  private static final int ASSERTION_FAILED = 3;
 
-  record Exercise(String patch, String test) {}
+  record Exercise(String patch, String options) {}
 
   @TempDir Path directory;
 
@@ -52,7 +49,10 @@ class ExercisesIT {
     assertThat(apply(exercise)).content().contains("BUG");
   }
 
-  /** Runs the test in a new JVM, with the broken class ahead of the real one on the class path. */
+  /**
+   * Runs the simulation in a new JVM, with the broken class ahead of the real one on the class
+   * path.
+   */
   @Tag("faults")
   @ParameterizedTest
   @MethodSource("exercises")
@@ -63,36 +63,26 @@ class ExercisesIT {
     assertThat(ToolProvider.getSystemJavaCompiler().run(null, null, null, javac)).isZero();
     Path output = directory.resolve("output");
 
-    Process test =
-        new ProcessBuilder(
+    List<String> command =
+        new ArrayList<>(
+            List.of(
                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                 "-XX:TieredStopAtLevel=1",
                 "-cp",
                 directory + File.pathSeparator + CLASS_PATH,
-                ExercisesIT.class.getName(),
-                qualified(exercise.test()))
+                MillraceCommand.class.getName()));
+    command.addAll(List.of(("simulate --seed 1 --seeds 50 " + exercise.options()).split(" ")));
+    Process test =
+        new ProcessBuilder(command)
             .redirectErrorStream(true)
             .redirectOutput(output.toFile())
             .start();
     try {
-      int status = test.waitFor();
-      System.out.println(Files.readString(output));
-      assertThat(status).isEqualTo(ASSERTION_FAILED);
+      assertThat(test.waitFor()).isOne();
+      assertThat(output).content().contains("a guarantee was violated");
     } finally {
       test.destroyForcibly();
     }
-  }
-
-  /** Adds the package to the name of a test. */
-  private static String qualified(String test) {
-    return Stream.of("cluster.docs", "broker.state", "broker.peer")
-        .map(name -> "io.millrace." + name + "." + test)
-        .filter(
-            name ->
-                ClassLoader.getSystemResource(name.split("#")[0].replace('.', '/') + ".class")
-                    != null)
-        .findFirst()
-        .orElseThrow();
   }
 
   /** Writes a patched copy of a source file. Each patch has one hunk, which may have moved. */
@@ -112,18 +102,5 @@ class ExercisesIT {
         .filter(line -> !line.startsWith(marker))
         .map(line -> line.isEmpty() ? line : line.substring(1))
         .collect(Collectors.joining("\n"));
-  }
-
-  /** Runs one test. A crash or a timeout does not count as catching the bug. */
-  public static void main(String[] arguments) {
-    var summary = new SummaryGeneratingListener();
-    var request = LauncherDiscoveryRequestBuilder.request().selectors(selectMethod(arguments[0]));
-    LauncherFactory.create().execute(request.build(), summary);
-    boolean caught = false;
-    for (var failure : summary.getSummary().getFailures()) {
-      System.out.println(failure.getException());
-      caught |= failure.getException() instanceof AssertionError;
-    }
-    Runtime.getRuntime().halt(caught ? ASSERTION_FAILED : 0);
   }
 }

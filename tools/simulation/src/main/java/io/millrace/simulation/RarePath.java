@@ -1,0 +1,35 @@
+package io.millrace.simulation;
+
+/**
+ * The code that only faults reach, recognized by what it logs. A long run must reach all of it, or
+ * it would pass without testing that code.
+ */
+public enum RarePath {
+  RANGE_REPAIR("from other replicas"),
+  RESYNC("repair complete"),
+  RESYNC_FROM_SCRATCH("resetting the log"),
+  DIVERGENT_ENTRIES("differ from broker"),
+  TOO_FAR_BEHIND("the leader no longer has the missing entries"),
+  UNSYNCED_TAIL("the machine went down before the log was fsynced"),
+  FAILED_LOG("the log rejects further writes"),
+  FAILED_HARD_STATE("Failed to persist Raft hard state"),
+  NEW_REPLICA("copying the log to a new replica"),
+  COMPACTION("compacted the offsets below"),
+  SILENT_CONNECTION("reopening the data connection"),
+  WRONG_CLOCK("the cluster median;");
+
+  private final String logged;
+
+  RarePath(String logged) {
+    this.logged = logged;
+  }
+
+  /** Returns the number of seeds after which a miss is no longer bad luck. */
+  int expectedWithinSeeds() {
+    return this == DIVERGENT_ENTRIES ? 5000 : 500;
+  }
+
+  public boolean isReportedBy(String message) {
+    return message.contains(logged);
+  }
+}

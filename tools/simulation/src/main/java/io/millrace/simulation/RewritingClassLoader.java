@@ -1,0 +1,130 @@
+package io.millrace.simulation;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.URL;
+import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Enumeration;
+import java.util.List;
+import java.util.Set;
+import java.util.regex.Pattern;
+import org.objectweb.asm.ClassReader;
+import org.objectweb.asm.ClassVisitor;
+import org.objectweb.asm.ClassWriter;
+import org.objectweb.asm.MethodVisitor;
+import org.objectweb.asm.Opcodes;
+
+/**
+ * Loads a second copy of the broker, in which JRaft runs on the simulation. JRaft offers no way to
+ * inject its clocks, generators and waits, so this loader redirects those calls to {@code
+ * JRaftCalls}. The broker's classes stay unchanged. They are loaded here only so that they use this
+ * JRaft.
+ */
+final class RewritingClassLoader extends ClassLoader {
+
+  /** JRaft, with the module that replaces its threads. */
+  private static final Pattern REWRITTEN =
+      Pattern.compile("(com.alipay.sofa|io.millrace).jraft\\..*");
+
+  private static final Pattern COPIED =
+      Pattern.compile(
+          "(?s)io.millrace.(broker|auth|queue|transaction|backup|simulation.(platform|cluster))\\..*");
+
+  private static final String TARGET = "io/millrace/simulation/platform/JRaftCalls";
+
+  private static final Set<String> REDIRECTED =
+      Set.of(
+          "System.nanoTime",
+          "System.currentTimeMillis",
+          "ThreadLocalRandom.nextInt",
+          "RaftPools.limitedPool",
+          "RaftPools.workerPool",
+          "ThreadPoolExecutor.execute",
+          "TickTimer.runAt",
+          "Lock.lock",
+          "ReentrantLock.lock",
+          "CountDownLatch.await",
+          "CountDownEvent.await",
+          "ThreadHelper.onSpinWait",
+          "RingBuffer.publishEvent",
+          "Disruptor.shutdown",
+          "NodeImpl.join",
+          "NodeManager.add");
+
+  RewritingClassLoader() {
+    super(RewritingClassLoader.class.getClassLoader());
+    clearAssertionStatus();
+    setPackageAssertionStatus("io.millrace", true);
+  }
+
+  @Override
+  protected synchronized Class<?> loadClass(String name, boolean resolve)
+      throws ClassNotFoundException {
+    if (name.startsWith("org.rocksdb.")) {
+      throw new ClassNotFoundException(name); // It has threads and files. Queues then use the heap.
+    }
+    boolean rewritten = REWRITTEN.matcher(name).matches();
+    if (findLoadedClass(name) != null || !(rewritten || COPIED.matcher(name).matches())) {
+      return super.loadClass(name, resolve);
+    }
+    try (InputStream in = getResourceAsStream(name.replace('.', '/') + ".class")) {
+      if (in == null) {
+        throw new ClassNotFoundException(name);
+      }
+      byte[] bytes = rewritten ? rewrite(in.readAllBytes()) : in.readAllBytes();
+      return defineClass(name, bytes, 0, bytes.length);
+    } catch (IOException e) {
+      throw new ClassNotFoundException(name, e);
+    }
+  }
+
+  /** Hides the other modules, so that a seed means the same on every class path. */
+  @Override
+  public Enumeration<URL> getResources(String name) throws IOException {
+    List<URL> visible = new ArrayList<>();
+    for (URL url : Collections.list(super.getResources(name))) {
+      try (InputStream in = url.openStream()) {
+        if (!name.endsWith("io.millrace.broker.Extension")
+            || COPIED.matcher(new String(in.readAllBytes(), StandardCharsets.UTF_8)).matches()) {
+          visible.add(url);
+        }
+      }
+    }
+    return Collections.enumeration(visible);
+  }
+
+  private static byte[] rewrite(byte[] original) {
+    var writer = new ClassWriter(0);
+    var visitor =
+        new ClassVisitor(Opcodes.ASM9, writer) {
+          @Override
+          public MethodVisitor visitMethod(
+              int access, String name, String type, String signature, String[] exceptions) {
+            return new Redirector(super.visitMethod(access, name, type, signature, exceptions));
+          }
+        };
+    new ClassReader(original).accept(visitor, 0);
+    return writer.toByteArray();
+  }
+
+  /** Turns {@code latch.await()} into {@code JRaftCalls.await(latch)}, and so on. */
+  private static final class Redirector extends MethodVisitor {
+    Redirector(MethodVisitor next) {
+      super(Opcodes.ASM9, next);
+    }
+
+    @Override
+    public void visitMethodInsn(
+        int opcode, String owner, String name, String type, boolean isInterface) {
+      if (REDIRECTED.contains(owner.substring(owner.lastIndexOf('/') + 1) + "." + name)) {
+        String staticType =
+            opcode == Opcodes.INVOKESTATIC ? type : "(L" + owner + ";" + type.substring(1);
+        super.visitMethodInsn(Opcodes.INVOKESTATIC, TARGET, name, staticType, false);
+      } else {
+        super.visitMethodInsn(opcode, owner, name, type, isInterface);
+      }
+    }
+  }
+}

@@ -1,0 +1,165 @@
+package io.millrace.simulation;
+
+import io.millrace.inspect.Formats;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Stopwatch;
+import io.millrace.tools.cli.Subcommand;
+import io.millrace.tools.cli.UsageException;
+import io.millrace.tools.fault.torture.Report;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.EnumMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.Set;
+import java.util.stream.Stream;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/** {@code millrace simulate}. */
+@Command(
+    name = "simulate",
+    description = {
+      "Run a cluster with random faults in simulated time, and check its guarantees.",
+      "A seed replays exactly. One seed tells its story. Exits with 1 if a guarantee was violated."
+    })
+public final class SimulateCommand extends Subcommand {
+
+  @Option(
+      names = "--seed",
+      paramLabel = "N",
+      description = "The first or only seed. Default: random")
+  private long seed = new Random().nextInt(1_000_000_000);
+
+  @Option(names = "--seeds", paramLabel = "COUNT", description = "Run this many consecutive seeds.")
+  private Integer seeds;
+
+  @Option(
+      names = "--duration",
+      paramLabel = "TIME",
+      description = "Run consecutive seeds for this much real time.")
+  private Duration duration;
+
+  @Option(
+      names = "--features",
+      paramLabel = "FEATURE",
+      split = ",",
+      arity = "0..1",
+      description = "Any of ${COMPLETION-CANDIDATES}, or none. Default: chosen by the seed")
+  private Set<Feature> features;
+
+  @Option(
+      names = "--steps",
+      paramLabel = "STEP",
+      split = ",",
+      arity = "0..1",
+      description = "The faults, each like kill:2:1500:heal. Default: chosen by the seed")
+  private List<String> steps;
+
+  @Option(
+      names = "--details",
+      description = "Add the brokers' logs and the clients' operations to the story.")
+  private boolean details;
+
+  @Option(
+      names = "--report",
+      paramLabel = "FILE",
+      description = "Write the timeline of the last seed as HTML.")
+  private Path reportFile;
+
+  // The totals so far.
+  private final Map<RarePath, Integer> reached = new EnumMap<>(RarePath.class);
+  private int done;
+  private double simulatedSeconds;
+  private long faults;
+  private long operations;
+  private long hash;
+
+  @Override
+  protected void run() throws IOException, InterruptedException {
+    if (seeds != null && seeds < 1) {
+      throw new UsageException("--seeds must be 1 or more, but is %d", seeds);
+    }
+    if (reportFile != null) {
+      Files.writeString(reportFile, ""); // Fails now rather than after the run.
+    }
+    int limit = seeds != null ? seeds : duration != null ? Integer.MAX_VALUE : 1;
+    Simulator simulator = Simulator.load();
+    Stopwatch elapsed = Stopwatch.start();
+    Progress progress = progress();
+    Scenario scenario;
+    Report last;
+    do {
+      scenario = scenarioOf(seed + done);
+      last = add(simulator.run(scenario, limit == 1 ? this::tell : Simulator.Listener.NONE));
+      if (limit > 1 && progress.due()) {
+        progress.show(
+            "%,d seeds, %,.0f simulated seconds and %,d faults in %s",
+            done, simulatedSeconds, faults, elapsed);
+      }
+    } while (last.violations().isEmpty()
+        && done < limit
+        && (duration == null || !elapsed.hasElapsed(duration)));
+    progress.clear();
+
+    if (reportFile != null) {
+      last.writeHtml(reportFile, scenario.toString());
+    }
+    printTotals(last, elapsed);
+    if (!last.violations().isEmpty()) {
+      throw new CommandException("a guarantee was violated; replay it with: %s", scenario);
+    }
+    List<RarePath> missed =
+        Stream.of(RarePath.values())
+            .filter(path -> done >= path.expectedWithinSeeds() && !reached.containsKey(path))
+            .toList();
+    if (steps == null && features == null && !missed.isEmpty()) {
+      throw new CommandException("no seed reached %s, so that code is untested", missed);
+    }
+  }
+
+  private Scenario scenarioOf(long number) {
+    Scenario chosen = Scenario.of(number);
+    return new Scenario(
+        number,
+        features == null ? chosen.features() : features,
+        steps == null ? chosen.steps() : steps.stream().map(Scenario::parseStep).toList());
+  }
+
+  private void tell(double seconds, String source, String text, boolean detail) {
+    if (details || !detail) {
+      progress().step("%8.3f  %-9s %s", seconds, source, text);
+    }
+  }
+
+  private Report add(Simulator.Result result) {
+    done++;
+    simulatedSeconds += result.report().seconds();
+    faults += result.report().faultCount();
+    operations += result.report().operationCount();
+    hash = 31 * hash + result.hash();
+    result.reached().forEach((path, count) -> reached.merge(path, count, Integer::sum));
+    return result.report();
+  }
+
+  private void printTotals(Report last, Stopwatch elapsed) {
+    Map<String, Object> fields = new LinkedHashMap<>();
+    fields.put("firstSeed", String.valueOf(seed));
+    fields.put("seeds", done);
+    fields.put("simulatedMillis", Math.round(simulatedSeconds * 1000));
+    fields.put("elapsedMillis", elapsed.nanos() / 1_000_000);
+    fields.put("faults", faults);
+    fields.put("operations", operations);
+    fields.put(
+        "rarePaths",
+        reached.keySet().stream().map(path -> Formats.of(path) + " " + reached.get(path)).toList());
+    fields.put("hash", "%016x".formatted(hash));
+    fields.put("violations", last.violations());
+    output().fields(fields);
+  }
+}

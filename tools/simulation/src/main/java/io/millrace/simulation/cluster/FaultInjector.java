@@ -1,0 +1,369 @@
+package io.millrace.simulation.cluster;
+
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.FaultsAction;
+import io.millrace.protocol.message.FlowFaults;
+import io.millrace.protocol.message.FsyncPolicy;
+import io.millrace.protocol.message.NetworkFaultsRequest;
+import io.millrace.protocol.message.PartitionMove;
+import io.millrace.protocol.message.ReassignAction;
+import io.millrace.protocol.message.ReassignRequest;
+import io.millrace.protocol.message.TopicChanges;
+import io.millrace.simulation.platform.SimulatedNetwork;
+import io.millrace.tools.fault.torture.Fault;
+import io.millrace.tools.fault.torture.Step;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Set;
+import java.util.SplittableRandom;
+import java.util.TreeSet;
+import java.util.random.RandomGenerator;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+
+/**
+ * Performs the steps of a schedule, within the fault model: a fault that destroys data waits until
+ * the cluster has recovered from the previous one, because it could hit the last copy.
+ */
+final class FaultInjector {
+
+  private static final int MAX_SHUTDOWN_MILLIS = 120_000;
+
+  private final Run run;
+  private final SimulatedNetwork network;
+
+  /** The brokers with a fault that ends when it is healed. */
+  private final Set<Integer> impaired = new TreeSet<>();
+
+  /** The brokers that may not vote in all of their groups until the cluster has recovered. */
+  private final Set<Integer> recovering = new TreeSet<>();
+
+  private final Set<Integer> withoutPower = new TreeSet<>();
+  private final Set<Integer> losingMessages = new TreeSet<>();
+  private String shrunkTopic;
+  private boolean hasFaults;
+
+  FaultInjector(Run run) {
+    this.run = run;
+    this.network = run.network;
+  }
+
+  boolean isUnharmed(SimulatedBroker broker) {
+    return broker.isRunning()
+        && !impaired.contains(broker.id())
+        && !recovering.contains(broker.id());
+  }
+
+  /**
+   * A clock that is set while all brokers are down looks like downtime, and records then expire.
+   */
+  boolean mayMistakeClockStepForDowntime() {
+    List<Fault> faults = run.scenario.steps().stream().map(Step::fault).toList();
+    return faults.contains(Fault.CLOCK_SKEW)
+        && (faults.contains(Fault.POWER_LOSS) || faults.contains(Fault.KILL));
+  }
+
+  void perform(Step step, Client operator) {
+    if ((losesData(step.fault()) && !recovering.isEmpty()) || step.fault() == Fault.RESIZE) {
+      recover(operator);
+    } else if (running().isEmpty()) {
+      heal(operator);
+    }
+    SimulatedBroker broker = running().get(step.choice() % running().size());
+    if (losesData(step.fault())) {
+      recovering.add(broker.id());
+    }
+    hasFaults = true;
+    run.history.faultStarted(step.fault(), broker.id());
+    inject(step.fault(), broker, new SplittableRandom(step.choice()), operator);
+    run.progress.restart();
+    operator.sleep(1 + step.millis());
+    switch (step.then()) {
+      case RECOVER -> recover(operator);
+      case HEAL -> {
+        heal(operator);
+        awaitRepair(operator);
+      }
+      case OVERLAP -> {}
+    }
+  }
+
+  /**
+   * Waits briefly for some step of a repair, so that the next fault interrupts it. A repair takes
+   * only milliseconds, so a fault at a random time would nearly always miss it.
+   */
+  private void awaitRepair(Client operator) {
+    int target = run.rarePathsTaken() + run.random.nextInt(4);
+    for (int left = run.random.nextInt(1000); left > 0 && run.rarePathsTaken() < target; left--) {
+      operator.sleep(1);
+    }
+  }
+
+  private boolean losesData(Fault fault) {
+    return switch (fault) {
+      case WIPE, CORRUPT, RESIZE -> true;
+      case POWER_LOSS, FAILED_FSYNC -> run.fsync != FsyncPolicy.FSYNC_ALWAYS;
+      default -> false;
+    };
+  }
+
+  private List<SimulatedBroker> running() {
+    return run.brokers.stream().filter(SimulatedBroker::isRunning).toList();
+  }
+
+  private void inject(
+      Fault fault, SimulatedBroker broker, RandomGenerator random, Client operator) {
+    int id = broker.id();
+    List<Integer> others =
+        run.brokers.stream()
+            .map(SimulatedBroker::id)
+            .filter(other -> other != id)
+            .collect(Collectors.toCollection(ArrayList::new));
+    Collections.rotate(others, random.nextInt(others.size()));
+    switch (fault) {
+      case KILL -> kill(broker, random);
+      case PAUSE -> {
+        tell("pauses %s", broker);
+        broker.setPaused(true);
+      }
+      case ROLLING_RESTART -> running().forEach(each -> restart(each, operator));
+      case POWER_LOSS ->
+          cutPower(losesData(fault) || random.nextBoolean() ? List.of(broker) : run.brokers);
+      case PARTITION, ONE_WAY, BRIDGE, DELAY -> disturbPeers(fault, id, others, random, operator);
+      case CLIENT_DELAY, CLIENT_RESET, CLIENT_BLACK_HOLE -> disturbClients(fault, id);
+      case SLOW_FSYNC, FAILED_FSYNC, FULL_DISK -> disturbDisk(fault, broker, random);
+      case WIPE, CORRUPT -> {
+        destroyData(fault, broker, random, operator);
+        if (random.nextBoolean()) {
+          healDisk(broker);
+          start(List.of(broker), operator); // Its repair then overlaps with the other faults.
+        }
+      }
+      case CLOCK_SKEW -> setClocks(random.nextBoolean() ? List.of(broker) : run.brokers, random);
+      case LEADER_TRANSFER -> {
+        tell("has %s hand over its leaderships", broker);
+        operator.tryOnce(id, ApiKind.NETWORK_FAULTS, replaceFaults().setTransferLeadership(true));
+      }
+      case REASSIGN -> {
+        var move =
+            PartitionMove.newBuilder()
+                .setTopic(run.anyOf(run.topics))
+                .addTo(id)
+                .addAllTo(others.subList(0, 2));
+        tell("moves %s-0 to the brokers %s", move.getTopic(), move.getToList());
+        operator.tryOnce(
+            id,
+            ApiKind.REASSIGN,
+            ReassignRequest.newBuilder()
+                .setAction(ReassignAction.REASSIGN_APPLY)
+                .addPartitions(move));
+      }
+      case RESIZE -> {
+        run.brokers.forEach(
+            each -> recovering.add(each.id())); // Any of them may have the only copy.
+        shrunkTopic = run.anyOf(run.topics);
+        setReplicas(1, operator);
+      }
+      case DELETE_INDEX, CORRUPT_INDEX ->
+          throw new IllegalArgumentException(fault + " is not simulated");
+    }
+  }
+
+  private void kill(SimulatedBroker broker, RandomGenerator random) {
+    if (random.nextBoolean()) {
+      tell("kills %s", broker);
+      broker.kill();
+    } else {
+      tell("will kill %s in the middle of a disk write", broker);
+      broker.host.disk().killAfter(random.nextInt(1, 60));
+    }
+  }
+
+  private void restart(SimulatedBroker broker, Client operator) {
+    tell("restarts %s", broker);
+    healDisk(broker);
+    broker.stop();
+    if (!operator.waitUntil(() -> !broker.isAlive(), MAX_SHUTDOWN_MILLIS)) {
+      throw new IllegalStateException(broker + " does not shut down");
+    }
+    start(List.of(broker), operator);
+  }
+
+  /** A host without power does not even refuse connections. */
+  private void cutPower(List<SimulatedBroker> brokers) {
+    tell("cuts the power of %s", brokers);
+    for (SimulatedBroker broker : brokers) {
+      IntStream.rangeClosed(1, Run.CLIENTS).forEach(other -> network.cut(broker.id(), other));
+      broker.kill();
+      withoutPower.add(broker.id());
+    }
+  }
+
+  private void disturbPeers(
+      Fault fault, int id, List<Integer> others, RandomGenerator random, Client operator) {
+    if (random.nextInt(4) == 0) {
+      tell("resets the connections between broker %d and the others", id);
+      others.forEach(other -> network.reset(id, other));
+    }
+    if (fault == Fault.PARTITION && random.nextBoolean()) {
+      loseMessages(id, others, operator);
+    } else if (fault == Fault.DELAY) {
+      tell("delays the messages between broker %d and the others", id);
+      impaired.add(id);
+      others.forEach(other -> delayBothWays(id, other));
+    } else if (fault == Fault.ONE_WAY) {
+      boolean outbound = random.nextBoolean();
+      tell("holds up the messages %s broker %d", outbound ? "from" : "to", id);
+      others.forEach(other -> network.cut(outbound ? id : other, outbound ? other : id));
+    } else {
+      List<Integer> separated = fault == Fault.BRIDGE ? others.subList(0, 1) : others;
+      tell("separates broker %d from %s", id, separated);
+      separated.forEach(other -> network.cut(id, other));
+      separated.forEach(other -> network.cut(other, id));
+    }
+  }
+
+  /** Over a cut link, TCP would deliver them late. So the broker's own fault handler drops them. */
+  private void loseMessages(int id, List<Integer> others, Client operator) {
+    tell("drops the messages between broker %d and the others", id);
+    var request = replaceFaults();
+    FlowFaults dropped = FlowFaults.newBuilder().setDropped(true).build();
+    others.forEach(
+        other -> request.addFaultsBuilder().setBrokerId(other).setTo(dropped).setFrom(dropped));
+    impaired.add(id);
+    losingMessages.add(id);
+    operator.tryOnce(id, ApiKind.NETWORK_FAULTS, request);
+  }
+
+  private static NetworkFaultsRequest.Builder replaceFaults() {
+    return NetworkFaultsRequest.newBuilder().setAction(FaultsAction.FAULTS_REPLACE);
+  }
+
+  private void disturbClients(Fault fault, int id) {
+    if (fault == Fault.CLIENT_RESET) {
+      tell("resets the client connections of broker %d", id);
+      network.reset(id, Run.CLIENTS);
+    } else if (fault == Fault.CLIENT_DELAY) {
+      tell("delays the messages between broker %d and its clients", id);
+      delayBothWays(id, Run.CLIENTS);
+    } else {
+      tell("drops the responses of broker %d to its clients", id);
+      network.cut(id, Run.CLIENTS);
+      run.brokers.forEach(
+          each -> impaired.add(each.id())); // Its peers have no reason to replace it.
+    }
+  }
+
+  private void delayBothWays(int one, int other) {
+    network.delay(one, other, 250);
+    network.delay(other, one, 250);
+  }
+
+  private void disturbDisk(Fault fault, SimulatedBroker broker, RandomGenerator random) {
+    impaired.add(broker.id());
+    SimulatedDisk disk = broker.host.disk();
+    if (fault == Fault.SLOW_FSYNC) {
+      tell("slows down the disk of %s", broker);
+      broker.host.setMaxLogDelay(random.nextInt(20, 600));
+    } else if (fault == Fault.FAILED_FSYNC) {
+      tell("will fail an fsync of %s", broker);
+      disk.failSync(random.nextInt(1, 10));
+    } else {
+      tell("fills the disk of %s", broker);
+      disk.capacity(disk.usedBytes());
+    }
+  }
+
+  private void destroyData(
+      Fault fault, SimulatedBroker broker, RandomGenerator random, Client operator) {
+    broker.kill();
+    operator.sleep(1); // Its tasks unwind.
+    if (fault == Fault.WIPE) {
+      tell("kills %s and replaces its disk", broker);
+      broker.host.replaceDisk(new SimulatedDisk(random.nextLong()));
+      broker.format(List.of());
+    } else {
+      var files =
+          broker.host.disk().allContent().entrySet().stream()
+              .filter(file -> file.getValue().hasRemaining())
+              .toList();
+      var file = files.get(random.nextInt(files.size()));
+      int position = random.nextInt(file.getValue().remaining());
+      tell("kills %s and flips a bit in byte %d of %s", broker, position, file.getKey());
+      broker.host.disk().flip(file.getKey(), position, random.nextInt(Byte.SIZE));
+    }
+  }
+
+  private void setClocks(List<SimulatedBroker> brokers, RandomGenerator random) {
+    long limit = (random.nextBoolean() ? Duration.ofMinutes(2) : Duration.ofDays(60)).toSeconds();
+    long seconds = random.nextLong(-limit, limit);
+    tell("sets the clock of %s off by %+,d s", brokers, seconds);
+    brokers.forEach(broker -> broker.host.setWallError(1000 * seconds));
+  }
+
+  private void setReplicas(int replicas, Client operator) {
+    tell("sets the replicas of %s to %d", shrunkTopic, replicas);
+    operator.alterTopic(shrunkTopic, TopicChanges.newBuilder().setReplicas(replicas));
+  }
+
+  /** Ends all faults, and starts the brokers that are down. */
+  private void heal(Client operator) {
+    if (hasFaults) {
+      tell("ends all faults");
+    }
+    hasFaults = false;
+    network.heal();
+    for (SimulatedBroker broker : run.brokers) {
+      broker.setPaused(false);
+      broker.host.setWallError(0);
+      healDisk(broker);
+    }
+    start(run.brokers.stream().filter(broker -> !broker.isAlive()).toList(), operator);
+    losingMessages.forEach(
+        id ->
+            operator.retry(
+                "heal", id, any -> operator.call(id, ApiKind.NETWORK_FAULTS, replaceFaults())));
+    losingMessages.clear();
+    impaired.clear();
+    run.history.faultsEnded();
+    if (shrunkTopic != null) {
+      setReplicas(3, operator);
+      shrunkTopic = null;
+    }
+  }
+
+  private static void healDisk(SimulatedBroker broker) {
+    broker.host.setMaxLogDelay(0);
+    broker.host.disk().capacity(Long.MAX_VALUE);
+    broker.host.disk().killAfter(0); // That operation is in the past.
+    broker.host.disk().failSync(0);
+  }
+
+  private void start(List<SimulatedBroker> brokers, Client operator) {
+    operator.sleep(1); // The tasks of their last processes unwind.
+    for (SimulatedBroker broker : brokers) {
+      if (withoutPower.remove(broker.id())) {
+        broker.host.reboot(run.random);
+      }
+      broker.start();
+    }
+    operator.waitUntil(
+        () -> brokers.stream().allMatch(SimulatedBroker::isRunning), MAX_SHUTDOWN_MILLIS);
+    run.progress.restart();
+  }
+
+  /** Ends all faults, and waits until every replica is healthy and has the same entries. */
+  void recover(Client operator) {
+    heal(operator);
+    new HealthCheck(run, operator).await();
+    recovering.clear();
+    tell("sees that all replicas are healthy and equal");
+  }
+
+  private void tell(String format, Object... arguments) {
+    run.tell("operator", format, arguments);
+  }
+}

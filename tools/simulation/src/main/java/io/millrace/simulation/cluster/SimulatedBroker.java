@@ -1,0 +1,133 @@
+package io.millrace.simulation.cluster;
+
+import io.millrace.broker.Broker;
+import io.millrace.broker.Extensions;
+import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.replica.BrokerStorage;
+import io.millrace.simulation.platform.Host;
+import io.millrace.simulation.platform.SimulatedProcess;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Properties;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+
+/** Starts and stops the real {@link Broker} on a simulated host. */
+final class SimulatedBroker {
+
+  static final Path DATA = Path.of("/data");
+
+  final Host host;
+  private final Run run;
+  private final Properties settings = new Properties();
+
+  /** Null before the first start. */
+  private SimulatedProcess process;
+
+  /** Null until the current process has started it. */
+  private Broker broker;
+
+  SimulatedBroker(Run run, int id, Properties common) {
+    this.run = run;
+    host = new Host(id, new SimulatedDisk(run.random.nextLong()));
+    settings.putAll(common);
+    settings.put("broker.id", String.valueOf(id));
+    settings.put("listen", addressOf(id));
+  }
+
+  /** Chooses the settings of a cluster. Short intervals make rare work happen within a minute. */
+  static Properties randomSettings(Run run, int brokers, Path secret) {
+    var settings = new Properties();
+    settings.put("data.dir", DATA);
+    settings.put("cluster.secret.file", secret);
+    settings.put(
+        "cluster.brokers",
+        IntStream.rangeClosed(1, brokers)
+            .mapToObj(id -> id + "@" + addressOf(id))
+            .collect(Collectors.joining(",")));
+    settings.put("faults.allowed", "true");
+    settings.put("disk.low.bytes", "1MiB");
+    settings.put("raft.election.timeout.millis", run.anyOf(List.of("1000", "2000")));
+    settings.put("leader.balancing.enabled", run.anyOf(List.of("true", "false")));
+    settings.put("checkpoint.interval.millis", run.anyOf(List.of("500", "5000", "60000")));
+    settings.put("retention.check.interval.millis", run.anyOf(List.of("300", "2000")));
+    settings.put("segment.delete.delay.millis", run.anyOf(List.of("500", "60000")));
+    settings.put("scrub.interval.millis", run.anyOf(List.of("20000", "21600000")));
+    settings.put("resync.bytes.per.second", run.anyOf(List.of("128KiB", "64MiB")));
+    return settings;
+  }
+
+  private static String addressOf(int id) {
+    return Host.addressOf(id).getHostString() + ":" + Host.addressOf(id).getPort();
+  }
+
+  int id() {
+    return host.id();
+  }
+
+  /** Without voters, the broker will join the running cluster. */
+  void format(List<Integer> voters) {
+    BrokerStorage.format(host.disk(), DATA, "simulated", id(), voters);
+  }
+
+  void start() {
+    host.disk().restart();
+    broker = null;
+    process =
+        new SimulatedProcess(run.network, host, failure -> run.reportBug(toString(), failure));
+    process.start(this::main);
+  }
+
+  private void main() {
+    try {
+      BrokerConfig config =
+          BrokerConfig.of(settings, process.maxHeapBytes(), Extensions.settings());
+      broker = Broker.start(config, host.disk(), this::halt);
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
+  }
+
+  private void halt(String reason) {
+    process.failed(new IllegalStateException("halted: " + reason));
+    throw new SimulatedProcess.Killed();
+  }
+
+  /** Begins a clean shutdown, at the end of which the process exits. */
+  void stop() {
+    process.start(
+        () -> {
+          broker.close();
+          process.kill();
+        });
+  }
+
+  void kill() {
+    if (process != null) {
+      process.kill();
+    }
+  }
+
+  void setPaused(boolean paused) {
+    if (isAlive()) {
+      process.setPaused(paused);
+    }
+  }
+
+  boolean isAlive() {
+    return process != null && process.isAlive();
+  }
+
+  /** Returns whether the broker has started, and is neither dead nor paused. */
+  boolean isRunning() {
+    return isAlive() && broker != null && !process.isPaused();
+  }
+
+  @Override
+  public String toString() {
+    return "broker " + id();
+  }
+}

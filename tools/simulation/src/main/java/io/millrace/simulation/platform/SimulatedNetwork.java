@@ -1,0 +1,78 @@
+package io.millrace.simulation.platform;
+
+import java.net.InetSocketAddress;
+import java.net.SocketAddress;
+import java.util.HashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.TimeUnit;
+
+/** The links between the hosts, and the sockets that are open. Each direction fails on its own. */
+public final class SimulatedNetwork {
+
+  private static final int MAX_HOSTS = 8;
+  private static final long MAX_LATENCY_NANOS = TimeUnit.MICROSECONDS.toNanos(500);
+
+  final EventQueue events;
+  final Map<SocketAddress, SimulatedServerSocket> listeners = new HashMap<>();
+  final Set<SimulatedSocket> sockets = new LinkedHashSet<>();
+
+  private boolean[][] cut = new boolean[MAX_HOSTS][MAX_HOSTS];
+  private long[][] maxDelayMillis = new long[MAX_HOSTS][MAX_HOSTS];
+  private int nextPort;
+
+  public SimulatedNetwork(EventQueue events) {
+    this.events = events;
+  }
+
+  /** Holds back the bytes from one host to another, which TCP sends again after {@link #heal}. */
+  public void cut(int from, int to) {
+    cut[from][to] = true;
+  }
+
+  public void delay(int from, int to, long maxMillis) {
+    maxDelayMillis[from][to] = maxMillis;
+  }
+
+  /** Resets the connections between two hosts. The bytes on their way are lost. */
+  public void reset(int one, int other) {
+    List.copyOf(sockets).stream()
+        .filter(socket -> socket.connects(one, other) || socket.connects(other, one))
+        .forEach(SimulatedSocket::reset);
+  }
+
+  public void heal() {
+    cut = new boolean[MAX_HOSTS][MAX_HOSTS];
+    maxDelayMillis = new long[MAX_HOSTS][MAX_HOSTS];
+  }
+
+  /** Returns whether neither direction between two hosts is cut. */
+  public boolean connects(int one, int other) {
+    return !cut[one][other] && !cut[other][one];
+  }
+
+  boolean isCut(int from, int to) {
+    return cut[from][to];
+  }
+
+  long latency(int from, int to) {
+    return 1
+        + events
+            .random()
+            .nextLong(MAX_LATENCY_NANOS + TimeUnit.MILLISECONDS.toNanos(maxDelayMillis[from][to]));
+  }
+
+  InetSocketAddress newClientAddress(int host) {
+    return new InetSocketAddress(Host.addressOf(host).getAddress(), 30_000 + nextPort++ % 30_000);
+  }
+
+  /** Closes the sockets of a process that has died, as its kernel would. */
+  void closeAll(SimulatedProcess process) {
+    listeners.values().removeIf(listener -> listener.process == process);
+    List.copyOf(sockets).stream()
+        .filter(socket -> socket.process == process)
+        .forEach(SimulatedSocket::doClose);
+  }
+}

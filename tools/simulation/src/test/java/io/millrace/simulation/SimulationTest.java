@@ -1,0 +1,60 @@
+package io.millrace.simulation;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.millrace.tools.fault.torture.Step;
+import java.util.EnumSet;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Fixed seeds, and the schedules that once exposed a bug. */
+class SimulationTest {
+
+  private static final Simulator SIMULATOR = Simulator.load();
+
+  /** Runs a scenario that must violate no guarantee. */
+  static Simulator.Result check(Scenario scenario) throws InterruptedException {
+    Simulator.Result result = SIMULATOR.run(scenario, Simulator.Listener.NONE);
+    assertThat(result.report().violations()).as("%s", scenario).isEmpty();
+    return result;
+  }
+
+  private static List<Step> steps(String text) {
+    return Stream.of(text.split(",")).map(Scenario::parseStep).toList();
+  }
+
+  @ParameterizedTest
+  @ValueSource(longs = {1, 7})
+  void keepsTheGuarantees(long seed) throws InterruptedException {
+    check(Scenario.of(seed));
+  }
+
+  @Test
+  void replacedDiskThatIsFullAtFirstStillJoins() throws InterruptedException {
+    check(new Scenario(1, Set.of(), steps("wipe:0:0:overlap,full_disk:0:2000:recover")));
+  }
+
+  /** Only the follower that must resync reaches both of the other brokers. */
+  @Test
+  void resyncNeedsNoElectionAcrossADeadLink() throws InterruptedException {
+    check(
+        new Scenario(1, Set.of(Feature.RETENTION), steps("kill:0:8000:heal,bridge:1:45000:heal")));
+  }
+
+  @Test
+  void replaysExactly() throws InterruptedException {
+    var scenario =
+        new Scenario(
+            1,
+            EnumSet.allOf(Feature.class),
+            steps("power_loss:0:2000:heal,rolling_restart:0:1000:heal"));
+
+    assertThat(check(scenario).hash()).isEqualTo(check(scenario).hash());
+    assertThat(scenario.toString())
+        .endsWith("--steps power_loss:0:2000:heal,rolling_restart:0:1000:heal");
+  }
+}
