@@ -199,6 +199,10 @@
               <shadedPattern>io.millrace.embedded.shaded.transaction</shadedPattern>
             </relocation>
             <relocation>
+              <pattern>io.millrace.backup</pattern>
+              <shadedPattern>io.millrace.embedded.shaded.backup</shadedPattern>
+            </relocation>
+            <relocation>
               <pattern>com.google.gson</pattern>
               <shadedPattern>io.millrace.embedded.shaded.com.google.gson</shadedPattern>
             </relocation>

@@ -350,7 +350,9 @@ public final class EmbeddedCluster implements AutoCloseable {
     if (brokers.containsKey(id)) {
       throw new IllegalStateException("broker " + id + " is running; stop or kill it first");
     }
-    deleteTree(dataDirectory(id));
+    if (Files.exists(dataDirectory(id))) { // A simulated disk has no real directory.
+      deleteTree(dataDirectory(id));
+    }
     formatToJoin(id);
   }
 
