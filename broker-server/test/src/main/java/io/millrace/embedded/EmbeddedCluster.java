@@ -281,7 +281,7 @@ public final class EmbeddedCluster implements AutoCloseable {
     for (int id : ids()) {
       Disk disk = disks.apply(id);
       if (!DataDirectory.isFormatted(disk, dataDirectory(id))) {
-        BrokerStorage.format(disk, dataDirectory(id), clusterId, id, ids());
+        BrokerStorage.format(disk, createDataDirectory(id), clusterId, id, ids());
       }
     }
   }
@@ -350,15 +350,18 @@ public final class EmbeddedCluster implements AutoCloseable {
     if (brokers.containsKey(id)) {
       throw new IllegalStateException("broker " + id + " is running; stop or kill it first");
     }
-    if (Files.exists(dataDirectory(id))) { // A simulated disk has no real directory.
-      deleteTree(dataDirectory(id));
-    }
+    deleteTree(dataDirectory(id));
     formatToJoin(id);
   }
 
-  private void formatToJoin(int id) {
-    BrokerStorage.format(disks.apply(id), dataDirectory(id), clusterId, id, List.of());
+  private void formatToJoin(int id) throws IOException {
+    BrokerStorage.format(disks.apply(id), createDataDirectory(id), clusterId, id, List.of());
     members.add(id);
+  }
+
+  /** RocksDB and the administrator's file need a real directory, even with a simulated disk. */
+  private Path createDataDirectory(int id) throws IOException {
+    return Files.createDirectories(dataDirectory(id));
   }
 
   private static void deleteTree(Path directory) throws IOException {
