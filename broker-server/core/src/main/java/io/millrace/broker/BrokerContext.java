@@ -108,7 +108,10 @@ final class BrokerContext {
     diskPool = executors.newPool("disk", 2);
     adminPool = executors.newPool("admin", 8);
     int processors = Platform.current().processors();
-    decompressionPool = executors.newPool("decompress", Math.min(BatchPermit.COUNT, processors));
+    decompressionPool =
+        executors.newPool(
+            "decompress",
+            Math.min(BatchPermit.countFor(Platform.current().maxHeapBytes()), processors));
   }
 
   void stopThreads() {

@@ -34,7 +34,8 @@ public final class QueueService implements AutoCloseable {
   public record Stats(String queue, String topic, QueuePartitionStats stats) {}
 
   /** Each thread can keep one large batch in its cache, so the heap limits their number. */
-  private static final int MAX_THREADS = Math.min(4, BatchPermit.COUNT);
+  private static final int MAX_THREADS =
+      Math.min(4, BatchPermit.countFor(Platform.current().maxHeapBytes()));
 
   final MetadataService metadata;
   final ClusterClock clock;

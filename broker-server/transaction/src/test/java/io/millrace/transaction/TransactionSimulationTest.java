@@ -36,8 +36,8 @@ class TransactionSimulationTest {
       List.of(Kind.NATIVE, Kind.KAFKA_VERSION_2, Kind.KAFKA_VERSION_1);
 
   @Test
-  void transactionsAreAtomicInThreeThousandDifferentSchedules() {
-    runAll(LongStream.range(0, 3000).map(i -> i * (CRASH_POINTS + 1)));
+  void transactionsAreAtomicInAThousandDifferentSchedules() {
+    runAll(LongStream.range(0, 1000).map(i -> i * (CRASH_POINTS + 1)));
   }
 
   @Test

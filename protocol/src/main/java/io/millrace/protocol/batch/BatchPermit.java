@@ -13,8 +13,7 @@ import java.util.concurrent.Semaphore;
  */
 public final class BatchPermit implements AutoCloseable {
 
-  /** The number of permits. Their holders use about a quarter of the heap. */
-  public static final int COUNT = (int) Math.max(1, Runtime.getRuntime().maxMemory() / (256 << 20));
+  private static final int COUNT = countFor(Runtime.getRuntime().maxMemory());
 
   /** A batch up to this size needs no permit. Default producers build no larger ones. */
   static final int SMALL_BYTES = 2 << 20;
@@ -25,6 +24,11 @@ public final class BatchPermit implements AutoCloseable {
   static final BatchPermit NONE = new BatchPermit();
 
   private BatchPermit() {}
+
+  /** Returns the number of permits for a heap. Their holders use about a quarter of it. */
+  public static int countFor(long heapBytes) {
+    return (int) Math.max(1, heapBytes / (256 << 20));
+  }
 
   /** Blocks until this thread may work on a batch of the given size. */
   public static BatchPermit acquire(long bytes) {

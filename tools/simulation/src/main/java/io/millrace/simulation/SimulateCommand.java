@@ -50,7 +50,8 @@ public final class SimulateCommand extends Subcommand {
       paramLabel = "FEATURE",
       split = ",",
       arity = "0..1",
-      description = "Any of ${COMPLETION-CANDIDATES}, or none. Default: chosen by the seed")
+      description =
+          "Any of ${COMPLETION-CANDIDATES}. Give no value for none. Default: chosen by the seed")
   private Set<Feature> features;
 
   @Option(
@@ -58,7 +59,9 @@ public final class SimulateCommand extends Subcommand {
       paramLabel = "STEP",
       split = ",",
       arity = "0..1",
-      description = "The faults, each like kill:2:1500:heal. Default: chosen by the seed")
+      description =
+          "The faults, each like kill:2:1500:heal: a fault of torture, a number that picks the broker, the milliseconds"
+              + " to wait, and then overlap (keep it), heal (end it) or recover (also wait for repairs). Default: chosen by the seed")
   private List<String> steps;
 
   @Option(
@@ -85,6 +88,7 @@ public final class SimulateCommand extends Subcommand {
     if (seeds != null && seeds < 1) {
       throw new UsageException("--seeds must be 1 or more, but is %d", seeds);
     }
+    Scenario scenario = scenarioOf(seed);
     if (reportFile != null) {
       Files.writeString(reportFile, ""); // Fails now rather than after the run.
     }
@@ -92,15 +96,17 @@ public final class SimulateCommand extends Subcommand {
     Simulator simulator = Simulator.load();
     Stopwatch elapsed = Stopwatch.start();
     Progress progress = progress();
-    Scenario scenario;
     Report last;
     do {
-      scenario = scenarioOf(seed + done);
-      last = add(simulator.run(scenario, limit == 1 ? this::tell : Simulator.Listener.NONE));
+      scenario = done == 0 ? scenario : scenarioOf(seed + done);
+      last =
+          add(
+              simulator.run(
+                  scenario, limit == 1 || details ? this::tell : Simulator.Listener.NONE));
       if (limit > 1 && progress.due()) {
         progress.show(
-            "%,d seeds, %,.0f simulated seconds and %,d faults in %s",
-            done, simulatedSeconds, faults, elapsed);
+            "%s, %,.0f simulated seconds and %,d faults in %s",
+            Formats.count(done, "seed"), simulatedSeconds, faults, elapsed);
       }
     } while (last.violations().isEmpty()
         && done < limit
@@ -110,7 +116,7 @@ public final class SimulateCommand extends Subcommand {
     if (reportFile != null) {
       last.writeHtml(reportFile, scenario.toString());
     }
-    printTotals(last, elapsed);
+    printTotals(scenario, last, elapsed);
     if (!last.violations().isEmpty()) {
       throw new CommandException("a guarantee was violated; replay it with: %s", scenario);
     }
@@ -147,7 +153,7 @@ public final class SimulateCommand extends Subcommand {
     return result.report();
   }
 
-  private void printTotals(Report last, Stopwatch elapsed) {
+  private void printTotals(Scenario scenario, Report last, Stopwatch elapsed) {
     Map<String, Object> fields = new LinkedHashMap<>();
     fields.put("firstSeed", String.valueOf(seed));
     fields.put("seeds", done);
@@ -159,7 +165,9 @@ public final class SimulateCommand extends Subcommand {
         "rarePaths",
         reached.keySet().stream().map(path -> Formats.of(path) + " " + reached.get(path)).toList());
     fields.put("hash", "%016x".formatted(hash));
+    fields.put("replayLast", scenario.toString());
     fields.put("violations", last.violations());
+    fields.put("passed", last.violations().isEmpty());
     output().fields(fields);
   }
 }

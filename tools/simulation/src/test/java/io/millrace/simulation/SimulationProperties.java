@@ -31,7 +31,7 @@ class SimulationProperties {
     Arbitrary<Step> steps =
         Combinators.combine(
                 Arbitraries.of(Scenario.FAULTS),
-                Arbitraries.integers().between(0, 14),
+                Arbitraries.integers().between(0, 999),
                 millis,
                 Arbitraries.of(Step.Then.class))
             .as(Step::new);

@@ -28,7 +28,7 @@ class SimulationTest {
   }
 
   @ParameterizedTest
-  @ValueSource(longs = {1, 7})
+  @ValueSource(longs = {3, 5})
   void keepsTheGuarantees(long seed) throws InterruptedException {
     check(Scenario.of(seed));
   }

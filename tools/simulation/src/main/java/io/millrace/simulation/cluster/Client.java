@@ -52,7 +52,9 @@ import java.util.function.Supplier;
  */
 final class Client {
 
-  /** The progress check reports a stall earlier, unless the faults excuse it. */
+  /**
+   * The progress check reports a stall earlier, unless the faults excuse it. They add their time.
+   */
   private static final double MAX_RETRY_SECONDS = 900;
 
   private static final String COORDINATOR = "the coordinator";
@@ -165,7 +167,8 @@ final class Client {
         return result;
       } catch (MillraceException e) {
         record(operation, target + " at broker " + broker, invoked, e);
-        if (!isWorthRetrying(e.code()) || run.history.seconds() - start > MAX_RETRY_SECONDS) {
+        if (!isWorthRetrying(e.code())
+            || run.history.seconds() - start > MAX_RETRY_SECONDS + run.faults.scheduledSeconds()) {
           throw e;
         }
         if (e.code() == ErrorCode.DISK_FULL) {
@@ -245,21 +248,21 @@ final class Client {
 
   /** Looks up the latest offset, beginning at a random broker. */
   long latest(Topic topic, int partition) {
+    leaders.remove(topic.partition(partition));
+    return retry(
+        "latest", topic.partition(partition), broker -> latestAt(broker, topic, partition));
+  }
+
+  long latestAt(int broker, Topic topic, int partition) {
     var request = ListOffsetsRequest.newBuilder();
     request
         .addPartitionsBuilder()
         .setTopicId(topic.id())
         .setPartition(partition)
         .setKind(OffsetKind.OFFSET_LATEST);
-    leaders.remove(topic.partition(partition));
-    return retry(
-        "latest",
-        topic.partition(partition),
-        broker -> {
-          ListOffsetsResponse response = call(broker, ApiKind.LIST_OFFSETS, request);
-          check(response.getResults(0).getError());
-          return response.getResults(0).getOffset();
-        });
+    ListOffsetsResponse response = call(broker, ApiKind.LIST_OFFSETS, request);
+    check(response.getResults(0).getError());
+    return response.getResults(0).getOffset();
   }
 
   Fetched fetch(Topic topic, int partition, long position) {
@@ -285,7 +288,16 @@ final class Client {
           Connection.Response response = exchange(broker, ApiKind.FETCH, request, null);
           FetchResult result = ((FetchResponse) response.header()).getResults(0);
           if (result.getRecordsLost() > 0) {
-            return new Fetched(List.of(), from.getPosition() + result.getRecordsLost(), result);
+            long start = result.getLogStartOffset();
+            run.checker.check(
+                from.getPosition() + result.getRecordsLost() == start,
+                Violation.LOST,
+                "%s reports %d lost records between the offsets %d and %d",
+                partition,
+                result.getRecordsLost(),
+                from.getPosition(),
+                start);
+            return new Fetched(List.of(), start, result);
           }
           run.checker.check(
               ErrorCode.of(result.getError().getCode()) != ErrorCode.OFFSET_OUT_OF_RANGE,

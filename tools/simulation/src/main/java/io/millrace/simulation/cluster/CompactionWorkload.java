@@ -3,6 +3,7 @@ package io.millrace.simulation.cluster;
 import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.TopicSettings;
 import io.millrace.tools.fault.Violation;
+import java.util.stream.IntStream;
 
 /** A compacted topic: a reader always finds the latest acknowledged value of each key. */
 final class CompactionWorkload implements Workload {
@@ -32,11 +33,20 @@ final class CompactionWorkload implements Workload {
           producer.send(client, 0, key, acknowledged[key] + 1);
           acknowledged[key]++;
         });
-    run.repeat("compacted reader", 5000, this::verify);
+    run.repeat("compacted reader", 5000, this::scan);
   }
 
+  /** Stalls if compaction removes nothing. */
   @Override
   public void verify(Client client) {
+    while (scan(client) > KEYS + IntStream.of(acknowledged).sum() / 2) {
+      client.sleep(1000);
+    }
+  }
+
+  /** Checks the latest value of each key, and returns the number of records. */
+  private int scan(Client client) {
+    int count = 0;
     int[] expected = acknowledged.clone();
     int[] found = new int[KEYS];
     Client.Fetched fetched = null;
@@ -44,6 +54,7 @@ final class CompactionWorkload implements Workload {
     long end = client.latest(topic, 0);
     while (fetched == null || fetched.next() < Math.max(end, fetched.result().getHighWatermark())) {
       fetched = client.fetch(topic, 0, fetched == null ? 0 : fetched.next());
+      count += fetched.records().size();
       fetched.records().forEach(record -> found[Producer.keyOf(record)] = Producer.valueOf(record));
     }
     for (int key = 0; key < KEYS; key++) {
@@ -55,5 +66,6 @@ final class CompactionWorkload implements Workload {
           key,
           expected[key]);
     }
+    return count;
   }
 }

@@ -30,7 +30,7 @@ import java.util.stream.IntStream;
  */
 final class FaultInjector {
 
-  private static final int MAX_SHUTDOWN_MILLIS = 120_000;
+  private static final int MAX_START_OR_STOP_MILLIS = 120_000;
 
   private final Run run;
   private final SimulatedNetwork network;
@@ -45,6 +45,7 @@ final class FaultInjector {
   private final Set<Integer> losingMessages = new TreeSet<>();
   private String shrunkTopic;
   private boolean hasFaults;
+  private boolean hasStarted;
 
   FaultInjector(Run run) {
     this.run = run;
@@ -58,12 +59,16 @@ final class FaultInjector {
   }
 
   /**
-   * A clock that is set while all brokers are down looks like downtime, and records then expire.
+   * A clock that is set while most brokers are down looks like downtime, and records then expire.
    */
   boolean mayMistakeClockStepForDowntime() {
     List<Fault> faults = run.scenario.steps().stream().map(Step::fault).toList();
     return faults.contains(Fault.CLOCK_SKEW)
-        && (faults.contains(Fault.POWER_LOSS) || faults.contains(Fault.KILL));
+        && (faults.contains(Fault.POWER_LOSS) || Collections.frequency(faults, Fault.KILL) > 1);
+  }
+
+  double scheduledSeconds() {
+    return run.scenario.steps().stream().mapToLong(Step::millis).sum() / 1000.0;
   }
 
   void perform(Step step, Client operator) {
@@ -183,10 +188,10 @@ final class FaultInjector {
   }
 
   private void restart(SimulatedBroker broker, Client operator) {
-    tell("restarts %s", broker);
+    tell("stops %s", broker);
     healDisk(broker);
     broker.stop();
-    if (!operator.waitUntil(() -> !broker.isAlive(), MAX_SHUTDOWN_MILLIS)) {
+    if (!operator.waitUntil(() -> !broker.isAlive(), MAX_START_OR_STOP_MILLIS)) {
       throw new IllegalStateException(broker + " does not shut down");
     }
     start(List.of(broker), operator);
@@ -196,7 +201,7 @@ final class FaultInjector {
   private void cutPower(List<SimulatedBroker> brokers) {
     tell("cuts the power of %s", brokers);
     for (SimulatedBroker broker : brokers) {
-      IntStream.rangeClosed(1, Run.CLIENTS).forEach(other -> network.cut(broker.id(), other));
+      IntStream.rangeClosed(1, Run.CLIENT_HOST).forEach(other -> network.cut(broker.id(), other));
       broker.kill();
       withoutPower.add(broker.id());
     }
@@ -245,13 +250,13 @@ final class FaultInjector {
   private void disturbClients(Fault fault, int id) {
     if (fault == Fault.CLIENT_RESET) {
       tell("resets the client connections of broker %d", id);
-      network.reset(id, Run.CLIENTS);
+      network.reset(id, Run.CLIENT_HOST);
     } else if (fault == Fault.CLIENT_DELAY) {
       tell("delays the messages between broker %d and its clients", id);
-      delayBothWays(id, Run.CLIENTS);
+      delayBothWays(id, Run.CLIENT_HOST);
     } else {
       tell("drops the responses of broker %d to its clients", id);
-      network.cut(id, Run.CLIENTS);
+      network.cut(id, Run.CLIENT_HOST);
       run.brokers.forEach(
           each -> impaired.add(each.id())); // Its peers have no reason to replace it.
     }
@@ -348,10 +353,16 @@ final class FaultInjector {
       if (withoutPower.remove(broker.id())) {
         broker.host.reboot(run.random);
       }
+      if (hasStarted) {
+        tell("starts %s again", broker);
+      }
       broker.start();
     }
-    operator.waitUntil(
-        () -> brokers.stream().allMatch(SimulatedBroker::isRunning), MAX_SHUTDOWN_MILLIS);
+    hasStarted = true;
+    if (!operator.waitUntil(
+        () -> brokers.stream().allMatch(SimulatedBroker::isRunning), MAX_START_OR_STOP_MILLIS)) {
+      throw new IllegalStateException("one of " + brokers + " does not start");
+    }
     run.progress.restart();
   }
 

@@ -1,5 +1,6 @@
 package io.millrace.simulation.cluster;
 
+import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.TopicSettings;
 import io.millrace.tools.fault.LoadVerifier;
@@ -15,6 +16,11 @@ final class RecordWorkload implements Workload {
   private final LoadVerifier verifier = new LoadVerifier();
   private long term;
 
+  /** The brokers that have sent the last ack, and that the stale lookup is connected to, or 0. */
+  private int leader;
+
+  private int previousLeader;
+
   RecordWorkload(Run run, Client operator) {
     this.run = run;
     topic = operator.createTopic("records", TopicSettings.newBuilder().setPartitions(1));
@@ -26,6 +32,7 @@ final class RecordWorkload implements Workload {
     }
     run.repeat("reader", 600, this::read);
     run.repeat("lookup", 2000, this::lookUpLatest);
+    run.repeat("stale lookup", 200, this::askPreviousLeader);
   }
 
   private void produce(Client client, Producer producer, int key) {
@@ -33,6 +40,7 @@ final class RecordWorkload implements Workload {
     long offset = producer.send(client, 0, key, number);
     verifier.acked(key, number, 0, offset);
     run.checker.acked(partition, offset);
+    leader = client.leaderOf(partition);
     // A fault seldom falls between a commit and its ack, so the producer also ignores some acks.
     if (run.random.nextInt(4) == 0) {
       client.sleep(run.random.nextInt(1000));
@@ -64,6 +72,26 @@ final class RecordWorkload implements Workload {
                 verifier.read(
                     Producer.keyOf(record), Producer.valueOf(record), 0, record.offset()));
     run.checker.include(verifier);
+  }
+
+  /** Once another broker has acknowledged a record, asks the one that may still think it leads. */
+  private void askPreviousLeader(Client client) {
+    if (leader != previousLeader) {
+      if (previousLeader != 0) {
+        tryLookup(client, previousLeader);
+      }
+      previousLeader = leader;
+      tryLookup(client, leader); // Connects now, because a paused broker would not say hello.
+    }
+  }
+
+  private void tryLookup(Client client, int broker) {
+    long known = run.checker.highWatermark(partition);
+    try {
+      run.checker.latest(partition, known, client.latestAt(broker, topic, 0));
+    } catch (MillraceException e) {
+      run.tellDetail("stale lookup", e.getMessage());
+    }
   }
 
   private void lookUpLatest(Client client) {

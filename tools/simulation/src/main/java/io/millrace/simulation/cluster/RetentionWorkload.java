@@ -21,6 +21,7 @@ final class RetentionWorkload implements Workload {
   private final List<Double> sent = new ArrayList<>();
 
   private long position;
+  private int start;
   private long deletedBefore;
 
   RetentionWorkload(Run run, Client operator) {
@@ -60,6 +61,14 @@ final class RetentionWorkload implements Workload {
         });
   }
 
+  /** Stalls if the records do not expire. */
+  @Override
+  public void verify(Client client) {
+    while (start < sent.size() / 2) {
+      read(client);
+    }
+  }
+
   private void read(Client client) {
     Client.Fetched fetched = client.fetch(topic, 0, position);
     position = fetched.next();
@@ -71,7 +80,7 @@ final class RetentionWorkload implements Workload {
           Producer.valueOf(record),
           record.offset());
     }
-    int start = (int) fetched.result().getLogStartOffset();
+    start = (int) fetched.result().getLogStartOffset();
     if (start > deletedBefore && !run.faults.mayMistakeClockStepForDowntime()) {
       double age = run.history.seconds() - sent.get(start - 1);
       run.checker.check(

@@ -38,7 +38,7 @@ import java.util.stream.Stream;
 final class Run {
 
   /** The host of all clients. */
-  static final int CLIENTS = 7;
+  static final int CLIENT_HOST = 7;
 
   /** What brokers log when a task or a request throws an exception that they did not expect. */
   private static final Pattern BUG =
@@ -116,8 +116,12 @@ final class Run {
     while (runningLoops > 0) {
       operator.sleep(100); // The progress check limits this wait.
     }
-    progress.made("the final check");
-    workloads.forEach(workload -> workload.verify(operator));
+    for (Workload workload : workloads) {
+      String name = "the final check of " + workload.getClass().getSimpleName();
+      progress.made(name);
+      workload.verify(operator);
+      progress.forget(name);
+    }
     ended = true;
   }
 
@@ -169,7 +173,9 @@ final class Run {
   private void startClient(String name, Consumer<Client> main) {
     var process =
         new SimulatedProcess(
-            network, new Host(CLIENTS, new SimulatedDisk(0)), failure -> reportBug(name, failure));
+            network,
+            new Host(CLIENT_HOST, new SimulatedDisk(0)),
+            failure -> reportBug(name, failure));
     clients.add(process);
     process.start(() -> main.accept(new Client(this, name, process)));
   }
@@ -214,6 +220,9 @@ final class Run {
     var trace = new StringWriter();
     failure.printStackTrace(new PrintWriter(trace));
     tellDetail(source, trace.toString());
+    if (!checker.violations().isEmpty()) {
+      return; // It is probably a consequence.
+    }
     checker.report(
         Violation.INTERNAL_ERROR,
         source
