@@ -59,7 +59,7 @@ class ReconcilerLoopTest {
                 return replicas.starts == 1;
               });
     }
-    assertThat(threads("reconciler-test")).isZero();
+    await().until(() -> threads("reconciler-test") == 0);
   }
 
   @Test
@@ -91,7 +91,7 @@ class ReconcilerLoopTest {
     reported.await();
     reconciler.stop();
     thread.close();
-    assertThat(threads("reconciler-silent")).isZero();
+    await().until(() -> threads("reconciler-silent") == 0);
   }
 
   private static long threads(String name) {

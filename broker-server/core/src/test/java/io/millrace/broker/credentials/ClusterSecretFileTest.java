@@ -71,13 +71,13 @@ class ClusterSecretFileTest {
     Path file = dir.resolve("cluster.secret");
     Files.createFile(
         file, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
-    Files.writeString(file, "0123");
+    Files.writeString(file, "c0ffee");
     assertThatThrownBy(() -> ClusterSecretFile.createIfMissing(file))
         .isInstanceOf(ConfigException.class)
         .hasMessageStartingWith(
             file + ": a cluster secret must be one line of 64 hexadecimal digits")
-        .hasMessageNotContaining("0123");
-    assertThat(file).hasContent("0123");
+        .hasMessageNotContaining("c0ffee");
+    assertThat(file).hasContent("c0ffee");
   }
 
   private BrokerConfig config(String brokers, Path secretOrNull) {
