@@ -45,9 +45,8 @@ public final class MetadataReplica {
   private final MetadataRaftGroup metadataGroup;
   private final Executor executor;
   private final MirroredProperties file;
-  private volatile int idx;
-
-  private volatile boolean creationFailed; // -1 until assigned. Written under this.
+  private volatile int idx; // -1 until assigned. Written under this.
+  private volatile boolean creationFailed;
 
   public MetadataReplica(
       DataDirectory directory,

@@ -1,5 +1,6 @@
 package io.millrace.simulation.cluster;
 
+import io.millrace.common.MillraceException;
 import io.millrace.common.Compression;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchHeader;
@@ -52,12 +53,28 @@ final class Producer {
 
   /** Sends a record until it is acknowledged, and returns its offset. */
   long send(Client client, int partition, int key, long value) {
+ last = prepare(partition, key, value, sequences.merge(partition, 1, Integer::sum) - 1);
+ last.request.getBatchesBuilder(0).setResume(true);
+ return sendAgain(client);
+}
+
+/** Sends one batch out of sequence, like a pipelining producer whose earlier batches were lost. The gap is so wide that this producer never closes it, however late the batch arrives. */
+boolean isGapAccepted(Client client) {
+ int partition = last.partition.partition();
+ try {
+  attempt(client, client.leaderOf(last.partition), prepare(partition, 0, 0, sequences.get(partition) + 1_000_000));
+  return true;
+ } catch (MillraceException expected) {
+  return false;
+ }
+}
+
+private Sent prepare(int partition, int key, long value, int sequence) {
     var writer = new BatchWriter(Compression.NONE, valueBytes + 200);
     String text = String.valueOf(value);
     text += " ".repeat(Math.max(0, valueBytes - text.length()));
     writer.tryAppend(
         0, new byte[] {(byte) key}, text.getBytes(StandardCharsets.US_ASCII), List.of());
-    int sequence = sequences.merge(partition, 1, Integer::sum) - 1;
     short epoch = (short) identity.getEpoch();
     ByteBuffer batch =
         identity.getId().isEmpty()
@@ -71,10 +88,8 @@ final class Producer {
         .setPartition(partition)
         .setSize(batch.remaining())
         .setCrc(BatchHeader.crc(batch, 0))
-        .setResume(true)
         .setPartitionCount(partitionCount);
-    last = new Sent(topic.partition(partition), request, batch);
-    return sendAgain(client);
+    return new Sent(topic.partition(partition), request, batch);
   }
 
   /** Sends the last record again, as after a lost ack, and returns its offset. */
@@ -82,14 +97,14 @@ final class Producer {
     return client.retry(
         "produce",
         last.partition,
-        broker -> {
-          var response =
-              (ProduceResponse)
-                  client.exchange(broker, ApiKind.PRODUCE, last.request, last.batch).header();
-          Client.check(response.getResults(0).getError());
-          return response.getResults(0).getBaseOffset();
-        });
-  }
+        broker -> attempt(client, broker, last));
+}
+
+private static long attempt(Client client, int broker, Sent sent) {
+var response = (ProduceResponse) client.exchange(broker, ApiKind.PRODUCE, sent.request, sent.batch).header();
+Client.check(response.getResults(0).getError());
+return response.getResults(0).getBaseOffset();
+}
 
   static int keyOf(RecordView record) {
     return record.key()[0];

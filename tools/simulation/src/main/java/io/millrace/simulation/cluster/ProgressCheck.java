@@ -38,10 +38,11 @@ final class ProgressCheck {
     if (run.brokers.stream().noneMatch(this::allOthersWork)) {
       restart();
     }
-    lastProgress.forEach(
-        (client, last) ->
-            run.checker.check(
-                run.history.seconds() - Math.max(last, expectedSince) < MAX_STALL_SECONDS,
+    if (lastProgress.values().stream().allMatch(last -> stalledSeconds(last) < MAX_STALL_SECONDS)) {
+return;
+}
+// The clients that got stuck a little later show how far the stall reaches.
+lastProgress.forEach((client, last) -> run.checker.check(stalledSeconds(last) < MAX_STALL_SECONDS / 2,
                 Violation.UNAVAILABLE,
                 "%s has been stuck since %.3f s, although a majority has been connected since %.3f s",
                 client,
@@ -49,7 +50,11 @@ final class ProgressCheck {
                 expectedSince));
   }
 
-  private boolean allOthersWork(SimulatedBroker excluded) {
+  private double stalledSeconds(double lastProgress) {
+return run.history.seconds() - Math.max(lastProgress, expectedSince);
+}
+
+private boolean allOthersWork(SimulatedBroker excluded) {
     List<SimulatedBroker> others = run.brokers.stream().filter(each -> each != excluded).toList();
     return others.stream()
         .allMatch(

@@ -16,10 +16,11 @@ final class RecordWorkload implements Workload {
   private final LoadVerifier verifier = new LoadVerifier();
   private long term;
 
-  /** The brokers that have sent the last ack, and that the stale lookup is connected to, or 0. */
+  /** The broker that sent the last ack, or 0. */
   private int leader;
 
-  private int previousLeader;
+  /** The broker that the stale lookup keeps asking, even after it is replaced as leader, or 0. */
+private int previousLeader;
 
   RecordWorkload(Run run, Client operator) {
     this.run = run;
@@ -41,7 +42,10 @@ final class RecordWorkload implements Workload {
     verifier.acked(key, number, 0, offset);
     run.checker.acked(partition, offset);
     leader = client.leaderOf(partition);
-    // A fault seldom falls between a commit and its ack, so the producer also ignores some acks.
+    if (run.random.nextInt(20) == 0) {
+ run.checker.check(!producer.isGapAccepted(client), Violation.REORDERED, "the leader stored a batch of producer %d before its predecessor", key);
+}
+// A fault seldom falls between a commit and its ack, so the producer also ignores some acks.
     if (run.random.nextInt(4) == 0) {
       client.sleep(run.random.nextInt(1000));
       long again = producer.sendAgain(client);

@@ -36,7 +36,7 @@ final class TransactionWorkload implements Workload {
     checker = new TransactionChecker(run.checker, "");
     checker.addReader(READER);
     producer = new Producer(topic, 0, operator);
-    run.repeat("transactions", 1200, this::transact);
+    run.repeat("transactions", 400, this::transact);
     run.repeat("committed reader", 1000, client -> catchUp(client, run.random.nextInt(PARTITIONS)));
   }
 
@@ -58,7 +58,8 @@ final class TransactionWorkload implements Workload {
         checker.acked(
             new Item(partition, producer.send(client, partition.partition(), 0, value), value));
       }
-      checker.ended(transaction, end(client, transaction));
+      client.sleep(run.random.nextInt(1000)); // Lets faults hit an open transaction.
+checker.ended(transaction, end(client, transaction));
     } catch (MillraceException e) {
       // A timeout has aborted it, or the late request of a predecessor has fenced this producer.
       Client.expect(

@@ -29,7 +29,10 @@ public final class EventQueue {
   /** A thread that does not move for this long, in real time, waits for something unsimulated. */
   private static final int STUCK_SECONDS = 5;
 
-  private record Event(long time, long order, SimulatedProcess owner, Runnable task)
+  /** Simulated time that stands still for this long, in real time, shows an endless loop. */
+private static final int BUSY_SECONDS = 120;
+
+private record Event(long time, long order, SimulatedProcess owner, Runnable task)
       implements Comparable<Event> {
     @Override
     public int compareTo(Event other) {
@@ -80,6 +83,8 @@ public final class EventQueue {
   public void run() throws InterruptedException, ExecutionException {
     switchTo(idleCarrier());
     long seen = -1;
+long seenTime = -1;
+int busySeconds = 0;
     while (true) {
       try {
         finished.get(STUCK_SECONDS, TimeUnit.SECONDS);
@@ -87,14 +92,21 @@ public final class EventQueue {
       } catch (TimeoutException e) {
         Carrier carrier = running;
         if (seen == scheduled && carrier.getState() != Thread.State.RUNNABLE) {
-          var stuck = new IllegalStateException("a task waits without telling its Platform");
-          stuck.setStackTrace(carrier.getStackTrace());
-          throw new ExecutionException(stuck);
-        }
-        seen = scheduled;
-      }
-    }
-  }
+ throw stuck(carrier, "a task waits without telling its Platform");
+}
+busySeconds = seenTime == now ? busySeconds + STUCK_SECONDS : 0;
+if (busySeconds >= BUSY_SECONDS) {
+ throw stuck(carrier, "a task has run for " + BUSY_SECONDS + " s without waiting");
+}
+seen = scheduled;
+seenTime = now;
+}}}
+
+private static ExecutionException stuck(Carrier carrier, String problem) {
+var stuck = new IllegalStateException(problem);
+stuck.setStackTrace(carrier.getStackTrace());
+return new ExecutionException(stuck);
+}
 
   /** Ends the simulation after the current task. No other task may still be waiting. */
   public void finish() {

@@ -16,7 +16,7 @@ public final class Report {
   private static final String PAGE =
       """
       <!DOCTYPE html>
-      <html lang="en"><meta charset="utf-8"><title>Millrace torture report</title>
+      <html lang="en"><meta charset="utf-8"><title>Millrace fault report</title>
       <style>
         body { font: 15px sans-serif; max-width: 1000px; margin: 2em auto }
         td, th { padding: 2px 12px; text-align: right }
