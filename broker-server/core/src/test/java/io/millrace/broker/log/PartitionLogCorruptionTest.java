@@ -148,6 +148,17 @@ class PartitionLogCorruptionTest {
   }
 
   @ParameterizedTest
+  @ValueSource(ints = {7, 10})
+  void flippedLengthAfterProcessCrashIsNotATornWrite(int index) throws IOException {
+    int length = halfSynced() + 200 * (index - 6) + BatchHeader.BATCH_LENGTH_OFFSET;
+    for (int bit = 0; bit < Integer.SIZE; bit++) {
+      disk.flip(lastFile(".log"), length + bit / 8, bit % 8);
+      assertCorrupt(hint(0, KILLED), index);
+      disk.flip(lastFile(".log"), length + bit / 8, bit % 8);
+    }
+  }
+
+  @ParameterizedTest
   @ValueSource(ints = {1, 60, 61, 199})
   void truncatesIncompleteBatchAfterProcessCrash(int rest) throws IOException {
     int synced = halfSynced();

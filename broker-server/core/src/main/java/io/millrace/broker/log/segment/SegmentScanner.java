@@ -74,7 +74,9 @@ public final class SegmentScanner {
     }
     int size = (int) BatchHeader.sizeInBytes(cursor.header(), 0);
     if (size > remaining) {
-      return stop(Result.INCOMPLETE, "incomplete batch: " + remaining + " of " + size + " bytes");
+      return hasFlippedLength(size, remaining)
+          ? stop(Result.CORRUPT, "the batch length is wrong")
+          : stop(Result.INCOMPLETE, "incomplete batch: " + remaining + " of " + size + " bytes");
     }
     long logTime = -1;
     if (BatchHeader.isControl(cursor.header(), 0)) {
@@ -116,6 +118,21 @@ public final class SegmentScanner {
     return found.chain() == cursor.chain()
         ? stop(Result.FOOTER, "segment footer")
         : stop(Result.CORRUPT, "the batch headers do not match the footer's CRC chain");
+  }
+
+  /**
+   * Returns whether a batch that seems to end after the file is intact once one bit of its length
+   * is cleared. Its checksum does not cover the length. Recovery would otherwise take the batch for
+   * a torn write, and truncate it together with the acknowledged entries after it.
+   */
+  private boolean hasFlippedLength(int size, long remaining) throws IOException {
+    for (int bits = size - BatchHeader.LOG_OVERHEAD; bits != 0; bits &= bits - 1) {
+      int original = size - Integer.lowestOneBit(bits);
+      if (original >= BatchHeader.SIZE && original <= remaining && checksumMatches(original)) {
+        return true;
+      }
+    }
+    return false;
   }
 
   private boolean checksumMatches(int size) throws IOException {
