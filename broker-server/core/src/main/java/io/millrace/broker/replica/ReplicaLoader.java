@@ -10,6 +10,7 @@ import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.message.Checkpoint;
@@ -19,6 +20,8 @@ import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.storage.HardState;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.storage.ReplicaFiles;
+import io.millrace.protocol.batch.ControlBatch;
+import io.millrace.protocol.batch.ControlType;
 import java.io.IOException;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -69,6 +72,9 @@ record ReplicaLoader(
         hardState.saveAcksBeforeFsync(spec.groupId(), true);
       }
       Checkpoint checkpoint = selectCheckpoint(checkpoints, log);
+      if (hasPeers) {
+        checkTerms(log, checkpoints.newestIndex(), state.term());
+      }
       return new ReplicaFiles(
           spec.displayName(), log, checkpoints, checkpoint, new ConfigurationHistory());
     } catch (IOException | ReplicaNotStartedException | RuntimeException e) {
@@ -157,6 +163,28 @@ record ReplicaLoader(
           "checkpoint at entry " + index + " is not in the log, which ends at " + log.lastIndex());
     }
     return newest;
+  }
+
+  /**
+   * Rejects a log in which an entry after the checkpoint has an impossible term. A replica stores a
+   * term before any entry of it, and every leader starts its term with a configuration entry.
+   *
+   * <p>Until its fsync, no checksum covers the term of an entry. A flipped bit there could win this
+   * replica an election (Raft section 5.4.1), and its followers would then stop because their
+   * committed entries differ.
+   */
+  private void checkTerms(PartitionLog log, long checkpointIndex, long currentTerm)
+      throws IOException, ReplicaNotStartedException {
+    EpochTable terms = log.epochs();
+    for (int i = terms.size() - 1; i >= 0 && terms.firstIndex(i) > checkpointIndex; i--) {
+      long index = terms.firstIndex(i);
+      boolean mayStartTerm =
+          index <= log.firstIndex()
+              || ControlBatch.typeOf(requireNonNull(log.read(index))) == ControlType.CONF.code();
+      if (!mayStartTerm || terms.term(i) > currentTerm) {
+        throw mustResync("corrupt log: entry " + index + " cannot have term " + terms.term(i));
+      }
+    }
   }
 
   /** Marks the replica for repair of an unreadable range. */

@@ -13,18 +13,24 @@ import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.ReplicaSpec;
+import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.raft.storage.SmallHardState;
 import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.protocol.batch.ControlBatch;
+import io.millrace.protocol.batch.ControlType;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests the startup checks on a replica's files. */
 class ReplicaLoaderTest {
@@ -62,11 +68,7 @@ class ReplicaLoaderTest {
   void doesNotVoteIfStartupFsyncFailsAfterPowerLoss() throws Exception {
     int failures = 0;
     for (long seed = 1; seed <= 30; seed++) {
-      disk = new SimulatedDisk(seed);
-      disk.createDirectory(RAFT);
-      disk.createDirectory(DIRECTORY);
-      SmallHardState.create(disk, RAFT);
-      hardState = SmallHardState.open(disk, RAFT);
+      createFiles(seed);
       acknowledge();
       hardState.close();
       disk.powerLoss();
@@ -92,6 +94,41 @@ class ReplicaLoaderTest {
       hardState.close();
     }
     assertThat(failures).as("failed fsyncs").isPositive();
+  }
+
+  /** The replica is in term 3, and entry 1 has term 2. */
+  @ParameterizedTest
+  @CsvSource({"false, 2, true", "true, 3, true", "false, 3, false", "true, 131074, false"})
+  void votesOnlyIfTheTermOfItsLastEntryIsPossible(boolean isConfiguration, long term, boolean votes)
+      throws Exception {
+    createFiles(1);
+    try (PartitionLog log = open(false).log()) {
+      hardState.saveVote(GROUP, 3, "");
+      ByteBuffer configuration =
+          ControlBatch.encode(ControlType.CONF, GroupConfiguration.getDefaultInstance());
+      log.append(
+          List.of(
+              new BatchEntry(1, 2, configuration.duplicate()),
+              new BatchEntry(
+                  2, term, isConfiguration ? configuration : TestBatches.records(1, 10, 1, 1))));
+    }
+    var loader = new ReplicaLoader(disk, hardState, SPEC, false, true);
+    if (votes) {
+      loader.load(LogFixtures.NO_LISTENER, false).log().close();
+    } else {
+      assertThatThrownBy(() -> loader.load(LogFixtures.NO_LISTENER, false))
+          .hasMessage("corrupt log: entry 2 cannot have term " + term);
+    }
+    assertThat(hardState.state(GROUP).isHealthy()).isEqualTo(votes);
+    hardState.close();
+  }
+
+  private void createFiles(long seed) throws IOException {
+    disk = new SimulatedDisk(seed);
+    disk.createDirectory(RAFT);
+    disk.createDirectory(DIRECTORY);
+    SmallHardState.create(disk, RAFT);
+    hardState = SmallHardState.open(disk, RAFT);
   }
 
   private void acknowledge() throws Exception {
