@@ -45,6 +45,24 @@ class SimulationTest {
         new Scenario(1, Set.of(Feature.RETENTION), steps("kill:0:8000:heal,bridge:1:45000:heal")));
   }
 
+  /** The seed chooses fsync=os, and the steps hit the term of the leader's last entry. */
+  @Test
+  void flippedTermDoesNotStopThePartition() throws InterruptedException {
+    check(new Scenario(259, Set.of(), steps("corrupt:171:2000:recover,corrupt:279:2000:recover")));
+  }
+
+  /** A new leader truncates its log while its first probe of broker 1 is held up. */
+  @Test
+  void replicationResumesAfterAProbeOverlapsInstallSnapshot() throws InterruptedException {
+    check(
+        new Scenario(
+            1,
+            Set.of(Feature.RETENTION),
+            steps(
+                "partition:3:600:overlap,leader_transfer:1:600:recover,"
+                    + "partition:3:600:overlap,leader_transfer:2:900:recover")));
+  }
+
   @Test
   void replaysExactly() throws InterruptedException {
     var scenario =

@@ -1,6 +1,8 @@
 package io.millrace.simulation.cluster;
 
 import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.log.segment.SegmentName;
+import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.FaultsAction;
 import io.millrace.protocol.message.FlowFaults;
@@ -13,6 +15,7 @@ import io.millrace.protocol.message.TopicChanges;
 import io.millrace.simulation.platform.SimulatedNetwork;
 import io.millrace.tools.fault.torture.Fault;
 import io.millrace.tools.fault.torture.Step;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -291,14 +294,42 @@ final class FaultInjector {
       broker.host.replaceDisk(new SimulatedDisk(random.nextLong()));
       broker.format(List.of());
     } else {
-      var files =
-          broker.host.disk().allContent().entrySet().stream()
-              .filter(file -> file.getValue().hasRemaining())
-              .toList();
-      var file = files.get(random.nextInt(files.size()));
-      int position = random.nextInt(file.getValue().remaining());
-      tell("kills %s and flips a bit in byte %d of %s", broker, position, file.getKey());
-      broker.host.disk().flip(file.getKey(), position, random.nextInt(Byte.SIZE));
+      flipBit(broker, random);
+    }
+  }
+
+  /** Half of the flips hit the few bytes of a segment's last batch that its checksum leaves out. */
+  private void flipBit(SimulatedBroker broker, RandomGenerator random) {
+    boolean inLastBatch = random.nextBoolean();
+    var files =
+        broker.host.disk().allContent().entrySet().stream()
+            .filter(file -> file.getValue().hasRemaining())
+            .toList();
+    var segments =
+        files.stream()
+            .filter(
+                file ->
+                    SegmentName.isLog(file.getKey())
+                        && file.getValue().remaining() >= BatchHeader.SIZE)
+            .toList();
+    var file = run.anyOf(inLastBatch ? segments : files);
+    int position =
+        inLastBatch
+            ? lastBatchOf(file.getValue()) + random.nextInt(BatchHeader.CRC_OFFSET)
+            : random.nextInt(file.getValue().remaining());
+    tell("kills %s and flips a bit in byte %d of %s", broker, position, file.getKey());
+    broker.host.disk().flip(file.getKey(), position, random.nextInt(Byte.SIZE));
+  }
+
+  /** Returns the position of the last complete batch header. */
+  private static int lastBatchOf(ByteBuffer segment) {
+    int position = 0;
+    while (true) {
+      long next = position + BatchHeader.sizeInBytes(segment, position);
+      if (next <= position || next + BatchHeader.SIZE > segment.limit()) {
+        return position;
+      }
+      position = (int) next;
     }
   }
 

@@ -1,7 +1,7 @@
 package io.millrace.simulation.cluster;
 
-import io.millrace.common.MillraceException;
 import io.millrace.common.Compression;
+import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchWriter;
@@ -53,23 +53,29 @@ final class Producer {
 
   /** Sends a record until it is acknowledged, and returns its offset. */
   long send(Client client, int partition, int key, long value) {
- last = prepare(partition, key, value, sequences.merge(partition, 1, Integer::sum) - 1);
- last.request.getBatchesBuilder(0).setResume(true);
- return sendAgain(client);
-}
+    last = prepare(partition, key, value, sequences.merge(partition, 1, Integer::sum) - 1);
+    last.request.getBatchesBuilder(0).setResume(true);
+    return sendAgain(client);
+  }
 
-/** Sends one batch out of sequence, like a pipelining producer whose earlier batches were lost. The gap is so wide that this producer never closes it, however late the batch arrives. */
-boolean isGapAccepted(Client client) {
- int partition = last.partition.partition();
- try {
-  attempt(client, client.leaderOf(last.partition), prepare(partition, 0, 0, sequences.get(partition) + 1_000_000));
-  return true;
- } catch (MillraceException expected) {
-  return false;
- }
-}
+  /**
+   * Sends one batch out of sequence, like a pipelining producer whose earlier batches were lost.
+   * The gap is so wide that this producer never closes it, however late the batch arrives.
+   */
+  boolean isGapAccepted(Client client) {
+    int partition = last.partition.partition();
+    try {
+      attempt(
+          client,
+          client.leaderOf(last.partition),
+          prepare(partition, 0, 0, sequences.get(partition) + 1_000_000));
+      return true;
+    } catch (MillraceException expected) {
+      return false;
+    }
+  }
 
-private Sent prepare(int partition, int key, long value, int sequence) {
+  private Sent prepare(int partition, int key, long value, int sequence) {
     var writer = new BatchWriter(Compression.NONE, valueBytes + 200);
     String text = String.valueOf(value);
     text += " ".repeat(Math.max(0, valueBytes - text.length()));
@@ -94,17 +100,16 @@ private Sent prepare(int partition, int key, long value, int sequence) {
 
   /** Sends the last record again, as after a lost ack, and returns its offset. */
   long sendAgain(Client client) {
-    return client.retry(
-        "produce",
-        last.partition,
-        broker -> attempt(client, broker, last));
-}
+    return client.retry("produce", last.partition, broker -> attempt(client, broker, last));
+  }
 
-private static long attempt(Client client, int broker, Sent sent) {
-var response = (ProduceResponse) client.exchange(broker, ApiKind.PRODUCE, sent.request, sent.batch).header();
-Client.check(response.getResults(0).getError());
-return response.getResults(0).getBaseOffset();
-}
+  private static long attempt(Client client, int broker, Sent sent) {
+    var response =
+        (ProduceResponse)
+            client.exchange(broker, ApiKind.PRODUCE, sent.request, sent.batch).header();
+    Client.check(response.getResults(0).getError());
+    return response.getResults(0).getBaseOffset();
+  }
 
   static int keyOf(RecordView record) {
     return record.key()[0];

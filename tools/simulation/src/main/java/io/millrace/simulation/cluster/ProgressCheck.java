@@ -39,10 +39,13 @@ final class ProgressCheck {
       restart();
     }
     if (lastProgress.values().stream().allMatch(last -> stalledSeconds(last) < MAX_STALL_SECONDS)) {
-return;
-}
-// The clients that got stuck a little later show how far the stall reaches.
-lastProgress.forEach((client, last) -> run.checker.check(stalledSeconds(last) < MAX_STALL_SECONDS / 2,
+      return;
+    }
+    // The clients that got stuck a little later show how far the stall reaches.
+    lastProgress.forEach(
+        (client, last) ->
+            run.checker.check(
+                stalledSeconds(last) < MAX_STALL_SECONDS / 2,
                 Violation.UNAVAILABLE,
                 "%s has been stuck since %.3f s, although a majority has been connected since %.3f s",
                 client,
@@ -51,10 +54,10 @@ lastProgress.forEach((client, last) -> run.checker.check(stalledSeconds(last) < 
   }
 
   private double stalledSeconds(double lastProgress) {
-return run.history.seconds() - Math.max(lastProgress, expectedSince);
-}
+    return run.history.seconds() - Math.max(lastProgress, expectedSince);
+  }
 
-private boolean allOthersWork(SimulatedBroker excluded) {
+  private boolean allOthersWork(SimulatedBroker excluded) {
     List<SimulatedBroker> others = run.brokers.stream().filter(each -> each != excluded).toList();
     return others.stream()
         .allMatch(

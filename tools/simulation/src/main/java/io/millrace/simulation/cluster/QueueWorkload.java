@@ -24,8 +24,8 @@ import java.util.List;
 import java.util.function.IntFunction;
 
 /**
- * A queue whose workers extend, ack, retry, reject and abandon jobs. The jobs have a TTL of an hour, which
- * only a broker that trusts its wall clock lets end.
+ * A queue whose workers extend, ack, retry, reject and abandon jobs. The jobs have a TTL of an
+ * hour, which only a broker that trusts its wall clock lets end.
  */
 final class QueueWorkload implements Workload {
 
@@ -47,7 +47,8 @@ final class QueueWorkload implements Workload {
         new QueueChecker(
             QueueSpec.builder(QUEUE, topic.name())
                 .ordered(ordered)
-                .lease(Duration.ofMillis(LEASE_MILLIS)).maxAttempts(MAX_ATTEMPTS)
+                .lease(Duration.ofMillis(LEASE_MILLIS))
+                .maxAttempts(MAX_ATTEMPTS)
                 .build(),
             run.checker,
             (from, to) -> false);
@@ -108,13 +109,15 @@ final class QueueWorkload implements Workload {
               String.valueOf(Producer.keyOf(job)),
               0,
               run.history.seconds());
-      for (Action next : run.random.nextInt(4) == 0 ? List.of(Action.EXTEND, action) : List.of(action)) {
- client.sleep(run.random.nextInt(next == Action.EXTEND ? 50 : maxWorkMillis));
- double invoked = run.history.seconds();
- checker.invoked(lease, next, invoked);
- History.Status status = settle(client, request.getLease(), job.offset(), next);
- checker.completed(lease, next, status, invoked, run.history.seconds());
-}}
+      for (Action next :
+          run.random.nextInt(4) == 0 ? List.of(Action.EXTEND, action) : List.of(action)) {
+        client.sleep(run.random.nextInt(next == Action.EXTEND ? 50 : maxWorkMillis));
+        double invoked = run.history.seconds();
+        checker.invoked(lease, next, invoked);
+        History.Status status = settle(client, request.getLease(), job.offset(), next);
+        checker.completed(lease, next, status, invoked, run.history.seconds());
+      }
+    }
   }
 
   private History.Status settle(Client client, long lease, long offset, Action action) {

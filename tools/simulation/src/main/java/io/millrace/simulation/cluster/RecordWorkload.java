@@ -20,7 +20,7 @@ final class RecordWorkload implements Workload {
   private int leader;
 
   /** The broker that the stale lookup keeps asking, even after it is replaced as leader, or 0. */
-private int previousLeader;
+  private int previousLeader;
 
   RecordWorkload(Run run, Client operator) {
     this.run = run;
@@ -43,9 +43,13 @@ private int previousLeader;
     run.checker.acked(partition, offset);
     leader = client.leaderOf(partition);
     if (run.random.nextInt(20) == 0) {
- run.checker.check(!producer.isGapAccepted(client), Violation.REORDERED, "the leader stored a batch of producer %d before its predecessor", key);
-}
-// A fault seldom falls between a commit and its ack, so the producer also ignores some acks.
+      run.checker.check(
+          !producer.isGapAccepted(client),
+          Violation.REORDERED,
+          "the leader stored a batch of producer %d before its predecessor",
+          key);
+    }
+    // A fault seldom falls between a commit and its ack, so the producer also ignores some acks.
     if (run.random.nextInt(4) == 0) {
       client.sleep(run.random.nextInt(1000));
       long again = producer.sendAgain(client);

@@ -59,7 +59,7 @@ final class TransactionWorkload implements Workload {
             new Item(partition, producer.send(client, partition.partition(), 0, value), value));
       }
       client.sleep(run.random.nextInt(1000)); // Lets faults hit an open transaction.
-checker.ended(transaction, end(client, transaction));
+      checker.ended(transaction, end(client, transaction));
     } catch (MillraceException e) {
       // A timeout has aborted it, or the late request of a predecessor has fenced this producer.
       Client.expect(

@@ -30,9 +30,9 @@ public final class EventQueue {
   private static final int STUCK_SECONDS = 5;
 
   /** Simulated time that stands still for this long, in real time, shows an endless loop. */
-private static final int BUSY_SECONDS = 120;
+  private static final int BUSY_SECONDS = 120;
 
-private record Event(long time, long order, SimulatedProcess owner, Runnable task)
+  private record Event(long time, long order, SimulatedProcess owner, Runnable task)
       implements Comparable<Event> {
     @Override
     public int compareTo(Event other) {
@@ -83,8 +83,8 @@ private record Event(long time, long order, SimulatedProcess owner, Runnable tas
   public void run() throws InterruptedException, ExecutionException {
     switchTo(idleCarrier());
     long seen = -1;
-long seenTime = -1;
-int busySeconds = 0;
+    long seenTime = -1;
+    int busySeconds = 0;
     while (true) {
       try {
         finished.get(STUCK_SECONDS, TimeUnit.SECONDS);
@@ -92,21 +92,23 @@ int busySeconds = 0;
       } catch (TimeoutException e) {
         Carrier carrier = running;
         if (seen == scheduled && carrier.getState() != Thread.State.RUNNABLE) {
- throw stuck(carrier, "a task waits without telling its Platform");
-}
-busySeconds = seenTime == now ? busySeconds + STUCK_SECONDS : 0;
-if (busySeconds >= BUSY_SECONDS) {
- throw stuck(carrier, "a task has run for " + BUSY_SECONDS + " s without waiting");
-}
-seen = scheduled;
-seenTime = now;
-}}}
+          throw stuck(carrier, "a task waits without telling its Platform");
+        }
+        busySeconds = seenTime == now ? busySeconds + STUCK_SECONDS : 0;
+        if (busySeconds >= BUSY_SECONDS) {
+          throw stuck(carrier, "a task has run for " + BUSY_SECONDS + " s without waiting");
+        }
+        seen = scheduled;
+        seenTime = now;
+      }
+    }
+  }
 
-private static ExecutionException stuck(Carrier carrier, String problem) {
-var stuck = new IllegalStateException(problem);
-stuck.setStackTrace(carrier.getStackTrace());
-return new ExecutionException(stuck);
-}
+  private static ExecutionException stuck(Carrier carrier, String problem) {
+    var stuck = new IllegalStateException(problem);
+    stuck.setStackTrace(carrier.getStackTrace());
+    return new ExecutionException(stuck);
+  }
 
   /** Ends the simulation after the current task. No other task may still be waiting. */
   public void finish() {
