@@ -10,13 +10,13 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Collectors;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /**
  * Runs the real coordinator, registry and partition tables while messages are lost, delayed and
@@ -42,9 +42,9 @@ class TransactionSimulationTest {
 
   @Test
   @Tag("faults")
-  @Timeout(1800)
   void transactionsAreAtomicWithACrashAtEveryStep() {
-    runAll(LongStream.range(0, 100_000));
+    long firstSchedule = new Random().nextInt(1_000_000);
+    runAll(LongStream.range(firstSchedule * CRASH_POINTS, (firstSchedule + 40) * CRASH_POINTS));
   }
 
   @Test

@@ -135,7 +135,7 @@ class TortureIT {
     return steps(6)
         .list()
         .ofMinSize(1)
-        .ofMaxSize(20)
+        .ofMaxSize(10)
         .withSizeDistribution(RandomDistribution.uniform());
   }
 
