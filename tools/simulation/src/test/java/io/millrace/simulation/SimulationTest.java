@@ -63,6 +63,15 @@ class SimulationTest {
                     + "partition:3:600:overlap,leader_transfer:2:900:recover")));
   }
 
+  /**
+   * All clocks are slow before a power loss and correct after it, which looks like a long downtime.
+   */
+  @Test
+  void retryAfterAnApparentDowntimeIsNotStoredTwice() throws InterruptedException {
+    String outage = "clock_skew:12:1500:overlap,power_loss:3:100:recover";
+    check(new Scenario(6, Set.of(), steps(outage + "," + outage)));
+  }
+
   @Test
   void replaysExactly() throws InterruptedException {
     var scenario =

@@ -22,6 +22,7 @@ public record PartitionSettings(
   public static final long DEFAULT_PRODUCER_EXPIRY_MILLIS = 24 * 60 * 60 * 1000L;
 
   private static final long EARLY_PRODUCER_EXPIRY_MILLIS = 60 * 60 * 1000L;
+  private static final long PRODUCER_GRACE_MILLIS = 5 * 60 * 1000L;
 
   /** A TIME and a PRODUCER_EXPIRE entry may precede a batch. */
   static final int MIN_PENDING_ENTRIES = 3;
@@ -33,6 +34,11 @@ public record PartitionSettings(
         DEFAULT_MAX_PENDING_ENTRIES,
         DEFAULT_PRODUCER_EXPIRY_MILLIS,
         maxPartitionBytes);
+  }
+
+  /** Returns how long after it first leads a replica keeps all producers, whatever their age. */
+  long producerGraceMillis() {
+    return Math.min(producerExpiryMillis, PRODUCER_GRACE_MILLIS);
   }
 
   /**

@@ -87,6 +87,10 @@ final class Sequencer {
   private final LogClock logClock = new LogClock();
   private final InFlightProposals inFlight;
   private long leaderTerm;
+
+  /** The monotonic time until which no producer expires. Set when this replica first leads. */
+  private long graceEndMillis = Long.MAX_VALUE;
+
   private @Nullable PartitionError stopReason;
   private @Nullable CompletableFuture<Void> drained;
 
@@ -350,8 +354,15 @@ final class Sequencer {
     }
   }
 
-  /** Returns the log time before which idle producers expire. */
+  /**
+   * Returns the log time before which idle producers expire. None expires shortly after a restart:
+   * a clock that was set forward looks like a long downtime, and a retry from just before the
+   * restart would then be stored twice.
+   */
   private long expiryCutoff() {
+    if (environment.clock().monotonicMillis() < graceEndMillis) {
+      return Long.MIN_VALUE;
+    }
     long idleMillis = settings.producerIdleMillis(producers.isMemoryScarce());
     return environment.clock().elapsedMillis() - idleMillis;
   }
@@ -513,6 +524,10 @@ final class Sequencer {
       }
       leaderTerm = term;
       logClock.forgetProposed();
+      graceEndMillis =
+          Math.min(
+              graceEndMillis,
+              environment.clock().monotonicMillis() + settings.producerGraceMillis());
       state = State.OPEN;
     }
     callbacks.run();

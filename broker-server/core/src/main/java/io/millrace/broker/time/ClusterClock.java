@@ -115,7 +115,8 @@ public final class ClusterClock {
     return isSynchronized;
   }
 
-  long monotonicMillis() {
+  /** Returns a local time with any origin, which an accepted downtime does not move. */
+  public long monotonicMillis() {
     return monotonic.getAsLong();
   }
 

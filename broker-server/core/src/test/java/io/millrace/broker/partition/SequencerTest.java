@@ -618,6 +618,24 @@ class SequencerTest {
   }
 
   @Test
+  void apparentDowntimeDoesNotExpireProducersAtOnce() {
+    fixture.raft.lead(1);
+    send(batch(PRODUCER, 0, 1));
+    fixture.raft.commitAll();
+    long later = fixture.clock.millis + 2 * SequencerFixture.SETTINGS.producerExpiryMillis();
+    fixture.clock.cluster.updatePeer(2, new ClusterClock.Reading(later, later, 0, true));
+
+    fixture.send(Batches.plain(1, 10));
+    fixture.raft.commitAll();
+    assertThat(fixture.state.producers().size()).isOne();
+
+    fixture.clock.millis += SequencerFixture.SETTINGS.producerGraceMillis();
+    fixture.send(Batches.plain(1, 10));
+    fixture.raft.commitAll();
+    assertThat(fixture.state.producers().size()).isZero();
+  }
+
+  @Test
   void clockJumpDoesNotExpireProducers() {
     fixture.raft.lead(1);
     send(batch(PRODUCER, 0, 1));
