@@ -51,6 +51,12 @@ class SimulationTest {
     check(new Scenario(259, Set.of(), steps("corrupt:171:2000:recover,corrupt:279:2000:recover")));
   }
 
+  /** A broker detects a flipped term, and all brokers lose power before it is repaired. */
+  @Test
+  void flippedTermLosesNoRecordAfterAPowerLoss() throws InterruptedException {
+    check(Scenario.of(102_321));
+  }
+
   /** A new leader truncates its log while its first probe of broker 1 is held up. */
   @Test
   void replicationResumesAfterAProbeOverlapsInstallSnapshot() throws InterruptedException {

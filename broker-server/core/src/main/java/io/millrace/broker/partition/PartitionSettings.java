@@ -36,7 +36,10 @@ public record PartitionSettings(
         maxPartitionBytes);
   }
 
-  /** Returns how long after it first leads a replica keeps all producers, whatever their age. */
+  /**
+   * Returns the grace period in which no producer expires. It starts when the replica first becomes
+   * the leader after a restart.
+   */
   long producerGraceMillis() {
     return Math.min(producerExpiryMillis, PRODUCER_GRACE_MILLIS);
   }

@@ -10,7 +10,6 @@ import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.segment.CorruptLogException;
-import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.message.Checkpoint;
@@ -20,9 +19,9 @@ import io.millrace.broker.raft.storage.ConfigurationHistory;
 import io.millrace.broker.raft.storage.HardState;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.storage.ReplicaFiles;
-import io.millrace.protocol.batch.ControlBatch;
-import io.millrace.protocol.batch.ControlType;
+import io.millrace.broker.replica.repair.TermCheck;
 import java.io.IOException;
+import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -165,25 +164,17 @@ record ReplicaLoader(
     return newest;
   }
 
-  /**
-   * Rejects a log in which an entry after the checkpoint has an impossible term. A replica stores a
-   * term before any entry of it, and every leader starts its term with a configuration entry.
-   *
-   * <p>Until its fsync, no checksum covers the term of an entry. A flipped bit there could win this
-   * replica an election (Raft section 5.4.1), and its followers would then stop because their
-   * committed entries differ.
-   */
   private void checkTerms(PartitionLog log, long checkpointIndex, long currentTerm)
       throws IOException, ReplicaNotStartedException {
-    EpochTable terms = log.epochs();
-    for (int i = terms.size() - 1; i >= 0 && terms.firstIndex(i) > checkpointIndex; i--) {
-      long index = terms.firstIndex(i);
-      boolean mayStartTerm =
-          index <= log.firstIndex()
-              || ControlBatch.typeOf(requireNonNull(log.read(index))) == ControlType.CONF.code();
-      if (!mayStartTerm || terms.term(i) > currentTerm) {
-        throw mustResync("corrupt log: entry " + index + " cannot have term " + terms.term(i));
-      }
+    OptionalLong impossible;
+    try {
+      impossible = TermCheck.firstImpossibleEntry(log, checkpointIndex, currentTerm);
+    } catch (CorruptLogException e) {
+      throw corrupt(e); // Recovery trusted a closed segment by its footer.
+    }
+    if (impossible.isPresent()) {
+      long index = impossible.getAsLong();
+      throw mustResync("corrupt log: entry " + index + " cannot have term " + log.termAt(index));
     }
   }
 

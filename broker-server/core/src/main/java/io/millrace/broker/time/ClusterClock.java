@@ -115,7 +115,10 @@ public final class ClusterClock {
     return isSynchronized;
   }
 
-  /** Returns a local time with any origin, which an accepted downtime does not move. */
+  /**
+   * Returns this process's monotonic time, which has an arbitrary origin. Unlike the elapsed time,
+   * it does not jump when the cluster's downtime is added.
+   */
   public long monotonicMillis() {
     return monotonic.getAsLong();
   }

@@ -12,6 +12,7 @@ import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.broker.raft.message.StoredHealth;
@@ -120,6 +121,29 @@ class ReplicaLoaderTest {
           .hasMessage("corrupt log: entry 2 cannot have term " + term);
     }
     assertThat(hardState.state(GROUP).isHealthy()).isEqualTo(votes);
+    hardState.close();
+  }
+
+  @Test
+  void repairsAnUnreadableEntryThatStartsATermInAClosedSegment() throws Exception {
+    createFiles(1);
+    Path segment = new SegmentName(0, 1).log(DIRECTORY);
+    try (PartitionLog log = open(false).log()) {
+      hardState.saveVote(GROUP, 2, "");
+      ByteBuffer configuration =
+          ControlBatch.encode(ControlType.CONF, GroupConfiguration.getDefaultInstance());
+      log.append(
+          List.of(
+              new BatchEntry(1, 1, configuration.duplicate()),
+              new BatchEntry(2, 2, configuration)));
+      disk.flip(segment, disk.content(segment).length - 1, 0);
+      log.append(List.of(new BatchEntry(3, 2, TestBatches.records(1, 1400, 1, 1))));
+    }
+    var loader = new ReplicaLoader(disk, hardState, SPEC, false, true);
+
+    assertThatThrownBy(() -> loader.load(LogFixtures.NO_LISTENER, false))
+        .isInstanceOf(ReplicaNotStartedException.class);
+    assertThat(hardState.state(GROUP).corruptIndex()).isEqualTo(2);
     hardState.close();
   }
 

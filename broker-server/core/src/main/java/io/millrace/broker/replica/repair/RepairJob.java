@@ -130,14 +130,9 @@ public final class RepairJob {
     PartitionLog log = target.log();
     log.sync();
     RecoveryPoint recoveryPoint = log.recoveryPoint();
-    long lastTerm = ReplicaSource.lastTerm(target.context.disk(), log);
     target.close();
     if (target.state().syncFailed()) {
       throw new IOException("an fsync failed; the affected entries will be copied again");
-    }
-    if (target.state().term() < lastTerm) {
-      // The replica cannot have voted in a term that it has never seen.
-      hardState.saveVote(spec.groupId(), lastTerm, "");
     }
     hardState.saveRecoveryPoints(Map.of(spec.groupId(), recoveryPoint));
     target.saveHealth(StoredHealth.STORED_OK, "");

@@ -85,6 +85,14 @@ final class RepairTarget {
     context.hardState().saveCorruption(spec.groupId(), index, reason);
   }
 
+  /** Must precede storing an entry or checkpoint of this term, as {@link TermCheck} expects. */
+  void advanceTerm(long term) throws IOException {
+    if (state().term() < term) {
+      // The replica cannot have voted in a term that it has never seen.
+      context.hardState().saveVote(spec.groupId(), term, "");
+    }
+  }
+
   CheckpointStore checkpoints() throws IOException {
     return CheckpointStore.open(context.disk(), spec.directory());
   }

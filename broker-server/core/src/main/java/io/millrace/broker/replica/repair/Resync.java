@@ -17,6 +17,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
@@ -56,17 +57,35 @@ final class Resync {
     if (isIntact(state)) {
       try {
         target.open(true);
+        removeUntrustedTail();
+        return;
       } catch (CorruptLogException e) {
+        target.close();
         // A joining replica has acknowledged nothing, so it has lost nothing.
         if (!state.isJoining()) {
           target.saveHealth(StoredHealth.STORED_NO_VOTE, "corrupt log: " + e.getMessage());
         }
-        target.openIntactPrefix();
       }
-    } else {
-      target.openIntactPrefix();
     }
+    target.openIntactPrefix();
+    removeUntrustedTail();
+  }
+
+  /** Removes the entries after a failed fsync, and those from a corrupt term on. */
+  private void removeUntrustedTail() throws IOException {
     target.context.hardState().truncateAfterSyncFailure(target.spec.groupId(), target.log());
+    if (target.otherBrokers().isEmpty()) {
+      return; // No other log will be compared with this one.
+    }
+    OptionalLong impossible =
+        TermCheck.firstImpossibleEntry(
+            target.log(), target.checkpoints().newestIndex(), target.state().term());
+    if (impossible.isPresent()) {
+      long index = impossible.getAsLong();
+      LOG.warn(
+          "{}: entry {} cannot have term {}; removing it", name, index, target.log().termAt(index));
+      removeEntriesAfter(index - 1);
+    }
   }
 
   /** Returns whether at most the tail of the log is missing. */
@@ -140,11 +159,15 @@ final class Resync {
     target.checkpoints().quarantineAbove(common);
     if (common < local.lastIndex()) {
       LOG.warn("{}: entries after index {} differ from broker {}", name, common, source.broker());
-      if (local.intact()) {
-        target.log().truncateSuffix(common); // Never committed (Raft section 5.3).
-      } else {
-        target.quarantineFrom(common + 1); // Possibly committed, so keep the files.
-      }
+      removeEntriesAfter(common);
+    }
+  }
+
+  private void removeEntriesAfter(long index) throws IOException {
+    if (isIntact(target.state())) {
+      target.log().truncateSuffix(index); // Never committed (Raft section 5.3), or a torn tail.
+    } else {
+      target.quarantineFrom(index + 1); // Possibly committed, so keep the files.
     }
   }
 
@@ -181,6 +204,7 @@ final class Resync {
       }
       List<BatchEntry> entries = fetchNext(source, log);
       unsyncedBytes += entries.stream().mapToLong(entry -> entry.batch().remaining()).sum();
+      target.advanceTerm(entries.get(entries.size() - 1).term());
       log.append(entries);
       if (unsyncedBytes >= SYNC_BYTES) {
         log.sync();
@@ -247,6 +271,7 @@ final class Resync {
     CheckpointStore store = target.checkpoints();
     if (store.newestIndex() < checkpoint.getIndex()) {
       log.sync();
+      target.advanceTerm(checkpoint.getTerm());
       store.write(checkpoint);
     }
   }

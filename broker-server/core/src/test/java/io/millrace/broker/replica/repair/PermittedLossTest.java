@@ -20,7 +20,9 @@ class PermittedLossTest {
         .hasMessageContaining("only records before offset " + lost + " can be kept")
         .hasMessageContaining("(loss is permitted from offset " + (lost + 1) + ")");
     scenario.died();
-    assertThat(scenario.health()).as("health is unchanged").isEqualTo(StoredHealth.STORED_CORRUPT);
+    assertThat(scenario.storedState().health())
+        .as("health is unchanged")
+        .isEqualTo(StoredHealth.STORED_CORRUPT);
 
     scenario.permitLossFrom(lost);
     scenario.start();

@@ -19,7 +19,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 class RepairKillPointsTest {
 
   private static final int SEEDS =
-      Integer.getInteger("millrace.killPointSeeds", 18) / RepairScenario.Kind.values().length;
+      Integer.getInteger("millrace.killPointSeeds", 20) / RepairScenario.Kind.values().length;
 
   @ParameterizedTest
   @EnumSource(RepairScenario.Kind.class)

@@ -23,12 +23,15 @@ import io.millrace.broker.log.repair.SegmentRepair;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.message.Checkpoint;
+import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardState;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.storage.SmallHardState;
 import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.protocol.batch.ControlBatch;
+import io.millrace.protocol.batch.ControlType;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
@@ -52,6 +55,8 @@ final class RepairScenario implements KillPoints.Scenario {
     TAIL,
     /** An uncommitted tail conflicts with the leader's log. */
     OTHER_TAIL,
+    /** No replica votes after a power loss, and a bit has flipped in the term of the last entry. */
+    FLIPPED_TERM,
     /** Applied entries conflict with the leader's log. */
     DIVERGED,
     /** The log ends before the leader's starts. */
@@ -73,6 +78,7 @@ final class RepairScenario implements KillPoints.Scenario {
   private static final int LEADER = 2;
   private static final int LEADER_TERM = 9;
   private static final int ENTRIES = 60;
+  private static final int LAST_COMMON = 33;
   private static final int MAX_ATTEMPTS = 20;
   private static final ReplicaSpec SPEC =
       new ReplicaSpec(
@@ -112,7 +118,12 @@ final class RepairScenario implements KillPoints.Scenario {
       throw new AssertionError(e);
     }
     this.bootAtSetUp = disk.bootId();
-    this.peers = kind == Kind.LOSS_ACCEPTED ? peersWithoutTheEntries() : leading();
+    this.peers =
+        switch (kind) {
+          case LOSS_ACCEPTED -> peersWithoutTheEntries();
+          case FLIPPED_TERM -> peersAfterPowerLoss();
+          default -> leading();
+        };
   }
 
   private RepairScenario(RepairScenario origin) {
@@ -161,14 +172,24 @@ final class RepairScenario implements KillPoints.Scenario {
     try (CorruptLog corrupt = inspectCorruption()) {
       lost = corrupt.gaps().get(0);
       return new LogPeers()
-          .put(LEADER, shortLog(seed + 5, lost.firstIndex() - 1, false))
-          .put(3, shortLog(seed + 6, 2, true));
+          .put(LEADER, shortLog(seed + 5, lost.firstIndex() - 1, StoredHealth.STORED_NO_VOTE))
+          .put(3, shortLog(seed + 6, 2, StoredHealth.STORED_OK));
     } catch (IOException e) {
       throw new AssertionError(e);
     }
   }
 
-  private ReplicaSource shortLog(long diskSeed, long last, boolean whole) throws IOException {
+  private LogPeers peersAfterPowerLoss() {
+    try {
+      return new LogPeers()
+          .put(LEADER, shortLog(seed + 5, ENTRIES, StoredHealth.STORED_SUSPECT))
+          .put(3, shortLog(seed + 6, 2, StoredHealth.STORED_SUSPECT));
+    } catch (IOException e) {
+      throw new AssertionError(e);
+    }
+  }
+
+  private ReplicaSource shortLog(long diskSeed, long last, StoredHealth health) throws IOException {
     SimulatedDisk on = new SimulatedDisk(diskSeed);
     PartitionLog log = openOn(on, RecoveryHint.NONE);
     for (long index = 1; index <= last; index++) {
@@ -183,8 +204,8 @@ final class RepairScenario implements KillPoints.Scenario {
                 0,
                 0,
                 log,
-                whole,
-                whole,
+                health == StoredHealth.STORED_OK,
+                health != StoredHealth.STORED_NO_VOTE,
                 8,
                 0,
                 log.lastIndex(),
@@ -205,7 +226,14 @@ final class RepairScenario implements KillPoints.Scenario {
     return PartitionLog.open(on, DIRECTORY, IDENTITY, CONFIG, hint, LogFixtures.NO_LISTENER);
   }
 
+  /** Like a real log, this one starts each term with a configuration entry. */
   private BatchEntry entry(long index, long term, long salt) {
+    if (salt == 0 ? term != termOf(index - 1) : index == LAST_COMMON + 1) {
+      return new BatchEntry(
+          index,
+          term,
+          ControlBatch.encode(ControlType.CONF, GroupConfiguration.getDefaultInstance()));
+    }
     ByteBuffer batch =
         index % 7 == 0
             ? TestBatches.control(20, index + salt)
@@ -251,7 +279,7 @@ final class RepairScenario implements KillPoints.Scenario {
           case FAR_BEHIND -> 15;
           default -> 50;
         };
-    int common = kind == Kind.OTHER_TAIL || kind == Kind.DIVERGED ? 33 : last;
+    int common = kind == Kind.OTHER_TAIL || kind == Kind.DIVERGED ? LAST_COMMON : last;
     RecoveryPoint point;
     try (PartitionLog log = openOn(disk, RecoveryHint.NONE)) {
       for (long index = 1; index <= last; index++) {
@@ -259,6 +287,9 @@ final class RepairScenario implements KillPoints.Scenario {
             List.of(index <= common ? entry(index, termOf(index), 0) : entry(index, 7, 1_000_000)));
       }
       point = log.recoveryPoint();
+      if (kind == Kind.FLIPPED_TERM) {
+        log.append(List.of(entry(last + 1, termOf(last) | 1 << 15, 0)));
+      }
     }
     CheckpointStore checkpoints = CheckpointStore.open(disk, DIRECTORY);
     for (long index : new long[] {5, 12}) {
@@ -299,8 +330,9 @@ final class RepairScenario implements KillPoints.Scenario {
         segments.forEach(disk::lose);
         hardState.saveHealth(GROUP, StoredHealth.STORED_NO_VOTE, "no segment is left");
       }
-      case TAIL, FAR_BEHIND -> hardState.saveHealth(GROUP, StoredHealth.STORED_SUSPECT, "power");
-      case OTHER_TAIL -> hardState.saveHealth(GROUP, StoredHealth.STORED_SUSPECT, "power");
+      case TAIL, OTHER_TAIL, FLIPPED_TERM, FAR_BEHIND ->
+          hardState.saveHealth(GROUP, StoredHealth.STORED_SUSPECT, "power");
+
       case DIVERGED -> hardState.saveHealth(GROUP, StoredHealth.STORED_NO_VOTE, "divergence");
       case REPLACED ->
           assertThat(hardState.state(GROUP).health()).isEqualTo(StoredHealth.STORED_OK);
@@ -329,9 +361,16 @@ final class RepairScenario implements KillPoints.Scenario {
     return lost.firstOffset();
   }
 
-  StoredHealth health() throws IOException {
+  /** Marks the stopped replica as corrupt, without changing its log. */
+  void reportCorruption(long index) throws IOException {
     try (HardStateStore open = SmallHardState.open(disk, RAFT)) {
-      return open.state(GROUP).health();
+      open.saveCorruption(GROUP, index, "corrupt log");
+    }
+  }
+
+  HardState storedState() throws IOException {
+    try (HardStateStore open = SmallHardState.open(disk, RAFT)) {
+      return open.state(GROUP);
     }
   }
 
@@ -435,6 +474,7 @@ final class RepairScenario implements KillPoints.Scenario {
     try (PartitionLog log = openOn(disk, hint)) {
       long last = log.lastIndex();
       assertThat(last).isEqualTo(expectedLast());
+      assertThat(TermCheck.firstImpossibleEntry(log, 0, state.term())).isEmpty();
       assertThat(log.termAt(newest.getIndex())).isEqualTo(newest.getTerm());
       if (checkpoints.isEmpty()) {
         assertThat(log.firstIndex()).as("a log without a checkpoint is complete").isEqualTo(1);
@@ -463,7 +503,11 @@ final class RepairScenario implements KillPoints.Scenario {
    */
   private void checkNothingIsDestroyed() {
     boolean tailMayGo = fsyncsMayFail && kind == Kind.TAIL;
-    if (kind == Kind.OTHER_TAIL || kind == Kind.LOST || kind == Kind.FAR_BEHIND || tailMayGo) {
+    if (kind == Kind.OTHER_TAIL
+        || kind == Kind.FLIPPED_TERM
+        || kind == Kind.LOST
+        || kind == Kind.FAR_BEHIND
+        || tailMayGo) {
       return;
     }
     before.forEach(
