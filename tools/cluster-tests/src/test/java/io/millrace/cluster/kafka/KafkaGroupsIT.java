@@ -27,7 +27,6 @@ import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.ConsumerGroupDescription;
 import org.apache.kafka.clients.admin.GroupListing;
 import org.apache.kafka.clients.admin.RemoveMembersFromConsumerGroupOptions;
-import org.apache.kafka.clients.consumer.CommitFailedException;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.CooperativeStickyAssignor;
@@ -46,6 +45,7 @@ import org.apache.kafka.common.errors.InconsistentGroupProtocolException;
 import org.apache.kafka.common.errors.InvalidGroupIdException;
 import org.apache.kafka.common.errors.OffsetMetadataTooLarge;
 import org.apache.kafka.common.errors.UnknownMemberIdException;
+import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.junit.jupiter.api.AfterAll;
@@ -274,9 +274,17 @@ class KafkaGroupsIT {
     var target = Map.of(new io.millrace.common.TopicPartition("orders", 0), 10L);
     assertThatThrownBy(groups.reset(group, target, false)::get)
         .hasMessageContaining(member.groupMetadata().memberId());
+    // The test sends the late commit itself. A KIP-848 consumer drops its epoch once a heartbeat
+    // fails, and an empty group accepts a commit without an epoch, as in Kafka.
+    var lateCommit =
+        KafkaMessages.commit(group, "orders", 0, 40)
+            .setMemberId(member.groupMetadata().memberId())
+            .setGenerationIdOrMemberEpoch(member.groupMetadata().generationId());
     groups.reset(group, target, true).get();
-    assertThatThrownBy(() -> member.commitSync(offset(0, 40)))
-        .isInstanceOf(CommitFailedException.class);
+    try (var socket = new KafkaSocket(describe().coordinator().port())) {
+      assertThat(KafkaTransactor.errorOf(socket.callUntilFinal(lateCommit, 9)))
+          .isIn(Errors.UNKNOWN_MEMBER_ID, Errors.STALE_MEMBER_EPOCH);
+    }
     assertThat(offsets().get(partition(0)).offset()).isEqualTo(10);
   }
 
