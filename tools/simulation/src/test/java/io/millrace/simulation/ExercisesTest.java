@@ -80,6 +80,9 @@ class ExercisesTest {
     try {
       assertThat(test.waitFor()).isOne();
       assertThat(output).content().contains("a guarantee was violated");
+      Files.readAllLines(output).stream()
+          .filter(line -> line.contains("simulate --seed"))
+          .forEach(line -> System.out.println(exercise.patch() + ": " + line));
     } finally {
       test.destroyForcibly();
     }
