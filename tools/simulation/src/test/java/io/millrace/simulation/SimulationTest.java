@@ -7,6 +7,7 @@ import java.util.EnumSet;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -52,6 +53,7 @@ class SimulationTest {
   }
 
   /** A broker detects a flipped term, and all brokers lose power before it is repaired. */
+  @Tag("faults")
   @Test
   void flippedTermLosesNoRecordAfterAPowerLoss() throws InterruptedException {
     check(Scenario.of(102_321));
