@@ -21,6 +21,7 @@
     <module>broker-server/queue</module>
     <module>broker-server/transaction</module>
     <module>broker-server/backup</module>
+    <module>broker-server/journal</module>
     <module>broker-server/http</module>
     <module>broker-server/kafka</module>
     <module>tools/commands</module>
@@ -178,6 +179,11 @@
       <dependency>
         <groupId>io.millrace</groupId>
         <artifactId>millrace-backup</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.millrace</groupId>
+        <artifactId>millrace-journal</artifactId>
         <version>${project.version}</version>
       </dependency>
       <dependency>

@@ -90,7 +90,8 @@ public final class Broker implements AutoCloseable {
     int id = config.get(BrokerConfig.BROKER_ID);
     PeerCredentials credentials = PeerSecurity.load(config);
     Extensions extensions = Extensions.load(config);
-    JRaftRuntime.ensureStarted();
+    Disk wrapped = extensions.wrapDisk(disk, config.get(BrokerConfig.DATA_DIR));
+JRaftRuntime.ensureStarted();
     CompletableFuture<Broker> started = new CompletableFuture<>();
     Consumer<String> stopAction =
         onFatalError.andThen(reason -> started.thenAccept(Broker::killInBackground));
@@ -103,7 +104,7 @@ public final class Broker implements AutoCloseable {
       var handler = new FatalErrorHandler(stopAction);
       var context =
           new BrokerContext(
-              config, credentials, disk, directory, handler, extensions.newMeterRegistry());
+              config, credentials, wrapped, directory, handler, extensions.newMeterRegistry());
       broker = new Broker(context, extensions);
       broker.startLayers();
       started.complete(broker);

@@ -1,5 +1,6 @@
 package io.millrace.broker;
 
+import java.io.IOException;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.admin.GroupAdministration;
 import io.millrace.broker.api.DecompressionQueue;
@@ -248,6 +249,17 @@ public final class BrokerServices {
 
   public Disk disk() {
     return broker.context.disk;
+  }
+
+  /**
+   * Reports that any replica may have acknowledged entries that are not fsynced. If the machine has
+   * lost its page cache since, all replicas are durably marked for a resync. Call it from {@link
+   * Extension#install}.
+   */
+  public void reportUnsyncedAcks(String reason) throws IOException {
+    if (broker.context.directory.unsyncedBytesMayBeLost()) {
+      broker.raft.hardState.saveAllTailsSuspect(reason);
+    }
   }
 
   /** Returns the quota for the committed offsets on this broker. */

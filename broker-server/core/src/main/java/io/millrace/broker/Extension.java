@@ -1,5 +1,7 @@
 package io.millrace.broker;
 
+import io.millrace.broker.io.Disk;
+import java.nio.file.Path;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigKey;
@@ -61,6 +63,11 @@ public interface Extension {
    */
   default Optional<MeterRegistry> newMeterRegistry() {
     return Optional.empty();
+  }
+
+  /** Returns the disk that the broker's layers use. It is called before they exist. */
+  default Disk wrapDisk(Disk disk, Path dataDir) {
+    return disk;
   }
 
   /** Plugs the module into a broker that has no connections and no replicas yet. */

@@ -1,5 +1,7 @@
 package io.millrace.broker;
 
+import io.millrace.broker.datadir.DataLayout;
+import io.millrace.broker.io.Disk;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
@@ -25,6 +27,7 @@ public record Extensions(List<Extension> all) {
   private static final String QUEUE = "millrace-queue";
   private static final String TRANSACTION = "millrace-transaction";
   private static final String AUTH = "millrace-auth";
+private static final String JOURNAL = "millrace-journal";
 
   /** Each module has ten field numbers in the metadata; see {@code MetadataPart}. */
   private static final Map<Integer, String> MODULE_BY_FIRST_FIELD =
@@ -107,6 +110,23 @@ public record Extensions(List<Extension> all) {
           BrokerConfig.describeMissingModule(
               "The metadata has, or once had, state of a module", module));
     }
+  }
+
+  /**
+   * Lets each module wrap the disk.
+   *
+   * @throws ConfigException if the directory has a journal that no module would replay
+   */
+  Disk wrapDisk(Disk disk, Path dataDir) {
+    if (disk.exists(DataLayout.journalMarker(dataDir)) && !has(JOURNAL)) {
+      String need = DataLayout.journal(dataDir) + " may hold acknowledged records";
+      throw new ConfigException(BrokerConfig.describeMissingModule(need, JOURNAL));
+    }
+    Disk wrapped = disk;
+    for (Extension extension : all) {
+      wrapped = extension.wrapDisk(wrapped, dataDir);
+    }
+    return wrapped;
   }
 
   MeterRegistry newMeterRegistry() {

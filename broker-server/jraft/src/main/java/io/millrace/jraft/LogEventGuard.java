@@ -19,7 +19,7 @@ import java.util.List;
  */
 final class LogEventGuard<T> implements EventHandler<T> {
 
-  private static final Field CALLBACK = callbackField();
+  static final Field CALLBACK = callbackField();
 
   private final EventHandler<T> handler;
   private final List<StableClosure> abandoned = new ArrayList<>();
@@ -32,7 +32,7 @@ final class LogEventGuard<T> implements EventHandler<T> {
   /** Wraps the handler of a log manager, and returns any other handler unchanged. */
   static <T> EventHandler<T> wrap(EventHandler<T> handler) {
     return handler.getClass().getName().startsWith(LogManagerImpl.class.getName())
-        ? new LogEventGuard<>(handler)
+        ? new DeferredAppends<>(new LogEventGuard<>(handler))
         : handler;
   }
 

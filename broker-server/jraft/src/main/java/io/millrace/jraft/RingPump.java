@@ -29,7 +29,11 @@ final class RingPump<T> implements EventProcessor {
 
   private final EventPoller<T> poller;
   private final EventHandler<? super T> handler;
-  private final Executor pool;
+  
+/** The handler if this is the ring of a log manager, and otherwise null. */
+private final DeferredAppends<?> appends;
+
+private final Executor pool;
   private final EventPoller.Handler<T> oneEvent = this::handle;
   // Pending signals. The thread that raises the count from 0 schedules the pump, and the pump exits
   // only after lowering it to 0. A flag would not be enough: the read-modify-write on both sides is
@@ -41,6 +45,7 @@ final class RingPump<T> implements EventProcessor {
   RingPump(RingBuffer<T> ring, EventHandler<? super T> handler, Executor pool) {
     this.poller = ring.newPoller();
     this.handler = handler;
+this.appends = handler instanceof DeferredAppends<?> deferring ? deferring : null;
     this.pool = pool;
   }
 
@@ -60,6 +65,10 @@ final class RingPump<T> implements EventProcessor {
     do {
       int batches = 0;
       while (running && poll() == PollState.PROCESSING) {
+        if (isDeferred()) {
+          appends.awaited().whenComplete((result, failure) -> pool.execute(this::resume));
+          return;
+        }
         if (++batches == RUN_BATCHES) {
           pool.execute(this::pump); // The count stays above 0, so no second pump starts.
           return;
@@ -68,6 +77,15 @@ final class RingPump<T> implements EventProcessor {
       // An event that is claimed and not yet published is signalled by its publisher.
       handled = signals.addAndGet(-handled);
     } while (handled != 0);
+  }
+
+  private boolean isDeferred() {
+    return appends != null && appends.awaited() != null;
+  }
+
+  private void resume() {
+    appends.resume();
+    pump();
   }
 
   private PollState poll() {
@@ -84,8 +102,8 @@ final class RingPump<T> implements EventProcessor {
     } catch (Exception failure) {
       report(failure, sequence, event);
     }
-    return true;
-  }
+return !isDeferred();
+}
 
   private void report(Throwable failure, long sequence, T event) {
     ExceptionHandler<? super T> target = exceptions;

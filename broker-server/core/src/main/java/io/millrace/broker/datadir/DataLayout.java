@@ -15,6 +15,7 @@ import java.util.regex.Pattern;
  * broker.id, .copy           cluster id, broker id, incarnation and initial voters
  * lock, last-run, reserve    see DirectoryLock, LastRunFile and DiskSpace
  * clock                      the elapsed time; see ClockFile
+ * journal, journal.id        recent appends of all logs, until a clean shutdown; see millrace-journal
  * pending-admin              an administrator that is not in the metadata yet
  * raft/votes.a, votes.b      hard state of all Raft groups
  * raft/peers, .copy          known incarnations of the other brokers
@@ -60,6 +61,14 @@ public final class DataLayout {
     return dataDir.resolve("clock");
   }
 
+  public static Path journal(Path dataDir) {
+    return dataDir.resolve("journal");
+  }
+
+  public static Path journalMarker(Path dataDir) {
+    return dataDir.resolve("journal.id");
+  }
+
   public static Path queueIndex(Path dataDir) {
     return dataDir.resolve("queue-index");
   }
@@ -87,6 +96,7 @@ public final class DataLayout {
     List<Path> files = new ArrayList<>(MirroredProperties.paths(dataDir.resolve(BROKER_ID)));
     files.add(dataDir.resolve(LastRunFile.FILE_NAME));
     files.add(clock(dataDir));
+files.add(journalMarker(dataDir));
     files.addAll(MirroredProperties.paths(raft(dataDir).resolve(PEERS)));
     files.addAll(MirroredProperties.paths(raft(dataDir).resolve(METADATA_MEMBERSHIP)));
     return files;

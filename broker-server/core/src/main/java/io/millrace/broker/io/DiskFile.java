@@ -1,5 +1,6 @@
 package io.millrace.broker.io;
 
+import java.util.concurrent.CompletableFuture;
 import java.io.Closeable;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -30,6 +31,17 @@ public interface DiskFile extends Closeable {
   boolean hasBadBlocks();
 
   void sync() throws IOException;
+
+  /**
+   * Starts to make appended bytes durable through a journal that many files share. All bytes before
+   * them must be durable already.
+   *
+   * @return null if no journal takes them, or else a future that tells whether they have become
+   *     durable. Unless they have, the caller must {@link #sync}.
+   */
+  default @Nullable CompletableFuture<Boolean> copyToJournal(long position, int length) throws IOException {
+    return null;
+  }
 
   void truncate(long size) throws IOException;
 

@@ -399,7 +399,9 @@ public final class SimulatedDisk implements Disk {
     source.get(node.data, position, length);
     if (end > node.size) {
       node.size = end;
-      node.sizeForgotten = false;
+    }
+    if (end > node.syncedSize) {
+      node.sizeForgotten = false; // The next fsync needs the size to make these bytes readable.
     }
   }
 
@@ -631,11 +633,11 @@ public final class SimulatedDisk implements Disk {
         try {
           operation();
         } catch (KilledException e) {
-          store(node, source, (int) position, random.nextInt(length + 1));
+storePart(source, position);
           throw e;
         }
         if (++writes == failWriteAt) {
-          store(node, source, (int) position, random.nextInt(length + 1));
+          storePart(source, position);
           throw new IOException("simulated write failure of " + path);
         }
         if (failNextWriteTo != null && failNextWriteTo.test(path)) {
@@ -650,6 +652,12 @@ public final class SimulatedDisk implements Disk {
         }
         store(node, source, (int) position, length);
       }
+    }
+
+    /** A write of whole sectors is interrupted only between two of them. */
+    private void storePart(ByteBuffer source, long position) {
+      int unit = position % SECTOR == 0 && source.remaining() % SECTOR == 0 ? SECTOR : 1;
+      store(node, source, (int) position, random.nextInt(source.remaining() / unit + 1) * unit);
     }
 
     @Override

@@ -1,5 +1,8 @@
 package io.millrace.broker.log;
 
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+import java.util.Optional;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.PendingIo;
 import io.millrace.broker.log.segment.LogSegment;
@@ -67,15 +70,87 @@ final class LogSyncer {
       }
       state.syncDirectory();
       view.active().log().sync();
-      recoveryPoint = view.recoveryPoint();
-      view.active().index().writeRecoveryPoint(view.end());
+      advanceTo(view);
     } catch (IOException e) {
-      try {
-        view.active().index().writeSyncFailure(recoveryPoint.index());
-      } catch (IOException second) {
-        e.addSuppressed(second);
+      throw failed(view, e);
+    }
+  }
+
+  private void advanceTo(LogView view) throws IOException {
+    recoveryPoint = view.recoveryPoint();
+    view.active().index().writeRecoveryPoint(view.end());
+  }
+
+  private LogFailedException failed(LogView view, IOException cause) {
+    try {
+      view.active().index().writeSyncFailure(recoveryPoint.index());
+    } catch (IOException second) {
+      cause.addSuppressed(second);
+    }
+    return state.fail("fsync", cause);
+  }
+
+  // Sharing an fsync with other logs. Only a broker with the journal module gets beyond the start.
+
+  /** Implements {@link PartitionLog#startSharedSync}. */
+  @Nullable SharedSync startShared() throws IOException {
+    synchronized (state.syncLock) {
+      LogView view = state.view;
+      long from = recoveryPoint.position();
+      int length = (int) (view.end().position() - from);
+      boolean onlyAppended =
+          from != 0
+              && !state.directoryDirty
+              && recoveryPoint.segmentFirstIndex() == view.active().name().firstIndex();
+      if (!onlyAppended) {
+        return null;
       }
-      throw state.fail("fsync", e);
+      return view.active()
+          .log()
+          .apply(file -> Optional.ofNullable(file.copyToJournal(from, length)))
+          .map(copied -> new Shared(view, copied))
+          .orElse(null);
+    }
+  }
+
+  private final class Shared implements SharedSync {
+    private final LogView view;
+    private final CompletableFuture<Boolean> copied;
+    private final RecoveryPoint before = recoveryPoint;
+    private final long startNanos = Platform.current().nanoTime();
+    private final PendingIo.Operation operation = state.pendingIo.begin();
+
+    Shared(LogView view, CompletableFuture<Boolean> copied) {
+      this.view = view;
+      this.copied = copied;
+    }
+
+    @Override
+    public CompletableFuture<Boolean> ready() {
+      return copied;
+    }
+
+    @Override
+    public void finish() throws LogFailedException {
+      try (operation) {
+        synchronized (state.syncLock) {
+          state.checkNotFailed();
+          if (!copied.getNow(false)) {
+            sync();
+          } else if (recoveryPoint.equals(before)) { // Or else a checkpoint has fsynced the log.
+            advance();
+          }
+        }
+      }
+    }
+
+    private void advance() throws LogFailedException {
+      try {
+        advanceTo(view);
+      } catch (IOException e) {
+        throw failed(view, e);
+      }
+      state.listener.synced(Platform.current().nanoTime() - startNanos);
     }
   }
 }

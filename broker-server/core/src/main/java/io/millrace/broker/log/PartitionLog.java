@@ -114,6 +114,17 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
    * @throws IllegalArgumentException if an entry is not exactly one batch; nothing is written
    */
   public void append(List<BatchEntry> entries) throws IOException {
+    if (write(entries)) {
+      sync();
+    }
+  }
+
+  /**
+   * Like {@link #append}, but leaves the fsync to the caller.
+   *
+   * @return whether the entries must be made durable before they are acknowledged
+   */
+  public boolean write(List<BatchEntry> entries) throws IOException {
     synchronized (state.appendLock) {
       checkWritable();
       appender.validate(entries);
@@ -127,9 +138,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
           throw state.appendFailed(e);
         }
         appendListener.accept(baseOffset);
-        if (syncsOnAppend(firstIndex)) {
-          syncer.sync();
-        }
+        return syncsOnAppend(firstIndex);
       }
     }
   }
@@ -179,6 +188,14 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
   /** Makes all appended entries durable, regardless of the fsync policy. */
   public void sync() throws IOException {
     syncer.sync();
+  }
+
+  /**
+   * Starts a {@link #sync} that shares its fsync with other logs, or returns null if the disk has no
+   * journal that takes it. The caller must finish it before it changes the log again.
+   */
+  public @Nullable SharedSync startSharedSync() throws IOException {
+    return syncer.startShared();
   }
 
   /**

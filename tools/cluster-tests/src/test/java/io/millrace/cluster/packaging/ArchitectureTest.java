@@ -104,7 +104,7 @@ class ArchitectureTest {
             "io.millrace.auth",
             "io.millrace.queue",
             "io.millrace.transaction",
-            "io.millrace.backup")
+            "io.millrace.journal", "io.millrace.backup")
         .and()
         .resideOutsideOfPackages("..broker.raft..", "..broker.replica..", "..broker.admin")
         .should()
@@ -123,7 +123,7 @@ class ArchitectureTest {
             "io.millrace.auth",
             "io.millrace.queue",
             "io.millrace.transaction",
-            "io.millrace.backup")
+            "io.millrace.journal", "io.millrace.backup")
         .and()
         .resideOutsideOfPackages("..broker.config", "..broker.credentials")
         .and()
@@ -148,7 +148,7 @@ class ArchitectureTest {
     noClasses()
         .that()
         .haveNameMatching(
-            "io.millrace.(broker|jraft|auth|queue|transaction|backup|kafka|http)\\..*")
+            "io.millrace.(broker|jraft|auth|queue|transaction|backup|journal|kafka|http)\\..*")
         .and()
         .haveNameNotMatching(".*\\.(ClusterClock|SystemPlatform)")
         .should()
@@ -176,7 +176,7 @@ class ArchitectureTest {
                 "io.netty.(util.HashedWheelTimer|.*EventLoopGroup.<init>|bootstrap.\\w+.channel\\().*"));
     noClasses()
         .that()
-        .haveNameMatching("io.millrace.(broker|queue|transaction|backup)\\..*")
+        .haveNameMatching("io.millrace.(broker|queue|transaction|backup|journal)\\..*")
         // Secrets need real chance. A thread of BrokerExecutors.newThread never starts in a
         // simulation.
         .and()
@@ -201,7 +201,7 @@ class ArchitectureTest {
             "io.millrace.auth",
             "io.millrace.queue",
             "io.millrace.transaction",
-            "io.millrace.backup",
+            "io.millrace.journal", "io.millrace.backup",
             "io.millrace.kafka..",
             "io.millrace.http..")
         .should()

@@ -219,6 +219,25 @@ public final class HardStateStore implements AutoCloseable {
             }));
   }
 
+  /** Records that every replica may have lost acknowledged entries from the end of its log. */
+  public void saveAllTailsSuspect(String reason) throws IOException {
+    List<CompletableFuture<Void>> all = new ArrayList<>();
+    synchronized (this) {
+      for (String group : List.copyOf(states.keySet())) {
+        StoredHealth health =
+            switch (state(group).health()) {
+              case STORED_OK -> StoredHealth.STORED_SUSPECT;
+              case STORED_CORRUPT -> StoredHealth.STORED_NO_VOTE; // A range repair trusts the tail.
+              default -> state(group).health();
+            };
+        all.add(change(group, record -> record.setHealth(health).setReason(reason)));
+      }
+    }
+    for (CompletableFuture<Void> one : all) {
+      await(one);
+    }
+  }
+
   /** Records that the log entry at {@code index} is unreadable. */
   public void saveCorruption(String group, long index, String reason) throws IOException {
     await(

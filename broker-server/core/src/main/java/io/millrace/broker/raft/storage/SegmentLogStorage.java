@@ -1,5 +1,7 @@
 package io.millrace.broker.raft.storage;
 
+import io.millrace.jraft.DeferredAppends;
+import io.millrace.broker.log.SharedSync;
 import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
 import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.option.LogStorageOptions;
@@ -30,7 +32,7 @@ import org.slf4j.LoggerFactory;
  * thread.
  *
  * <p>Durability: {@link #appendEntries} returns once the topic's fsync policy is satisfied. JRaft
- * then counts this replica towards the commit quorum.
+ * then counts this replica towards the commit quorum. With the journal module, the method may return earlier, and {@link DeferredAppends} holds JRaft back instead.
  *
  * <p>For example, on a follower whose last two entries came from a leader that has failed:
  *
@@ -192,17 +194,40 @@ public final class SegmentLogStorage implements LogStorage {
         configurations.add(ConfigurationHistory.at(entry));
       }
     }
-    if (log.syncsOnAppend(log.lastIndex() + 1)) {
-      RaftPools.beforeBlocking();
-    }
     try {
-      log.append(batches);
+      if (log.write(batches)) {
+        sync();
+      }
     } catch (IOException | RuntimeException e) {
       onFailure.accept(e);
       return 0;
     }
     onWritten.run();
     return entries.size();
+  }
+
+  /** Fsyncs the log, or has JRaft wait for an fsync that it shares with other logs. */
+  private void sync() throws IOException {
+    SharedSync shared = DeferredAppends.isPossible() ? log.startSharedSync() : null;
+    if (shared == null) {
+      RaftPools.beforeBlocking();
+      log.sync();
+    } else {
+      DeferredAppends.defer(shared.ready(), () -> finish(shared));
+    }
+  }
+
+  private boolean finish(SharedSync shared) {
+    if (!shared.ready().getNow(false)) {
+      RaftPools.beforeBlocking();
+    }
+    try {
+      shared.finish();
+      return true;
+    } catch (IOException | RuntimeException e) {
+      onFailure.accept(e);
+      return false;
+    }
   }
 
   private static ByteBuffer batchOf(LogEntry entry) {

@@ -1,0 +1,433 @@
+package io.millrace.journal;
+
+import java.util.ArrayList;
+import io.millrace.broker.datadir.ChecksummedProperties;
+import java.util.concurrent.CompletableFuture;
+import io.millrace.broker.datadir.DataLayout;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskFile;
+import java.util.concurrent.Executor;
+import java.io.IOException;
+import java.util.LinkedHashMap;
+import java.util.List;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import java.util.function.LongSupplier;
+import java.util.Map;
+import java.nio.file.Path;
+import io.millrace.broker.common.Platform;
+import java.util.function.Predicate;
+import io.millrace.jraft.RaftPools;
+import io.millrace.broker.log.segment.SegmentName;
+import java.util.concurrent.TimeUnit;
+/**
+ * A redo log that makes small appends to many segment files durable with one fsync (group commit;
+ * Gray and Reuter, "Transaction Processing", section 9.4.7).
+ *
+ * <pre>
+ * append to orders-0 and orders-1     the bytes are in the page cache
+ * commit                              a copy of both is fsynced here, and both are acknowledged
+ * ...
+ * flush, when half of it is in use    the segment files are fsynced, and then the copies are freed
+ * </pre>
+ *
+ * <p>Two rules make this safe. A copy is freed only after its segment file is fsynced. And the bytes
+ * of a segment file do not change while they have a copy; see {@link #beforeChange}.
+ *
+ * <p>The journal may refuse an append at any time, and the log then fsyncs by itself. That covers a
+ * journal that is full, not created yet or <em>retired</em>. It is retired after an I/O error, at
+ * shutdown, and if it is left from a crash. The next flush deletes a retired journal.
+ *
+ * <p>Thread-safe. The locks are taken in the order flush lock, file lock, this object.
+ */
+final class Journal {
+
+  /** Writing a larger append twice costs more than its own fsync. */
+  static final int MAX_APPEND_BYTES = 32 << 10;
+
+  /** Bounds the memory of the queue, and the size of a commit. */
+  private static final int MAX_QUEUED_BYTES = 1 << 20;
+
+  private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(5);
+
+  private static final Logger LOG = LoggerFactory.getLogger(Journal.class);
+
+  /** Marks the replicas for repair. The journal is kept until this has returned. */
+  interface CorruptionHandler {
+    void corrupt(String reason) throws IOException;
+  }
+
+  /** The newest copy of a segment file. */
+  private static final class Copied {
+    /** The file through which it was appended, or null if an earlier process did that. */
+final JournaledSegment writer;
+
+/** The position after its last byte. */
+    final long end;
+    volatile boolean replayed;
+
+    Copied(JournaledSegment writer, long end) {
+      this.writer = writer;
+      this.end = end;
+    }
+
+    /** After a crash or a failed fsync, another fsync is not enough: the pages may be gone. */
+    boolean needsReplay() {
+      return !replayed && (writer == null || writer.hasFailed());
+    }
+  }
+
+  /** The appends that wait for the same fsync. */
+  private static final class Commit {
+    final List<Append> appends = new ArrayList<>();
+    final CompletableFuture<Boolean> durable = new CompletableFuture<>();
+    int bytes;
+  }
+
+  private final Disk disk;
+  private final Path dataDir;
+  private final Path path;
+
+  /** Exists while the journal is complete, so that its loss is noticed. Has the format version. */
+  private final ChecksummedProperties marker;
+
+  private final Object flushLock = new Object();
+  private final Object fileLock = new Object();
+
+  /** Null while there is no journal. Used under the file lock, and replaced under both locks. */
+  private JournalFile file;
+
+  private volatile boolean accepting;
+
+  // Guarded by this.
+  private final Map<Path, Copied> segments = new LinkedHashMap<>();
+  private Commit queued = new Commit();
+  private boolean maintaining;
+  private long nextMaintenanceNanos = Platform.current().nanoTime();
+
+  // Set by start, before the first append.
+  private Executor committer;
+  private Executor background;
+  private LongSupplier size;
+
+  private volatile boolean running;
+
+  Journal(Disk disk, Path dataDir) {
+    this.disk = disk;
+    this.dataDir = dataDir;
+    this.path = DataLayout.journal(dataDir);
+    this.marker = new ChecksummedProperties(disk, DataLayout.journalMarker(dataDir));
+  }
+
+  // Starting and stopping
+
+  /**
+   * Replays the journal of an earlier process, if it has left one. Call it before any log opens. A
+   * segment file that cannot be written fails only its own log, when that is opened.
+   */
+  void recover(CorruptionHandler handler) throws IOException {
+    if (!marker.exists() && !disk.exists(path)) {
+      return;
+    }
+    marker.load(); // Rejects the format of a newer release.
+    DiskFile stored = disk.open(path, true);
+    try {
+      stored.sync(); // A later power loss must not bring back an earlier tail.
+      JournalFile found = JournalFile.recover(stored);
+      found.forEach(each -> segments.put(each.segmentIn(dataDir), new Copied(null, each.end())));
+      if (found.corruption() != null && marker.exists()) {
+        String reason = path + " is corrupt: " + found.corruption();
+        LOG.error("The journal {}", reason);
+        syncAllSegments();
+        handler.corrupt(reason);
+      }
+      file = found;
+    } finally {
+      if (file == null) {
+        stored.close();
+      }
+    }
+    maintain();
+  }
+
+  /** Saves what the page cache still has, when it is unknown which files the lost copies were of. */
+  private void syncAllSegments() throws IOException {
+    for (Path replica : DataLayout.replicas(disk, dataDir)) {
+      for (SegmentName name : SegmentName.listSegments(disk, replica)) {
+        try (DiskFile segment = disk.open(name.log(replica), false)) {
+          segment.sync();
+        }
+      }
+    }
+  }
+
+  /**
+   * Lets the next append create a journal in the background.
+   *
+   * @param size returns the bytes that a new journal may take, or 0 while there is no room for one
+   */
+  void start(LongSupplier size, Executor committer, Executor background) {
+    this.size = size;
+    this.committer = committer;
+    this.background = background;
+    running = true;
+  }
+
+  /** Flushes and deletes the journal. If that fails, it stays for the next start. */
+  void close() throws IOException {
+    synchronized (flushLock) {
+      running = false;
+      accepting = false;
+      try {
+        flush();
+      } finally {
+        if (file != null) {
+          file.close();
+        }
+      }
+    }
+  }
+
+  // Committing
+
+  /** Implements {@link DiskFile#copyToJournal}. Does not block. */
+  CompletableFuture<Boolean> add(JournaledSegment segment, Append append) {
+    Commit commit;
+    boolean first;
+    synchronized (this) {
+      if (!accepting || queued.bytes > MAX_QUEUED_BYTES) {
+        return null;
+      }
+      commit = queued;
+      first = commit.appends.isEmpty();
+      commit.appends.add(append);
+      commit.bytes += append.encodedSize();
+      segments.put(segment.path(), new Copied(segment, append.end()));
+    }
+    if (first) {
+      committer.execute(this::commitQueued);
+    }
+    return commit.durable;
+  }
+
+  /** Returns whether appends are accepted. If not, it has a new journal created for later ones. */
+  boolean prepare() {
+    if (!accepting) {
+      scheduleMaintenance();
+    }
+    return accepting;
+  }
+
+  private void commitQueued() {
+    RaftPools.beforeBlocking();
+    synchronized (fileLock) {
+      write(takeQueued());
+    }
+  }
+
+  private synchronized Commit takeQueued() {
+    Commit taken = queued;
+    queued = new Commit();
+    return taken;
+  }
+
+  private void write(Commit commit) {
+    boolean durable = false;
+    try {
+      if (accepting && !commit.appends.isEmpty()) {
+        durable = file.commit(commit.appends);
+        if (file.isHalfFull()) {
+          scheduleMaintenance();
+        }
+      }
+    } catch (IOException e) {
+      retire(e);
+    } finally {
+      commit.durable.complete(durable);
+    }
+  }
+
+  /** A failed fsync is never retried, so nothing more is written to this file. */
+  private void retire(IOException cause) {
+    LOG.warn("Failed to write {}; each log fsyncs by itself until it is replaced: {}", path, cause.toString());
+    accepting = false;
+  }
+
+  // Flushing
+
+  /**
+   * Frees the copies of a file before its bytes from a position on are changed. Otherwise a replay
+   * would undo the change:
+   *
+   * <pre>
+   * append entry 8 of term 2       copied to the journal
+   * truncate entry 8
+   * append a large entry 8         fsynced in the segment file, and acknowledged
+   * crash                          the replay overwrites it with the entry of term 2
+   * </pre>
+   */
+  void beforeChange(Path segment, long position) throws IOException {
+    flushIf(segment, copied -> position < copied.end);
+  }
+
+  /** Restores the bytes that a failed fsync may have dropped, before a log reads the file again. */
+  void beforeOpen(Path segment) throws IOException {
+    flushIf(segment, Copied::needsReplay);
+  }
+
+  /** Returns the files with copies that are at a path or below it. */
+  synchronized List<Path> segmentsUnder(Path prefix) {
+    return segments.keySet().stream().filter(each -> each.startsWith(prefix)).toList();
+  }
+
+  private void flushIf(Path segment, Predicate<Copied> condition) throws IOException {
+    if (has(segment, condition)) {
+      RaftPools.beforeBlocking();
+      synchronized (flushLock) {
+        try {
+          if (has(segment, condition)) { // Many logs may have waited for the same flush.
+            flush();
+          }
+        } catch (IOException e) {
+          if (has(segment, condition)) {
+            throw e;
+          }
+          LOG.debug("The flush failed, but only for other files than {}", segment, e);
+        }
+      }
+    }
+  }
+
+  private synchronized boolean has(Path segment, Predicate<Copied> condition) {
+    Copied copied = segments.get(segment);
+    return copied != null && condition.test(copied);
+  }
+
+  /** Fsyncs the segment files and frees their copies. Commits go on. Needs the flush lock. */
+  private void flush() throws IOException {
+    Map<Path, Copied> covered;
+    long newTail;
+    boolean retired;
+    synchronized (fileLock) {
+      if (file == null) {
+        return;
+      }
+      Commit last;
+      synchronized (this) {
+        retired = !accepting;
+        covered = new LinkedHashMap<>(segments);
+        last = takeQueued();
+      }
+      write(last);
+      newTail = file.head();
+    }
+    syncSegments(covered);
+    if (retired) {
+      delete();
+    } else if (!freeUpTo(newTail)) {
+      flush(); // The journal was retired meanwhile, and may have further copies.
+    }
+    synchronized (this) {
+      covered.forEach(segments::remove); // A file with a newer copy has another value, and stays.
+    }
+  }
+
+  private boolean freeUpTo(long newTail) {
+    synchronized (fileLock) {
+      try {
+        if (accepting) {
+          file.freeUpTo(newTail);
+        }
+      } catch (IOException e) {
+        retire(e);
+      }
+      return accepting;
+    }
+  }
+
+  private void syncSegments(Map<Path, Copied> covered) throws IOException {
+    var replay = new Replay(disk, dataDir);
+    covered.forEach(
+        (segment, copied) -> {
+          if (copied.writer != null) {
+            copied.writer.syncCopiedBytes();
+          }
+          if (copied.needsReplay()) {
+            replay.include(segment);
+          }
+        });
+    if (!replay.isEmpty()) {
+      synchronized (fileLock) {
+        replay.run(file, segment -> covered.get(segment).replayed = true);
+      }
+    }
+  }
+
+  
+
+  private void delete() throws IOException {
+    synchronized (fileLock) {
+      deleteFiles();
+      file.close();
+      file = null;
+    }
+  }
+
+  private void deleteFiles() throws IOException {
+    for (Path each : List.of(marker.path(), path)) {
+      disk.deleteIfExists(each);
+      disk.syncDirectory(dataDir);
+    }
+  }
+
+  // Work in the background
+
+  private synchronized void scheduleMaintenance() {
+    if (running && !maintaining && Platform.current().nanoTime() - nextMaintenanceNanos >= 0) {
+      maintaining = true;
+      background.execute(this::maintain);
+    }
+  }
+
+  /** Flushes the journal, and replaces it if it is retired. */
+  private void maintain() {
+    long pauseNanos = RETRY_NANOS;
+    try {
+      synchronized (flushLock) {
+        flush();
+        if (file != null || !running || create()) {
+          pauseNanos = 0;
+        }
+      }
+    } catch (IOException e) {
+      LOG.warn("Failed to flush or create {}; will retry: {}", path, e.toString());
+    }
+    synchronized (this) {
+      maintaining = false;
+      nextMaintenanceNanos = Platform.current().nanoTime() + pauseNanos;
+    }
+  }
+
+  /** Returns false if the disk has no room for a journal. */
+  private boolean create() throws IOException {
+    long bytes = size.getAsLong();
+    if (bytes == 0) {
+      return false;
+    }
+    DiskFile created = disk.open(path, true);
+    try {
+      JournalFile formatted = JournalFile.format(created, bytes);
+      disk.syncDirectory(dataDir);
+      marker.write(Map.of());
+      synchronized (fileLock) {
+        file = formatted;
+        accepting = true;
+      }
+      return true;
+    } catch (IOException e) {
+      created.close();
+      deleteFiles();
+      throw e;
+    }
+  }
+}

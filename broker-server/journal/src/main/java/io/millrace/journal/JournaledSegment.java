@@ -1,0 +1,127 @@
+package io.millrace.journal;
+
+import java.nio.ByteBuffer;
+import java.util.concurrent.CompletableFuture;
+import io.millrace.broker.io.DiskFile;
+import java.nio.channels.FileChannel;
+import java.io.IOException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import java.nio.file.Path;
+import java.nio.channels.WritableByteChannel;
+import static java.nio.charset.StandardCharsets.UTF_8;
+/** An open segment file whose appends can be copied to the {@link Journal}. Thread-safe. */
+final class JournaledSegment implements DiskFile {
+
+  private static final Logger LOG = LoggerFactory.getLogger(JournaledSegment.class);
+
+  private final Journal journal;
+  private final DiskFile file;
+  private final Path path;
+  private final byte[] name;
+
+  private volatile boolean hasUnsyncedCopies;
+
+  /**
+   * The first failed fsync. The kernel reports it only once, perhaps to a flush of the journal. The
+   * log must learn of it too, or it would take its next fsync for a success.
+   */
+  private volatile IOException syncFailure;
+
+  JournaledSegment(Journal journal, DiskFile file, Path dataDir, Path path) {
+    this.journal = journal;
+    this.file = file;
+    this.path = path;
+    this.name = dataDir.relativize(path).toString().getBytes(UTF_8);
+  }
+
+  Path path() {
+    return path;
+  }
+
+  boolean hasFailed() {
+    return syncFailure != null;
+  }
+
+  @Override
+  public CompletableFuture<Boolean> copyToJournal(long position, int length) throws IOException {
+    if (length > Journal.MAX_APPEND_BYTES || hasFailed() || !journal.prepare()) {
+      return null;
+    }
+    byte[] bytes = new byte[length];
+    if (!file.readFully(ByteBuffer.wrap(bytes), position) || file.hasBadBlocks()) {
+      return null;
+    }
+    hasUnsyncedCopies = true;
+    return journal.add(this, new Append(name, position, bytes));
+  }
+
+  @Override
+  public void write(ByteBuffer source, long position) throws IOException {
+    journal.beforeChange(path, position);
+    file.write(source, position);
+  }
+
+  @Override
+  public void truncate(long size) throws IOException {
+    journal.beforeChange(path, size);
+    file.truncate(size);
+  }
+
+  @Override
+  public synchronized void sync() throws IOException {
+    if (hasFailed()) {
+      throw new IOException("an earlier fsync failed: " + syncFailure.getMessage(), syncFailure);
+    }
+    hasUnsyncedCopies = false;
+    try {
+      file.sync();
+    } catch (IOException e) {
+      syncFailure = e;
+      throw e;
+    }
+  }
+
+  /** On return, the copied bytes are durable in this file too, or else it {@link #hasFailed}. */
+  synchronized void syncCopiedBytes() {
+    try {
+      if (hasUnsyncedCopies && !hasFailed()) {
+        sync();
+      }
+    } catch (IOException e) {
+      LOG.warn("Failed to fsync {}; the journal will write it again: {}", path, e.toString());
+    }
+  }
+
+  /** Fsyncs first, because the kernel may report a write-back error only to an open file. */
+  @Override
+  public synchronized void close() throws IOException {
+    syncCopiedBytes();
+    file.close();
+  }
+
+@Override
+public long size() throws IOException {
+return file.size();
+}
+
+@Override
+public int read(ByteBuffer target, long position) throws IOException {
+return file.read(target, position);
+}
+
+@Override
+public boolean hasBadBlocks() {
+return file.hasBadBlocks();
+}
+
+@Override
+public long transferTo(long position, long count, WritableByteChannel target) throws IOException {
+return file.transferTo(position, count, target);
+}
+
+@Override
+public FileChannel channelOrNull() {
+return file.channelOrNull();
+}
+}

@@ -1,0 +1,92 @@
+package io.millrace.journal;
+
+import java.nio.ByteBuffer;
+import java.util.function.Consumer;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskFile;
+import java.io.IOException;
+import java.util.LinkedHashMap;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import java.util.Map;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+/**
+ * Writes the journal's copies into some segment files again, and fsyncs those. It is idempotent, so
+ * a crash may interrupt it. Not thread-safe.
+ */
+final class Replay {
+
+  private static final Logger LOG = LoggerFactory.getLogger(Replay.class);
+
+  private final Disk disk;
+  private final Path dataDir;
+  private final Map<Path, DiskFile> files = new LinkedHashMap<>();
+  private final Map<Path, IOException> failures = new LinkedHashMap<>();
+
+  Replay(Disk disk, Path dataDir) {
+    this.disk = disk;
+    this.dataDir = dataDir;
+  }
+
+  /** Opens a segment file for {@link #run}, which must follow. */
+  void include(Path segment) {
+    try {
+      files.put(segment, disk.open(segment, false));
+    } catch (NoSuchFileException e) {
+      // Retention or a topic's deletion has removed it. A log notices any other loss by itself.
+      LOG.debug("Not replaying the journal into the deleted {}", segment);
+    } catch (IOException e) {
+      failures.put(segment, e);
+    }
+  }
+
+  boolean isEmpty() {
+    return files.isEmpty() && failures.isEmpty();
+  }
+
+  /**
+   * Replays the journal and closes the files.
+   *
+   * @param restored receives each file that is complete and fsynced
+   * @throws IOException if a file is not, after the others have been restored
+   */
+  void run(JournalFile journal, Consumer<Path> restored) throws IOException {
+    LOG.info("Replaying the journal into {} segment files", files.size());
+    try {
+      journal.forEach(this::write);
+      files.forEach(this::sync);
+    } finally {
+      for (DiskFile file : files.values()) {
+        file.close();
+      }
+    }
+    files.keySet().stream().filter(segment -> !failures.containsKey(segment)).forEach(restored);
+    if (!failures.isEmpty()) {
+      var first = failures.entrySet().iterator().next();
+      throw new IOException(
+          "cannot replay the journal into " + first.getKey() + ": " + first.getValue(), first.getValue());
+    }
+  }
+
+  private void write(Append append) {
+    Path segment = append.segmentIn(dataDir);
+    DiskFile file = files.get(segment);
+    try {
+      // Only corruption leaves a file that ends before a copy. The log will report it.
+      if (file != null && append.position() <= file.size()) {
+        file.write(ByteBuffer.wrap(append.bytes()), append.position());
+      }
+    } catch (IOException e) {
+      failures.putIfAbsent(segment, e);
+    }
+  }
+
+  private void sync(Path segment, DiskFile file) {
+    try {
+      file.sync();
+    } catch (IOException e) {
+      failures.putIfAbsent(segment, e);
+    }
+  }
+}
