@@ -387,12 +387,13 @@ JRaftRuntime.ensureStarted();
     partitions.transfers.close();
     partitions.fetches.close();
     extensions.all().forEach(Extension::close);
-    raft.network.close();
+    raft.transport.close();
+raft.network.close();
     api.server.close();
     Platform.current()
         .awaitUninterruptibly(
             raft.peerLoops.shutdownGracefully(0, 2, TimeUnit.SECONDS), TimeUnit.SECONDS.toNanos(3));
-    closeOrWarn("the Raft transport", raft.transport::close);
+    
     context.clockFile.close();
     context.stopThreads();
     closeOrWarn("the Raft hard state", raft.hardState::close);

@@ -92,7 +92,7 @@ final class RaftLayer {
             context.clock,
             config.maxPeerFrameBytes(),
             config.get(BrokerConfig.FAILURE_DETECTION_MILLIS));
-    transport = new RaftTransport(network, context.timer);
+    transport = new RaftTransport(network);
     replicas =
         new ReplicaManager(
             new RaftContext(

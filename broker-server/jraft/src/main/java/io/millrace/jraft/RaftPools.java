@@ -67,7 +67,17 @@ public final class RaftPools {
     RUN_QUEUE.beforeBlocking();
   }
 
-  static void runReportingFailure(Runnable task) {
+  /**
+   * Runs an action that does not block, and starts the steps of replication that it submits only
+   * afterwards. Otherwise the first would wake a thread and go ahead, in a frame and an fsync of its
+   * own. This also keeps a batch in one round with the TIME entry before it.
+   */
+  public static void submitTogether(Runnable action) {
+    RUN_QUEUE.submitTogether(action);
+  }
+
+  /** Runs a task, and passes what it throws to {@link #taskFailed}. */
+  public static void runReportingFailure(Runnable task) {
     try {
       task.run();
     } catch (Throwable t) {

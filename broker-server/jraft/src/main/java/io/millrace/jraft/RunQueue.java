@@ -1,5 +1,7 @@
 package io.millrace.jraft;
 
+import java.util.ArrayList;
+import java.util.List;
 import java.util.ArrayDeque;
 import java.util.HashSet;
 import java.util.Queue;
@@ -24,6 +26,7 @@ final class RunQueue implements Executor {
   private final int parallelism;
   private final long tickNanos;
   private final ThreadLocal<Runner> current = new ThreadLocal<>();
+private final ThreadLocal<List<Runnable>> heldBack = new ThreadLocal<>();
 
   // Guarded by this.
   private final Queue<Runnable> tasks = new ArrayDeque<>();
@@ -45,10 +48,37 @@ final class RunQueue implements Executor {
 
   @Override
   public void execute(Runnable task) {
+    List<Runnable> batch = heldBack.get();
+    if (batch == null) {
+      submit(List.of(task));
+    } else {
+      batch.add(task);
+    }
+  }
+
+  /** Implements {@link RaftPools#submitTogether}. */
+  void submitTogether(Runnable action) {
+    if (heldBack.get() != null) {
+      action.run();
+      return;
+    }
+    List<Runnable> batch = new ArrayList<>();
+    heldBack.set(batch);
+    try {
+      action.run();
+    } finally {
+      heldBack.set(null);
+      if (!batch.isEmpty()) {
+        submit(batch);
+      }
+    }
+  }
+
+  private void submit(List<Runnable> batch) {
     boolean startMonitor;
     synchronized (this) {
-      tasks.add(task);
-      submitted++;
+      tasks.addAll(batch);
+      submitted += batch.size();
       startMonitor = !monitoring;
       monitoring = true;
     }

@@ -1,5 +1,7 @@
 package io.millrace.broker.api;
 
+import java.io.IOException;
+import io.millrace.protocol.message.RaftResponseHeader;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.Deadlines;
@@ -57,9 +59,21 @@ public record PeerApis(
   }
 
   private void raft(RequestContext request, Responder responder) {
-    RaftHeader header = request.header(RaftHeader.parser());
-    int sender = request.connection().peerBrokerId();
-    raftRequests.handle(sender, header, request.payload().retain(), responder::respond);
+    RaftResponseHeader header = RaftResponseHeader.getDefaultInstance();
+    try {
+      raftRequests.handle(
+          request.connection().peerBrokerId(),
+          request.payload(),
+          (payload, last) -> {
+            if (last) {
+              responder.respond(header, payload);
+            } else {
+              responder.respondPartially(header, payload);
+            }
+          });
+    } catch (IOException e) {
+      throw RequestLimits.malformed("Invalid Raft messages: %s", e.getMessage());
+    }
   }
 
   private void ping(RequestContext request, Responder responder) {

@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  * @param release releases the slices after the write has completed or failed
  * @param bytes the size of the whole frame
  * @param closeReason if set, the connection is closed after the write
- * @param partial whether more parts of the same frame follow
+ * @param partial whether more parts of the same response follow
  */
 record OutboundResponse(
     ByteBuf head,
@@ -38,6 +38,11 @@ record OutboundResponse(
   static OutboundResponse partial(ByteBuf head, FetchSlice slice) {
     long bytes = (long) head.readableBytes() + slice.bytes();
     return new OutboundResponse(head, List.of(slice), NOTHING, bytes, null, true);
+  }
+
+  /** Creates a whole frame that does not complete its request. */
+  static OutboundResponse partial(ByteBuf frame) {
+    return new OutboundResponse(frame, List.of(), NOTHING, frame.readableBytes(), null, true);
   }
 
   static OutboundResponse thenClose(ByteBuf frame, CloseReason reason) {

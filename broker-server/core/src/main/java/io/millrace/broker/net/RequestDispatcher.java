@@ -1,5 +1,6 @@
 package io.millrace.broker.net;
 
+import io.millrace.jraft.RaftPools;
 import io.millrace.broker.api.Connection.Role;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
@@ -87,7 +88,7 @@ final class RequestDispatcher extends ChannelInboundHandlerAdapter {
     NettyResponder responder = new NettyResponder(connection, kind, frame.correlation());
     connection.requestStarted();
     if (admit(kind, responder)) {
-      call(handler, kind, frame, responder);
+      RaftPools.submitTogether(() -> call(handler, kind, frame, responder));
     }
   }
 

@@ -31,7 +31,12 @@ final class ContainedHandler implements PeerNetwork.ResponseHandler {
     contain(() -> handler.onFailure(failure));
   }
 
-  private void contain(Runnable call) {
+  @Override
+public boolean expectsMore() {
+return handler.expectsMore();
+}
+
+private void contain(Runnable call) {
     try {
       call.run();
     } catch (RejectedExecutionException stopped) {

@@ -18,8 +18,7 @@ final class KeepAlive {
 
   static final long TICK_MILLIS = 2000;
 
-  /** The header of an empty heartbeat batch, which serves as the probe. */
-  static final RaftHeader PROBE = RaftHeader.newBuilder().setType(4).build();
+  
 
   /** More than one tick, because responses may still be unread after a local pause. */
   static final int SILENT_TICKS = 3;

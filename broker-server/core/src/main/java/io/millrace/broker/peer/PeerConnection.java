@@ -1,5 +1,7 @@
 package io.millrace.broker.peer;
 
+import io.millrace.protocol.message.RaftHeader;
+import static java.util.Objects.requireNonNull;
 import com.google.protobuf.Message;
 import io.millrace.broker.common.Backoff;
 import io.millrace.broker.common.FatalErrorHandler;
@@ -125,7 +127,7 @@ final class PeerConnection {
   void start() {
     eventLoop.execute(this::connect);
     if (channelType == PeerChannel.PEER_DATA) {
-      Runnable probe = () -> sendOneWay(ApiKind.RAFT, KeepAlive.PROBE);
+      Runnable probe = () -> sendOneWay(ApiKind.RAFT, RaftHeader.getDefaultInstance());
       var keepAlive = new KeepAlive(brokerId, this::isReady, () -> responses, probe, this::reopen);
       eventLoop.scheduleWithFixedDelay(
           keepAlive::tick, KeepAlive.TICK_MILLIS, KeepAlive.TICK_MILLIS, TimeUnit.MILLISECONDS);
@@ -433,8 +435,20 @@ final class PeerConnection {
         frame.release(); // The request timed out or was one-way.
         return;
       }
-      cancelTimeout(request);
+      int correlation = frame.correlation();
       request.handler.onResponse(frame);
+      if (request.handler.expectsMore()) {
+        awaitMore(correlation, request);
+      } else {
+        cancelTimeout(request);
+      }
+    }
+
+    private void awaitMore(int correlation, InFlight request) {
+      inFlight.put(correlation, request);
+      if (requireNonNull(request.timeout).isExpired()) { // The timer may have missed the request.
+        fail(correlation, PeerRequestException.timedOut("broker " + brokerId + " responded only in part"));
+      }
     }
 
     @Override

@@ -81,6 +81,11 @@ public final class PeerNetwork implements AutoCloseable {
 
     /** Called when no response will arrive. The peer may have received the request. */
     void onFailure(PeerRequestException failure);
+
+    /** Returns whether the last response was partial, so that another outcome is to follow. */
+    default boolean expectsMore() {
+      return false;
+    }
   }
 
   private final PeerConnection.Context context;

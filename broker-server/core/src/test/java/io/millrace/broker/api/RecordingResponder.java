@@ -30,6 +30,11 @@ public final class RecordingResponder implements Responder {
     silent = true;
   }
 
+@Override
+public void respondPartially(Message header, ByteBuf payload) {
+payload.release();
+}
+
   @Override
   public synchronized void respond(Message response) {
     once();

@@ -38,15 +38,12 @@ import org.jspecify.annotations.Nullable;
  * Adapts JRaft's RPC client for one Raft group to the broker's shared connections.
  *
  * <p>Thread-safe. {@link #invokeAsync} never blocks, and runs its callback once on a shared pool.
- * It serializes the request before returning, because JRaft recycles entry buffers.
+ *
  */
 final class PeerRpcClient implements RpcClient {
 
-  /** JRaft uses the election timeout, which in a fast election is too short for an fsync. */
-  private static final long MIN_VOTE_TIMEOUT_MILLIS = 1000;
-
-  /** JRaft uses half the election timeout, and discards a response that arrives later. */
-  private static final long MIN_HEARTBEAT_TIMEOUT_MILLIS = 1000;
+  /** JRaft derives timeouts from the election timeout. A fast election's is too short for an fsync. */
+  private static final long MIN_TIMEOUT_MILLIS = 1000;
 
   @SuppressWarnings("NullAway.Init") // Set by init.
   RaftNodeOptions.Group group;
@@ -144,7 +141,7 @@ final class PeerRpcClient implements RpcClient {
     if (!(request instanceof AppendEntriesRequest append)) {
       return RaftPools.callbacks();
     }
-    if (HeartbeatBatch.isHeartbeat(append)) {
+    if (Lane.of(append) == Lane.HEARTBEATS) {
       return RaftPools.heartbeats();
     }
     Executor throttled = group.appendResponses().executorFor(brokerId, append);
@@ -153,42 +150,22 @@ final class PeerRpcClient implements RpcClient {
 
   private void send(int brokerId, Object request, InvokeCallback callback, long timeoutMs)
       throws PeerRequestException {
-    RaftMessageType type = RaftMessageType.of(request);
+    
     if (request instanceof RequestVoteRequest vote) {
       group.campaigns().accept(vote);
     }
     if (!group.network().isConnected(brokerId)) {
       throw PeerRequestException.notSent("not connected to broker " + brokerId);
     }
-    if (HeartbeatBatch.isHeartbeat(request)) {
-      group
-          .transport()
-          .heartbeatsTo(brokerId)
-          .send(
-              (AppendEntriesRequest) request,
-              observed(brokerId, (AppendEntriesRequest) request, callback),
-              Math.max(timeoutMs, MIN_HEARTBEAT_TIMEOUT_MILLIS));
-      return;
-    }
-    RaftHeader header =
-        RaftHeader.newBuilder()
-            .setType(type.code())
-            .setGroup(group.id())
-            .setFsync(group.requiresFsync().getAsBoolean())
-            .build();
-    ByteBuf payload = RaftMessages.encode(PooledByteBufAllocator.DEFAULT, (Message) request);
+    Lane lane = Lane.of(request);
     group
-        .network()
-        .request(
-            brokerId,
-            channelOf(request),
-            ApiKind.RAFT,
-            header,
-            payload,
-            request instanceof RequestVoteRequest
-                ? Math.max(timeoutMs, MIN_VOTE_TIMEOUT_MILLIS)
-                : timeoutMs,
-            new CallbackAdapter(callback));
+        .transport()
+        .outbox(brokerId, lane)
+        .send(
+            (Message) request,
+            lane == Lane.ENTRIES && group.requiresFsync().getAsBoolean(),
+            lane == Lane.HEARTBEATS ? observed(brokerId, (AppendEntriesRequest) request, callback) : callback,
+            Math.max(timeoutMs, MIN_TIMEOUT_MILLIS));
   }
 
   private InvokeCallback observed(
@@ -220,43 +197,5 @@ final class PeerRpcClient implements RpcClient {
     }
   }
 
-  /** Entries use the data connection. Raft tolerates heartbeats overtaking them. */
-  private static PeerChannel channelOf(Object request) {
-    return request instanceof AppendEntriesRequest append && append.getEntriesCount() > 0
-        ? PeerChannel.PEER_DATA
-        : PeerChannel.PEER_CONTROL;
-  }
-
-  private record CallbackAdapter(InvokeCallback callback) implements PeerNetwork.ResponseHandler {
-
-    @Override
-    public void onResponse(Frame frame) {
-      Message message;
-      try {
-        RaftResponseHeader header = frame.header(RaftResponseHeader.parser());
-        RaftMessageType type = RaftMessageType.of(header.getType());
-        if (type == null) {
-          fail(callback, new RemotingException("response of unknown type " + header.getType()));
-          return;
-        }
-        // Responses have no bytes fields, so they do not reference the released frame.
-        message = RaftMessages.decode(type, frame.payload());
-      } catch (MalformedFrameException | InvalidProtocolBufferException e) {
-        fail(callback, new RemotingException("malformed response: " + e.getMessage(), e));
-        return;
-      } finally {
-        frame.release();
-      }
-      callback.executor().execute(() -> callback.complete(message, null));
-    }
-
-    @Override
-    public void onFailure(PeerRequestException failure) {
-      fail(
-          callback,
-          failure.isTimeout()
-              ? new InvokeTimeoutException(failure.text())
-              : new RemotingException(failure.text()));
-    }
-  }
+  
 }

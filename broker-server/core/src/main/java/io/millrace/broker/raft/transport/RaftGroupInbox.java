@@ -29,11 +29,7 @@ final class RaftGroupInbox {
     this.pool = pool;
   }
 
-  void execute(Runnable task) {
-    if (add(task)) {
-      pool.execute(this::run);
-    }
-  }
+  
 
   /** Queues a task, and returns whether the caller must submit {@link #run} to the pool. */
   synchronized boolean add(Runnable task) {

@@ -1,5 +1,9 @@
 package io.millrace.broker.raft.transport;
 
+import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.TimeoutNowRequest;
 import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
 import com.google.protobuf.CodedInputStream;
@@ -12,41 +16,20 @@ import io.netty.buffer.ByteBufAllocator;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 
-/** Converts JRaft messages to and from Netty buffers. */
+/** Creates and inspects JRaft's messages. */
 final class RaftMessages {
 
   private RaftMessages() {}
 
-  interface Writer {
-    void writeTo(CodedOutputStream out) throws IOException;
-  }
-
-  /** Serializes a message into a new buffer that the caller must release. */
-  static ByteBuf encode(ByteBufAllocator allocator, Message message) {
-    return encode(allocator, message.getSerializedSize(), message::writeTo);
-  }
-
-  static ByteBuf encode(ByteBufAllocator allocator, int size, Writer writer) {
-    ByteBuf buffer = allocator.directBuffer(Math.max(size, 1));
-    try {
-      CodedOutputStream out = CodedOutputStream.newInstance(buffer.nioBuffer(0, size));
-      writer.writeTo(out);
-      out.flush();
-      return buffer.writerIndex(size);
-    } catch (IOException e) {
-      buffer.release();
-      throw new UncheckedIOException("message exceeds its computed size", e);
-    }
-  }
-
-  /** Parses a message without copying. Its bytes fields are valid until the buffer is released. */
-  static Message decode(RaftMessageType type, ByteBuf payload)
-      throws InvalidProtocolBufferException {
-    CodedInputStream in = UnsafeByteOperations.unsafeWrap(payload.nioBuffer()).newCodedInput();
-    in.enableAliasing(true);
-    Message message = type.prototype().getParserForType().parseFrom(in);
-    in.checkLastTagWas(0);
-    return message;
+  /** Returns the Raft group that a request is for, or an empty string if it is not a request. */
+  static String groupOf(Message message) {
+    return switch (RaftMessageType.of(message)) {
+      case APPEND_ENTRIES -> ((AppendEntriesRequest) message).getGroupId();
+      case REQUEST_VOTE -> ((RequestVoteRequest) message).getGroupId();
+      case TIMEOUT_NOW -> ((TimeoutNowRequest) message).getGroupId();
+      case INSTALL_SNAPSHOT -> ((InstallSnapshotRequest) message).getGroupId();
+      default -> "";
+    };
   }
 
   static ErrorResponse error(RaftError error, String text) {

@@ -1,5 +1,13 @@
 package io.millrace.broker.raft.transport;
 
+import io.millrace.jraft.TickTimer;
+import java.io.IOException;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.stream.Stream;
+import io.millrace.jraft.TickTimer;
+import java.util.concurrent.TimeUnit;
+import io.netty.buffer.Unpooled;
 import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.google.protobuf.InvalidProtocolBufferException;
@@ -24,62 +32,98 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * The part of the Raft transport that all groups of a broker share. It routes inbound messages to
- * each group's {@link RaftGroupInbox} and keeps one {@link HeartbeatSender} per peer.
+ * each group's {@link RaftGroupInbox} and keeps one {@link Outbox} per peer and {@link Lane}.
  *
  * <p>Thread-safe. {@link #handle} runs on event loops and never blocks.
  */
 public final class RaftTransport implements AutoCloseable {
 
-  /** Sends the response to one request, from any thread. */
+  /** Sends the responses to one frame, from any thread. */
   public interface Responder {
-    /** Takes ownership of the payload, which may be null. */
-    void respond(RaftResponseHeader header, @Nullable ByteBuf payload);
+    /** Takes ownership of the payload. No call follows the {@code last} one. */
+    void respond(ByteBuf payload, boolean last);
   }
+
+  /** Connects an outbox to a broker. */
+  public interface Links {
+    Outbox.Link to(int brokerId, PeerChannel channel);
+  }
+
+  /** How long a heartbeat, or a response on the control connection, waits for others. */
+  static final int WINDOW_MILLIS = 5;
 
   /** Votes block on a shared fsync, so many simultaneous elections briefly need many threads. */
   private static final int MAX_THREADS = 64;
 
   private final IntConsumer heard;
-  private final IntFunction<HeartbeatSender> senderFactory;
+  private final Links links;
+private final ScheduledExecutorService controlLoop;
   private final Executor appendPool;
 
   /** For heartbeats and votes. Delaying them on an overloaded broker would cause elections. */
   private final Executor controlPool;
 
-  private final HeartbeatReceiver heartbeats;
+  /** Its tasks run after the queued steps of replication, which may add to the same frame. */
+  private final Executor flushPool = RaftPools.newPool(MAX_THREADS);
+
+
   private final Map<String, RaftGroupInbox> inboxes = new ConcurrentHashMap<>();
-  private final Map<Integer, HeartbeatSender> senders = new ConcurrentHashMap<>();
+  private final Map<Integer, List<Outbox>> outboxes = new ConcurrentHashMap<>();
   private final LongAdder parsed = new LongAdder();
 
-  public RaftTransport(PeerNetwork network, Timer timer) {
-    this(network.identity().brokerId(), network::heard, timer, id -> newSender(network, id));
+  public RaftTransport(PeerNetwork network) {
+    this(
+        network.identity().brokerId(),
+        network::heard,
+        network.controlLoop(),
+        (id, channel) ->
+            (payload, timeout, handler) ->
+                network.request(id, channel, ApiKind.RAFT, RaftHeader.getDefaultInstance(), payload, timeout, handler));
   }
 
   /**
    * Creates a transport that is independent of a {@link PeerNetwork}.
    *
-   * @param heard receives the sender of every request
+   * @param heard receives the sender of every frame
    */
-  public RaftTransport(
-      int brokerId, IntConsumer heard, Timer timer, IntFunction<HeartbeatSender> senderFactory) {
+  public RaftTransport(int brokerId, IntConsumer heard, ScheduledExecutorService controlLoop, Links links) {
     this.heard = heard;
-    this.senderFactory = senderFactory;
+    this.links = links;
+    this.controlLoop = controlLoop;
     // The senders' replication windows bound the queue.
     this.appendPool = RaftPools.newPool(MAX_THREADS);
     this.controlPool = RaftPools.newDedicatedPool("raft-in-" + brokerId, MAX_THREADS);
-    this.heartbeats = new HeartbeatReceiver(inboxes::get, controlPool, timer, this::heartbeatsTo);
   }
 
-  private static HeartbeatSender newSender(PeerNetwork network, int id) {
-    return new HeartbeatSender(
-        (header, payload, timeout, handler) ->
-            network.request(
-                id, PeerChannel.PEER_CONTROL, ApiKind.RAFT, header, payload, timeout, handler),
-        network.controlLoop());
+  Outbox outbox(int brokerId, Lane lane) {
+    return outboxes.computeIfAbsent(brokerId, this::newOutboxes).get(lane.ordinal());
   }
 
-  HeartbeatSender heartbeatsTo(int brokerId) {
-    return senders.computeIfAbsent(brokerId, senderFactory::apply);
+  private List<Outbox> newOutboxes(int brokerId) {
+    return Stream.of(Lane.values())
+        .map(lane -> new Outbox(lane, links.to(brokerId, lane.channel()), flusherOf(lane)))
+        .toList();
+  }
+
+  private Executor flusherOf(Lane lane) {
+    return switch (lane) {
+      case ENTRIES -> flushPool;
+      case ELECTIONS, PROBES -> flush -> flushAfter(0, flush);
+      case HEARTBEATS ->
+          flush -> {
+            if (!TickTimer.atEndOfTick(flush)) {
+              flushAfter(WINDOW_MILLIS, flush);
+            }
+          };
+    };
+  }
+
+  private void flushAfter(long millis, Runnable flush) {
+    try {
+      controlLoop.schedule(flush, millis, TimeUnit.MILLISECONDS);
+    } catch (RejectedExecutionException e) {
+      flush.run(); // The broker is shutting down, so this fails the requests.
+    }
   }
 
   /** Starts delivering messages to a Raft group. */
@@ -95,77 +139,42 @@ public final class RaftTransport implements AutoCloseable {
   }
 
   /**
-   * Handles one request and releases its payload.
+   * Handles one frame of requests, without releasing its payload.
    *
    * @param sender authenticated broker id
+   * @throws IOException if the payload is malformed. No request has been handled then.
    */
-  public void handle(int sender, RaftHeader header, ByteBuf payload, Responder responder) {
+  public void handle(int sender, ByteBuf payload, Responder responder) throws IOException {
     heard.accept(sender);
-    try {
-      switch (header.getType()) {
-        case HeartbeatBatch.REQUESTS -> parsed.add(heartbeats.handle(sender, payload, responder));
-        case HeartbeatBatch.RESPONSES -> {
-          List<HeartbeatBatch.Item> responses = HeartbeatBatch.decode(payload);
-          heartbeatsTo(sender).onResponses(responses);
-          responder.respond(
-              RaftResponseHeader.newBuilder().setType(header.getType()).build(), null);
-        }
-        default -> enqueue(sender, header, payload, responder);
-      }
-    } catch (InvalidProtocolBufferException e) {
-      reject(responder, "unreadable heartbeat batch: " + e.getMessage());
-    } finally {
-      payload.release();
+    List<RaftBatch.Item> requests = RaftBatch.decode(payload);
+    if (requests.isEmpty()) { // It only tests the connection.
+      responder.respond(Unpooled.EMPTY_BUFFER, true);
+      return;
     }
-  }
-
-  private void enqueue(int sender, RaftHeader header, ByteBuf payload, Responder responder) {
-    RaftMessageType type = RaftMessageType.of(header.getType());
-    RaftGroupInbox inbox = inboxes.get(header.getGroup());
-    if (type == null || type.code() >= RaftMessageType.REQUEST_VOTE_RESPONSE.code()) {
-      reject(responder, "Raft message of unknown type " + header.getType());
-    } else if (inbox == null) {
-      respond(responder, RaftMessages.unknownGroup(header.getGroup()));
-    } else {
-      payload.retain();
-      Runnable task = () -> dispatch(inbox, sender, type, header, payload, responder);
-      if (type != RaftMessageType.APPEND_ENTRIES) {
-        inbox.execute(task);
-      } else if (inbox.add(task)) {
-        appendPool.execute(inbox::run);
+    parsed.add(requests.size());
+    Lane lane = Lane.of(requests.get(0).message());
+    boolean replicates = lane == Lane.ENTRIES || lane == Lane.PROBES;
+    Executor flusher = replicates ? flushPool : flush -> flushAfter(WINDOW_MILLIS, flush);
+    var responses = new Responses(requests.size(), responder, flusher);
+    var tasks = new TaskBatcher(lane.messagesPerTask());
+    for (RaftBatch.Item request : requests) {
+      String group = RaftMessages.groupOf(request.message());
+      RaftGroupInbox inbox = inboxes.get(group);
+      if (inbox == null) {
+        responses.add(request.number(), RaftMessages.unknownGroup(group));
+      } else if (inbox.add(() -> dispatch(inbox, sender, request, responses))) {
+        tasks.add(replicates ? appendPool : controlPool, inbox::run);
       }
     }
+    tasks.submit();
   }
 
-  private void dispatch(
-      RaftGroupInbox inbox,
-      int sender,
-      RaftMessageType type,
-      RaftHeader header,
-      ByteBuf payload,
-      Responder responder) {
-    try {
-      parsed.increment();
-      Message request = RaftMessages.decode(type, payload);
-      if (header.getFsync() && request instanceof AppendEntriesRequest append) {
-        inbox.handler.requireFsyncUpTo(append.getPrevLogIndex() + append.getEntriesCount());
-      }
-      inbox.dispatch(sender, request, response -> respond(responder, response));
-    } catch (InvalidProtocolBufferException e) {
-      reject(responder, "unreadable " + type + ": " + e.getMessage());
-    } finally {
-      payload.release(); // JRaft has copied the entries.
+  private static void dispatch(RaftGroupInbox inbox, int sender, RaftBatch.Item request, Responses responses) {
+    if (request.fsync() && request.message() instanceof AppendEntriesRequest append) {
+      inbox.handler.requireFsyncUpTo(append.getPrevLogIndex() + append.getEntriesCount());
     }
-  }
-
-  private static void respond(Responder responder, Message response) {
-    responder.respond(
-        RaftResponseHeader.newBuilder().setType(RaftMessageType.of(response).code()).build(),
-        RaftMessages.encode(PooledByteBufAllocator.DEFAULT, response));
-  }
-
-  private static void reject(Responder responder, String text) {
-    respond(responder, RaftMessages.error(RaftError.EINVAL, text));
+    int number = request.number(); // The callback must not keep the frame in memory.
+    inbox.dispatch(sender, request.message(), response -> responses.add(number, response));
   }
 
   /** Returns the number of Raft messages that have reached the parser. */
@@ -173,9 +182,9 @@ public final class RaftTransport implements AutoCloseable {
     return parsed.sum();
   }
 
-  /** Stops sending heartbeats. The Raft groups must have stopped already. */
+  /** Sends what is queued, such as resignations. The Raft groups must have stopped already. */
   @Override
   public void close() {
-    senders.values().forEach(HeartbeatSender::close);
+    outboxes.values().forEach(lanes -> lanes.forEach(Outbox::flush));
   }
 }
