@@ -1,5 +1,7 @@
 package io.millrace.broker;
 
+import io.millrace.broker.raft.transport.QuietFollowers;
+import java.util.concurrent.TimeUnit;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.cluster.ClusterPeers;
@@ -93,6 +95,7 @@ final class RaftLayer {
             config.maxPeerFrameBytes(),
             config.get(BrokerConfig.FAILURE_DETECTION_MILLIS));
     transport = new RaftTransport(network);
+RaftSettings settings = RaftSettings.from(config);
     replicas =
         new ReplicaManager(
             new RaftContext(
@@ -101,8 +104,7 @@ final class RaftLayer {
                 context.disk,
                 hardState,
                 network,
-                transport,
-                RaftSettings.from(config),
+                transport, startQuietFollowers(settings.heartbeatMillis()), settings,
                 context.diskSpace,
                 RateThrottler.ofSystem(config.get(BrokerConfig.CATCHUP_BYTES_PER_SECOND)),
                 directory.unsyncedBytesMayBeLost()),
@@ -113,6 +115,12 @@ final class RaftLayer {
     peers =
         new ClusterPeers(
             directory, configured.keySet(), addresses, knownPeers, network, metadataGroup);
+  }
+
+  private QuietFollowers startQuietFollowers(int intervalMillis) {
+    var quiet = new QuietFollowers(network.detector()::upMillis, context.scheduler::nowMillis, intervalMillis);
+    network.controlLoop().scheduleWithFixedDelay(quiet::check, intervalMillis, intervalMillis, TimeUnit.MILLISECONDS);
+    return quiet;
   }
 
   void start() throws IOException {

@@ -220,9 +220,13 @@ final JournaledSegment writer;
 
   private void commitQueued() {
     RaftPools.beforeBlocking();
-    synchronized (fileLock) {
-      write(takeQueued());
-    }
+    RaftPools.submitTogether(
+        () -> {
+          synchronized (fileLock) {
+            write(takeQueued());
+          }
+          RaftPools.afterBlocking();
+        });
   }
 
   private synchronized Commit takeQueued() {

@@ -67,9 +67,13 @@ public final class RaftPools {
     RUN_QUEUE.beforeBlocking();
   }
 
+  /** Announces that the current task has finished waiting, and will end soon. */
+  public static void afterBlocking() {
+    RUN_QUEUE.afterBlocking();
+  }
+
   /**
-   * Runs an action that does not block, and starts the steps of replication that it submits only
-   * afterwards. Otherwise the first would wake a thread and go ahead, in a frame and an fsync of its
+   * Runs an action, and starts the steps of replication that it submits only afterwards, so it must not wait for them. Otherwise the first would wake a thread and go ahead, in a frame and an fsync of its
    * own. This also keeps a batch in one round with the TIME entry before it.
    */
   public static void submitTogether(Runnable action) {

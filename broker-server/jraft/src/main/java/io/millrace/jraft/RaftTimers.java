@@ -30,6 +30,11 @@ public final class RaftTimers implements RaftTimerFactory {
   /** Election timeouts are rounded to 20 ms, well below their 300 ms of jitter. */
   private static final int ELECTION_LONG_TICKS = 4;
 
+  /** Timeouts of this length rarely lead to an election. They are rounded to 100 ms. */
+  private static final int NORMAL_ELECTION_MILLIS = 2000;
+
+  private static final int NORMAL_ELECTION_TICKS = 20;
+
   /** Heartbeats and lease checks are aligned to 500 ms, so all groups wake up together. */
   private static final int REPEATED_LONG_TICKS = 100;
 
@@ -106,7 +111,8 @@ public final class RaftTimers implements RaftTimerFactory {
     }
 
     TickTimer.Task schedule(Runnable timeout, long delay, TimeUnit unit) {
-      return TICKS.schedule(timeout, delay, unit, ELECTION_LONG_TICKS);
+      boolean normal = unit.toMillis(delay) >= NORMAL_ELECTION_MILLIS;
+return TICKS.schedule(timeout, delay, unit, normal ? NORMAL_ELECTION_TICKS : ELECTION_LONG_TICKS);
     }
 
     @Override

@@ -90,10 +90,23 @@ private final ThreadLocal<List<Runnable>> heldBack = new ThreadLocal<>();
 
   /** Lets another thread run the queued tasks. Has no effect outside a task of this queue. */
   void beforeBlocking() {
+    Runner runner = current.get();
+    if (runner == null) {
+      return;
+    }
     synchronized (this) {
-      active.remove(current.get());
+      active.remove(runner);
+      runner.hasBlocked = true;
     }
     addRunnerIfNeeded();
+  }
+
+  /** Lets the calling thread run the tasks that it submits next, instead of waking another one. */
+  synchronized void afterBlocking() {
+    Runner runner = current.get();
+    if (runner != null && active.size() < parallelism) {
+      active.add(runner);
+    }
   }
 
   private void addRunnerIfNeeded() {
@@ -109,7 +122,9 @@ private final ThreadLocal<List<Runnable>> heldBack = new ThreadLocal<>();
   }
 
   private synchronized Runnable nextTask(Runner runner) {
-    Runnable task = tasks.poll();
+    boolean replaced = runner.hasBlocked && !active.contains(runner) && active.size() >= parallelism;
+    runner.hasBlocked = false;
+    Runnable task = replaced ? null : tasks.poll();
     if (task == null) {
       active.remove(runner);
     } else {
@@ -139,6 +154,9 @@ private final ThreadLocal<List<Runnable>> heldBack = new ThreadLocal<>();
   }
 
   private final class Runner implements Runnable {
+/** Whether its current task has called {@link #beforeBlocking}. */
+boolean hasBlocked;
+
     @Override
     public void run() {
       current.set(this);

@@ -27,7 +27,10 @@ public final class PendingIo {
 
   /** Returns the age of the oldest operation in progress, or 0 if there is none. */
   public long longestNanos() {
-    long longest = 0;
+    if (operations.isEmpty()) {
+return 0;
+}
+long longest = 0;
     for (Operation operation : operations) {
       longest = Math.max(longest, Platform.current().nanoTime() - operation.startNanos);
     }

@@ -1,5 +1,6 @@
 package io.millrace.broker.net;
 
+import io.millrace.jraft.RaftPools;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.broker.net.OrderedProtocol.Exchange;
@@ -49,7 +50,7 @@ final class OrderedDispatcher extends ChannelInboundHandlerAdapter {
             "the client sent plaintext. Set its security.protocol to SASL_SSL or SSL");
       } else if (!connection.isClosing() && ctx.channel().isActive()) {
         connection.requestStarted();
-        add(new Slot(protocol.handle(connection, frame.nioBuffer()), frame.readableBytes()));
+        RaftPools.submitTogether(() -> add(new Slot(protocol.handle(connection, frame.nioBuffer()), frame.readableBytes())));
       }
     } finally {
       frame.release();

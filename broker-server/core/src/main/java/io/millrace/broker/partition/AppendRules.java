@@ -23,7 +23,9 @@ import org.jspecify.annotations.Nullable;
  */
 public final class AppendRules {
 
-  private final PartitionId id;
+  private static final TopicSettings DEFAULTS = TopicSetting.effective(TopicSettings.getDefaultInstance());
+
+private final PartitionId id;
   private final ClusterClock clock;
   private final Supplier<Barriers> barriers;
   private final PartitionTransactions transactions;
@@ -42,8 +44,7 @@ public final class AppendRules {
     this.id = id;
     this.clock = clock;
     this.topic =
-        TopicSetting.effective(
-            TopicSettings.newBuilder().setMaxRecordBytes(maxRecordBytes).build());
+        DEFAULTS.toBuilder().setMaxRecordBytes(maxRecordBytes).build();
     this.barriers = barriers;
     this.transactions = transactions;
   }

@@ -1,5 +1,6 @@
 package io.millrace.broker.raft;
 
+import io.millrace.broker.peer.PeerDisks;
 import io.millrace.broker.peer.FailureDetector;
 import java.util.List;
 import java.util.Set;
@@ -55,6 +56,16 @@ final class LeaderPatience {
   /** Returns how long a follower waits for its leader, or 0 if it has none or that one is gone. */
   int ofFollower(int leader, long term) {
     return leader == 0 || term == resignedTerm ? 0 : withBroker(leader);
+  }
+
+  /**
+   * Returns how long a replica of a new partition leaves the first election to the preferred leader.
+   * Brokers create hundreds of replicas at different speeds. The two fastest would elect one of
+   * themselves, and the balancer would then have to move those leaderships.
+   */
+  int ofNewReplica(int preferredLeader, PeerDisks disks) {
+    boolean unable = disks.hanging().contains(preferredLeader) || disks.low().contains(preferredLeader);
+    return preferredLeader == self || unable ? 0 : withBroker(preferredLeader);
   }
 
   /** Records whether a follower's broker responded to a heartbeat that its replica is running. */

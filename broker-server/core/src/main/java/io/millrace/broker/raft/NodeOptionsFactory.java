@@ -21,7 +21,7 @@ final class NodeOptionsFactory {
    * Heartbeats per election timeout. Four suffice because the failure detector normally reacts
    * first. The leader lease (80% of the timeout) still spans three heartbeats.
    */
-  private static final int HEARTBEAT_FACTOR = 4;
+  static final int HEARTBEAT_FACTOR = 4;
 
   private static final int MIB = 1024 * 1024;
 

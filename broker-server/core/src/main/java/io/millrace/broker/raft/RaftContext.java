@@ -1,5 +1,6 @@
 package io.millrace.broker.raft;
 
+import io.millrace.broker.raft.transport.QuietFollowers;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.io.Disk;
@@ -22,7 +23,7 @@ public record RaftContext(
     Disk disk,
     HardStateStore hardState,
     PeerNetwork network,
-    RaftTransport requests,
+    RaftTransport requests, QuietFollowers quietFollowers,
     RaftSettings settings,
     DiskSpace diskSpace,
     RateThrottler catchUpRate,

@@ -21,7 +21,11 @@ public record RaftSettings(
     long scrubBytesPerSecond,
     long scrubIntervalMillis) {
 
-  public static RaftSettings from(BrokerConfig config) {
+  public int heartbeatMillis() {
+return electionTimeoutMillis / NodeOptionsFactory.HEARTBEAT_FACTOR;
+}
+
+public static RaftSettings from(BrokerConfig config) {
     return new RaftSettings(
         config.get(BrokerConfig.RAFT_ELECTION_TIMEOUT_MILLIS),
         config.get(BrokerConfig.CHECKPOINT_BYTES),

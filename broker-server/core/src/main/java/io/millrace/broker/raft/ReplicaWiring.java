@@ -1,5 +1,6 @@
 package io.millrace.broker.raft;
 
+import io.millrace.broker.raft.transport.QuietFollowers;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.State;
@@ -143,7 +144,7 @@ public final class ReplicaWiring {
         new RaftNodeOptions.Group(
             spec.groupId(),
             context.network(),
-            context.requests(),
+            context.requests(), context.quietFollowers(),
             // A peer can connect before the node has initialized its replicators.
             () ->
                 node.getNodeState() == State.STATE_UNINITIALIZED
@@ -173,14 +174,25 @@ public final class ReplicaWiring {
   private int patienceMillis() {
     return switch (replica.nodeState()) {
       case STATE_LEADER -> patience.ofLeader(replica.members().brokers());
-      case STATE_FOLLOWER -> patience.ofFollower(replica.leader(), replica.term());
+      case STATE_FOLLOWER -> followerPatienceMillis();
       default -> 0;
     };
   }
 
+  private int followerPatienceMillis() {
+    if (replica.term() == 0) {
+      return patience.ofNewReplica(spec.firstLeader(), context.network().disks());
+    }
+    int millis = patience.ofFollower(replica.leader(), replica.term());
+    // The last heartbeat of a quiet group may be that old when a stall begins.
+    boolean mayBeQuiet = millis >= LeaderPatience.PATIENCE_MILLIS && Math.max(replica.appliedIndex(), replica.latestConfiguration().getIndex()) >= log.lastIndex();
+    return mayBeQuiet ? millis + QuietFollowers.QUIET_MILLIS : millis;
+  }
+
   /** A leader that campaigns for the next term has stepped down or restarted. */
   private void preVoteRequested(int candidate, long nextTerm) {
-    // After a failed transfer, its term may be several ahead of this follower's.
+    context.quietFollowers().campaigned(spec.groupId());
+// After a failed transfer, its term may be several ahead of this follower's.
     if (candidate == replica.leader() && nextTerm > replica.term()) {
       patience.leaderResigned(replica.term());
     }

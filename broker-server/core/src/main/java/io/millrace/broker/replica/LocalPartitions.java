@@ -163,7 +163,7 @@ public final class LocalPartitions implements LocalReplicas, PartitionLookup {
   @Override
   public Set<ReplicaId> directories() {
     try {
-      return directories.all();
+      return directories.all(started.values());
     } catch (IOException e) {
       throw new UncheckedIOException(e);
     }

@@ -1,5 +1,7 @@
 package io.millrace.broker.replica;
 
+import java.util.Collection;
+import java.util.HashMap;
 import io.millrace.broker.cluster.LocalReplicas.DirectoryState;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.datadir.ChecksummedProperties;
@@ -56,11 +58,16 @@ public final class ReplicaDirectories {
     return topics.resolve(DataLayout.replicaName(id.topicId(), id.partition()));
   }
 
-  public Set<ReplicaId> all() throws IOException {
+  /** Lists the replicas on disk. It reads the identity file of each that is not {@code known}. */
+  public Set<ReplicaId> all(Collection<ReplicaId> known) throws IOException {
+    Map<Path, ReplicaId> byPath = new HashMap<>();
+    known.forEach(id -> byPath.put(of(id), id));
     Set<ReplicaId> all = new TreeSet<>();
     for (Path directory : disk.list(topics)) {
       Matcher name = DataLayout.REPLICA_NAME.matcher(directory.getFileName().toString());
-      if (name.matches()) {
+      if (byPath.containsKey(directory)) {
+all.add(byPath.get(directory));
+} else if (name.matches()) {
         all.add(
             new ReplicaId(
                 UUID.fromString(name.group(1)), Integer.parseInt(name.group(2)), idxOf(directory)));

@@ -572,8 +572,13 @@ public final class ReplicaManager implements AutoCloseable {
 
   /** Returns whether any replica has been blocked on the disk for several seconds. */
   public boolean isDiskHung() {
-    return allRunning().stream()
-        .anyMatch(replica -> replica.log().pendingIo().longestNanos() > DISK_HUNG_NANOS);
+    for (ReplicaSlot slot : slots.values()) {
+      Replica replica = slot.replica;
+      if (replica != null && replica.log().pendingIo().longestNanos() > DISK_HUNG_NANOS) {
+        return true;
+      }
+    }
+    return false;
   }
 
   /** Counts the replicas that are not running, for example because they are being repaired. */

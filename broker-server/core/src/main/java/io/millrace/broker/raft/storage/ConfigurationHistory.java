@@ -31,13 +31,23 @@ public final class ConfigurationHistory {
 
   private final NavigableMap<Long, ConfigurationAt> byIndex = new TreeMap<>();
 
+/** Parsed once, because every timer of the group asks for them. */
+private List<PeerId> newestPeers = List.of();
+
   public synchronized void add(ConfigurationAt entry) {
     byIndex.put(entry.getIndex(), entry);
+parseNewestPeers();
   }
 
   synchronized void truncateSuffix(long lastIndexKept) {
     byIndex.tailMap(lastIndexKept, false).clear();
-  }
+parseNewestPeers();
+}
+
+private void parseNewestPeers() {
+ConfigurationAt newest = newest();
+newestPeers = newest == null ? List.of() : List.copyOf(peers(newest.getConfiguration().getPeersList()));
+}
 
   /** Drops entries before {@code firstIndex}, except the one still in effect there. */
   public synchronized void truncatePrefix(long firstIndex) {
@@ -87,8 +97,7 @@ public final class ConfigurationHistory {
 
   /** Returns the voters of the latest configuration, or an empty list if there is none. */
   public synchronized Collection<PeerId> newestPeers() {
-    Map.Entry<Long, ConfigurationAt> last = byIndex.lastEntry();
-    return last == null ? List.of() : peers(last.getValue().getConfiguration().getPeersList());
+    return newestPeers;
   }
 
   static ByteBuffer toBatch(LogEntry entry) {

@@ -441,11 +441,9 @@ public final class HardStateStore implements AutoCloseable {
 
   private void write(List<Change> batch) throws IOException {
     List<GroupRecord> records = new ArrayList<>(batch.size());
-    Map<String, GroupRecord> all = new HashMap<>(written);
+    
     for (Change change : batch) {
-      GroupRecord record = change.record().setSequence(sequence + records.size() + 1).build();
-      records.add(record);
-      apply(record, all);
+      records.add(change.record().setSequence(sequence + records.size() + 1).build());
     }
     ByteBuffer encoded = HardStateFile.encode(records);
     if (!needsRewrite && a.hasSpaceFor(encoded.remaining()) && b.hasSpaceFor(encoded.remaining())) {
@@ -455,10 +453,11 @@ public final class HardStateStore implements AutoCloseable {
       b.append(encoded);
       needsRewrite = false;
     } else {
-      rewrite(all, false);
+      Map<String, GroupRecord> all = new HashMap<>(written);
+records.forEach(record -> apply(record, all));
+rewrite(all, false);
     }
-    written.clear();
-    written.putAll(all);
+    records.forEach(record -> apply(record, written));
     lastError = "";
   }
 

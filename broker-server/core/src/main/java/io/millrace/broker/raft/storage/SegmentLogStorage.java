@@ -212,6 +212,7 @@ public final class SegmentLogStorage implements LogStorage {
     if (shared == null) {
       RaftPools.beforeBlocking();
       log.sync();
+RaftPools.afterBlocking();
     } else {
       DeferredAppends.defer(shared.ready(), () -> finish(shared));
     }

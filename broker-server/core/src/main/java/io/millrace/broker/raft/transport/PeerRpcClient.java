@@ -178,8 +178,10 @@ final class PeerRpcClient implements RpcClient {
                 .received(brokerId, response instanceof AppendEntriesResponse);
           }
           callback.complete(response, error);
-          if (response instanceof AppendEntriesResponse) {
-            ForgottenReplicators.resumeIfStalled(replicators, PeerIds.parse(heartbeat.getPeerId()));
+          if (response instanceof AppendEntriesResponse answer) {
+ PeerId follower = PeerIds.parse(heartbeat.getPeerId());
+ ForgottenReplicators.resumeIfStalled(replicators, follower);
+ group.quietFollowers().responded(replicators, follower, heartbeat, answer);
           }
         },
         callback.executor());

@@ -1,0 +1,114 @@
+package io.millrace.broker.raft.transport;
+
+import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
+import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.function.LongSupplier;
+import java.util.Map;
+import com.alipay.sofa.jraft.entity.PeerId;
+import com.alipay.sofa.jraft.ReplicatorGroup;
+import java.util.Set;
+import com.alipay.sofa.jraft.core.SuspendedHeartbeats;
+import java.util.function.IntToLongFunction;
+
+/**
+ * Sends few heartbeats to followers that have every entry and know that it is committed. The pings
+ * between brokers stand in for the others, as for CockroachDB's quiescent ranges.
+ *
+ * <p>A follower gets a heartbeat every {@link #QUIET_MILLIS}, and otherwise at the next check after:
+ *
+ * <ul>
+ *   <li>a new entry, because only a later message tells it that the entry is committed;
+ *   <li>a request for a pre-vote, which shows that a replica has restarted or lost its leader;
+ *   <li>its broker was down, or this one was paused, because it may then have lost its patience.
+ * </ul>
+ *
+ * <p>Reads confirm their leader with heartbeats of their own, which are always sent. Thread-safe.
+ */
+public final class QuietFollowers {
+
+  public static final int QUIET_MILLIS = 4000;
+
+  /** A follower's patience is at most the time for which it has seen its leader's broker up. */
+  private static final int MIN_UP_MILLIS = 2 * QUIET_MILLIS;
+
+  /** A check that is later than this shows that the local process was paused. */
+  private static final int MAX_LATE_MILLIS = 200;
+
+  private record Follower(String group, SuspendedHeartbeats heartbeats) {}
+
+  private final IntToLongFunction upMillis;
+  private final LongSupplier nowMillis;
+  private final int intervalMillis;
+  private final Map<Integer, List<Follower>> byBroker = new HashMap<>();
+  private final Set<String> campaigning = new HashSet<>();
+  private long lastCheckMillis;
+  private long runningSinceMillis;
+
+  /**
+   * @param upMillis tells how long a broker has been up
+   * @param intervalMillis the normal heartbeat interval, at which the owner calls {@link #check}
+   */
+  public QuietFollowers(IntToLongFunction upMillis, LongSupplier nowMillis, int intervalMillis) {
+    this.upMillis = upMillis;
+    this.nowMillis = nowMillis;
+    this.intervalMillis = intervalMillis;
+    lastCheckMillis = nowMillis.getAsLong();
+    runningSinceMillis = lastCheckMillis;
+  }
+
+  /** Suspends further heartbeats if the response shows that they would tell nothing new. */
+  void responded(ReplicatorGroup replicators, PeerId follower, AppendEntriesRequest heartbeat, AppendEntriesResponse response) {
+    int brokerId = PeerIds.brokerOf(follower);
+    long lastIndex = heartbeat.getPrevLogIndex();
+    if (response.getSuccess() && heartbeat.getCommittedIndex() == lastIndex && isSteady(brokerId)) {
+      var heartbeats = SuspendedHeartbeats.suspend(replicators, follower, lastIndex);
+      if (heartbeats != null) {
+        add(brokerId, new Follower(heartbeat.getGroupId(), heartbeats));
+      }
+    }
+  }
+
+  private synchronized void add(int brokerId, Follower follower) {
+    byBroker.computeIfAbsent(brokerId, id -> new ArrayList<>()).add(follower);
+  }
+
+  /** Records that another replica of a group has requested a pre-vote. */
+  public synchronized void campaigned(String group) {
+    campaigning.add(group);
+  }
+
+  /** Resumes the heartbeats that are needed, and counts the other followers as in contact. */
+  public synchronized void check() {
+    long now = nowMillis.getAsLong();
+    if (now - lastCheckMillis > intervalMillis + MAX_LATE_MILLIS) {
+      runningSinceMillis = now;
+    }
+    // All are due together, so that they share a frame.
+    boolean due = Math.floorDiv(now, QUIET_MILLIS) != Math.floorDiv(lastCheckMillis, QUIET_MILLIS);
+    lastCheckMillis = now;
+    byBroker.forEach(
+        (brokerId, followers) -> {
+          boolean all = due || !isSteady(brokerId);
+          followers.removeIf(follower -> resumeIfNeeded(follower, all));
+        });
+    campaigning.clear();
+  }
+
+  private boolean resumeIfNeeded(Follower follower, boolean always) {
+    SuspendedHeartbeats heartbeats = follower.heartbeats();
+    if (always || !heartbeats.isIdle() || campaigning.contains(follower.group())) {
+      heartbeats.resume();
+      return true;
+    }
+    heartbeats.renewContact();
+    return false;
+  }
+
+  private synchronized boolean isSteady(int brokerId) {
+    return Math.min(upMillis.applyAsLong(brokerId), lastCheckMillis - runningSinceMillis) >= MIN_UP_MILLIS;
+  }
+}
