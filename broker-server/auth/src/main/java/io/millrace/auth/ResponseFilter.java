@@ -241,10 +241,10 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
     responder.noResponse();
   }
 
-@Override
-public void respondPartially(Message header, ByteBuf payload) {
-responder.respondPartially(header, payload);
-}
+  @Override
+  public void respondPartially(Message header, ByteBuf payload) {
+    responder.respondPartially(header, payload);
+  }
 
   @Override
   public void fail(ErrorCode code, String text) {

@@ -91,7 +91,7 @@ public final class Broker implements AutoCloseable {
     PeerCredentials credentials = PeerSecurity.load(config);
     Extensions extensions = Extensions.load(config);
     Disk wrapped = extensions.wrapDisk(disk, config.get(BrokerConfig.DATA_DIR));
-JRaftRuntime.ensureStarted();
+    JRaftRuntime.ensureStarted();
     CompletableFuture<Broker> started = new CompletableFuture<>();
     Consumer<String> stopAction =
         onFatalError.andThen(reason -> started.thenAccept(Broker::killInBackground));
@@ -388,12 +388,12 @@ JRaftRuntime.ensureStarted();
     partitions.fetches.close();
     extensions.all().forEach(Extension::close);
     raft.transport.close();
-raft.network.close();
+    raft.network.close();
     api.server.close();
     Platform.current()
         .awaitUninterruptibly(
             raft.peerLoops.shutdownGracefully(0, 2, TimeUnit.SECONDS), TimeUnit.SECONDS.toNanos(3));
-    
+
     context.clockFile.close();
     context.stopThreads();
     closeOrWarn("the Raft hard state", raft.hardState::close);

@@ -1,6 +1,5 @@
 package io.millrace.broker;
 
-import java.io.IOException;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.admin.GroupAdministration;
 import io.millrace.broker.api.DecompressionQueue;
@@ -43,6 +42,7 @@ import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.ReachedLimit;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.netty.util.Timer;
+import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.util.List;

@@ -1,11 +1,11 @@
 package io.millrace.broker;
 
-import io.millrace.broker.io.Disk;
-import java.nio.file.Path;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigKey;
+import io.millrace.broker.io.Disk;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 

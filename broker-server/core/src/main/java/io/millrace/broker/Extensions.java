@@ -1,7 +1,5 @@
 package io.millrace.broker;
 
-import io.millrace.broker.datadir.DataLayout;
-import io.millrace.broker.io.Disk;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
@@ -9,6 +7,8 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigException;
 import io.millrace.broker.config.ConfigKey;
+import io.millrace.broker.datadir.DataLayout;
+import io.millrace.broker.io.Disk;
 import io.millrace.protocol.batch.ControlType;
 import java.nio.file.Path;
 import java.util.Comparator;
@@ -27,7 +27,7 @@ public record Extensions(List<Extension> all) {
   private static final String QUEUE = "millrace-queue";
   private static final String TRANSACTION = "millrace-transaction";
   private static final String AUTH = "millrace-auth";
-private static final String JOURNAL = "millrace-journal";
+  private static final String JOURNAL = "millrace-journal";
 
   /** Each module has ten field numbers in the metadata; see {@code MetadataPart}. */
   private static final Map<Integer, String> MODULE_BY_FIRST_FIELD =

@@ -1,7 +1,5 @@
 package io.millrace.broker;
 
-import io.millrace.broker.raft.transport.QuietFollowers;
-import java.util.concurrent.TimeUnit;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.cluster.ClusterPeers;
@@ -20,6 +18,7 @@ import io.millrace.broker.raft.RaftContext;
 import io.millrace.broker.raft.RaftSettings;
 import io.millrace.broker.raft.storage.HardStateLostException;
 import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.transport.QuietFollowers;
 import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.broker.replica.MetadataReplica;
 import io.millrace.broker.replica.ReplicaManager;
@@ -32,6 +31,7 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.util.Collection;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.Supplier;
 
@@ -95,7 +95,7 @@ final class RaftLayer {
             config.maxPeerFrameBytes(),
             config.get(BrokerConfig.FAILURE_DETECTION_MILLIS));
     transport = new RaftTransport(network);
-RaftSettings settings = RaftSettings.from(config);
+    RaftSettings settings = RaftSettings.from(config);
     replicas =
         new ReplicaManager(
             new RaftContext(
@@ -104,7 +104,9 @@ RaftSettings settings = RaftSettings.from(config);
                 context.disk,
                 hardState,
                 network,
-                transport, startQuietFollowers(settings.heartbeatMillis()), settings,
+                transport,
+                startQuietFollowers(settings.heartbeatMillis()),
+                settings,
                 context.diskSpace,
                 RateThrottler.ofSystem(config.get(BrokerConfig.CATCHUP_BYTES_PER_SECOND)),
                 directory.unsyncedBytesMayBeLost()),
@@ -118,8 +120,13 @@ RaftSettings settings = RaftSettings.from(config);
   }
 
   private QuietFollowers startQuietFollowers(int intervalMillis) {
-    var quiet = new QuietFollowers(network.detector()::upMillis, context.scheduler::nowMillis, intervalMillis);
-    network.controlLoop().scheduleWithFixedDelay(quiet::check, intervalMillis, intervalMillis, TimeUnit.MILLISECONDS);
+    var quiet =
+        new QuietFollowers(
+            network.detector()::upMillis, context.scheduler::nowMillis, intervalMillis);
+    network
+        .controlLoop()
+        .scheduleWithFixedDelay(
+            quiet::check, intervalMillis, intervalMillis, TimeUnit.MILLISECONDS);
     return quiet;
   }
 

@@ -1,10 +1,12 @@
 package io.millrace.journal;
 
-import java.util.ArrayList;
-import java.nio.ByteBuffer;
-import java.util.List;
-import java.nio.file.Path;
 import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+
 /**
  * A copy of bytes that were appended to a segment file.
  *
@@ -26,7 +28,12 @@ record Append(byte[] name, long position, byte[] bytes) {
   }
 
   void encode(ByteBuffer target) {
-    target.putShort((short) name.length).put(name).putLong(position).putInt(bytes.length).put(bytes);
+    target
+        .putShort((short) name.length)
+        .put(name)
+        .putLong(position)
+        .putInt(bytes.length)
+        .put(bytes);
   }
 
   /** Decodes the payload of a commit whose checksums are valid. */

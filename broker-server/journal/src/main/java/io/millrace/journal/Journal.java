@@ -1,25 +1,26 @@
 package io.millrace.journal;
 
-import java.util.ArrayList;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.datadir.ChecksummedProperties;
-import java.util.concurrent.CompletableFuture;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
-import java.util.concurrent.Executor;
+import io.millrace.broker.log.segment.SegmentName;
+import io.millrace.jraft.RaftPools;
 import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongSupplier;
+import java.util.function.Predicate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import java.util.function.LongSupplier;
-import java.util.Map;
-import java.nio.file.Path;
-import io.millrace.broker.common.Platform;
-import java.util.function.Predicate;
-import io.millrace.jraft.RaftPools;
-import io.millrace.broker.log.segment.SegmentName;
-import java.util.concurrent.TimeUnit;
+
 /**
  * A redo log that makes small appends to many segment files durable with one fsync (group commit;
  * Gray and Reuter, "Transaction Processing", section 9.4.7).
@@ -31,8 +32,8 @@ import java.util.concurrent.TimeUnit;
  * flush, when half of it is in use    the segment files are fsynced, and then the copies are freed
  * </pre>
  *
- * <p>Two rules make this safe. A copy is freed only after its segment file is fsynced. And the bytes
- * of a segment file do not change while they have a copy; see {@link #beforeChange}.
+ * <p>Two rules make this safe. A copy is freed only after its segment file is fsynced. And the
+ * bytes of a segment file do not change while they have a copy; see {@link #beforeChange}.
  *
  * <p>The journal may refuse an append at any time, and the log then fsyncs by itself. That covers a
  * journal that is full, not created yet or <em>retired</em>. It is retired after an I/O error, at
@@ -60,10 +61,11 @@ final class Journal {
   /** The newest copy of a segment file. */
   private static final class Copied {
     /** The file through which it was appended, or null if an earlier process did that. */
-final JournaledSegment writer;
+    final JournaledSegment writer;
 
-/** The position after its last byte. */
+    /** The position after its last byte. */
     final long end;
+
     volatile boolean replayed;
 
     Copied(JournaledSegment writer, long end) {
@@ -150,7 +152,9 @@ final JournaledSegment writer;
     maintain();
   }
 
-  /** Saves what the page cache still has, when it is unknown which files the lost copies were of. */
+  /**
+   * Saves what the page cache still has, when it is unknown which files the lost copies were of.
+   */
   private void syncAllSegments() throws IOException {
     for (Path replica : DataLayout.replicas(disk, dataDir)) {
       for (SegmentName name : SegmentName.listSegments(disk, replica)) {
@@ -253,7 +257,10 @@ final JournaledSegment writer;
 
   /** A failed fsync is never retried, so nothing more is written to this file. */
   private void retire(IOException cause) {
-    LOG.warn("Failed to write {}; each log fsyncs by itself until it is replaced: {}", path, cause.toString());
+    LOG.warn(
+        "Failed to write {}; each log fsyncs by itself until it is replaced: {}",
+        path,
+        cause.toString());
     accepting = false;
   }
 
@@ -366,8 +373,6 @@ final JournaledSegment writer;
       }
     }
   }
-
-  
 
   private void delete() throws IOException {
     synchronized (fileLock) {

@@ -1,17 +1,18 @@
 package io.millrace.journal;
 
 import io.millrace.broker.BrokerServices;
+import io.millrace.broker.Extension;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
-import java.util.concurrent.ExecutorService;
-import io.millrace.broker.Extension;
+import io.millrace.jraft.RaftPools;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.util.List;
+import java.util.concurrent.ExecutorService;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import java.nio.file.Path;
-import io.millrace.jraft.RaftPools;
+
 /** Puts a {@link Journal} between a broker's logs and its disk. */
 public final class JournalExtension implements Extension {
 

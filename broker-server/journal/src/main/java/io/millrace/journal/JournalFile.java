@@ -1,15 +1,16 @@
 package io.millrace.journal;
 
-import java.nio.ByteBuffer;
-import java.io.Closeable;
-import io.millrace.protocol.batch.Crc32c;
 import io.millrace.broker.io.DiskFile;
+import io.millrace.protocol.batch.Crc32c;
+import java.io.Closeable;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.util.List;
+
 /**
  * The journal on disk: a preallocated ring of blocks. Blocks are numbered without end, and block
- * {@code n} is stored at {@code n % capacity}. A <em>commit</em> writes some blocks and fsyncs once.
- * The blocks from the <em>tail</em> up to the <em>head</em> are in use.
+ * {@code n} is stored at {@code n % capacity}. A <em>commit</em> writes some blocks and fsyncs
+ * once. The blocks from the <em>tail</em> up to the <em>head</em> are in use.
  *
  * <pre>
  * offset size
@@ -23,8 +24,8 @@ import java.util.List;
  * </pre>
  *
  * <p>As in InnoDB's redo log, a block is one sector, which a disk writes entirely or not at all. A
- * new ring is filled with empty commits. So a power loss never leaves an invalid block, and recovery
- * can tell a torn commit from a corrupt one, even if it is the last:
+ * new ring is filled with empty commits. So a power loss never leaves an invalid block, and
+ * recovery can tell a torn commit from a corrupt one, even if it is the last:
  *
  * <pre>
  * a ring of 4, with the commits [8] and [9, 10, 11]
@@ -89,7 +90,8 @@ final class JournalFile implements Closeable {
       if (slot % CHUNK_BLOCKS == 0) {
         file.readFully(chunk.clear(), ring.positionOf(slot));
       }
-      Header header = ring.decode(chunk.slice(slot % CHUNK_BLOCKS * BLOCK_BYTES, BLOCK_BYTES), slot);
+      Header header =
+          ring.decode(chunk.slice(slot % CHUNK_BLOCKS * BLOCK_BYTES, BLOCK_BYTES), slot);
       if (header != null && header.end() > ring.head) {
         ring.tail = header.tail();
         ring.head = header.end();

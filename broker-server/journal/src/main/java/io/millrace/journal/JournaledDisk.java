@@ -2,11 +2,12 @@ package io.millrace.journal;
 
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
-import java.io.IOException;
-import java.util.List;
-import java.nio.file.Path;
-import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.broker.io.WriteBufferPool;
+import io.millrace.broker.log.segment.SegmentName;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
+
 /**
  * A disk whose segment files use a {@link Journal}. Every change of such a file passes through
  * here, so that truncation, repair and restore need not know about the journal.
@@ -36,58 +37,58 @@ record JournaledDisk(Disk disk, Path dataDir, Journal journal) implements Disk {
     disk.rename(from, to);
   }
 
-@Override
-public List<Path> list(Path directory) throws IOException {
-return disk.list(directory);
-}
+  @Override
+  public List<Path> list(Path directory) throws IOException {
+    return disk.list(directory);
+  }
 
-@Override
-public boolean exists(Path path) {
-return disk.exists(path);
-}
+  @Override
+  public boolean exists(Path path) {
+    return disk.exists(path);
+  }
 
-@Override
-public boolean isDirectory(Path path) {
-return disk.isDirectory(path);
-}
+  @Override
+  public boolean isDirectory(Path path) {
+    return disk.isDirectory(path);
+  }
 
-@Override
-public void createDirectory(Path directory) throws IOException {
-disk.createDirectory(directory);
-}
+  @Override
+  public void createDirectory(Path directory) throws IOException {
+    disk.createDirectory(directory);
+  }
 
-@Override
-public void delete(Path path) throws IOException {
-disk.delete(path);
-}
+  @Override
+  public void delete(Path path) throws IOException {
+    disk.delete(path);
+  }
 
-@Override
-public void syncDirectory(Path directory) throws IOException {
-disk.syncDirectory(directory);
-}
+  @Override
+  public void syncDirectory(Path directory) throws IOException {
+    disk.syncDirectory(directory);
+  }
 
-@Override
-public long usableBytes(Path path) throws IOException {
-return disk.usableBytes(path);
-}
+  @Override
+  public long usableBytes(Path path) throws IOException {
+    return disk.usableBytes(path);
+  }
 
-@Override
-public long totalBytes(Path path) throws IOException {
-return disk.totalBytes(path);
-}
+  @Override
+  public long totalBytes(Path path) throws IOException {
+    return disk.totalBytes(path);
+  }
 
-@Override
-public String bootId() {
-return disk.bootId();
-}
+  @Override
+  public String bootId() {
+    return disk.bootId();
+  }
 
-@Override
-public boolean isShared() {
-return disk.isShared();
-}
+  @Override
+  public boolean isShared() {
+    return disk.isShared();
+  }
 
-@Override
-public WriteBufferPool writeBuffers() {
-return disk.writeBuffers();
-}
+  @Override
+  public WriteBufferPool writeBuffers() {
+    return disk.writeBuffers();
+  }
 }

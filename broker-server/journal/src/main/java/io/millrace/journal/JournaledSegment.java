@@ -1,15 +1,17 @@
 package io.millrace.journal;
 
-import java.nio.ByteBuffer;
-import java.util.concurrent.CompletableFuture;
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import io.millrace.broker.io.DiskFile;
-import java.nio.channels.FileChannel;
 import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.channels.WritableByteChannel;
+import java.nio.file.Path;
+import java.util.concurrent.CompletableFuture;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import java.nio.file.Path;
-import java.nio.channels.WritableByteChannel;
-import static java.nio.charset.StandardCharsets.UTF_8;
+
 /** An open segment file whose appends can be copied to the {@link Journal}. Thread-safe. */
 final class JournaledSegment implements DiskFile {
 
@@ -100,28 +102,28 @@ final class JournaledSegment implements DiskFile {
     file.close();
   }
 
-@Override
-public long size() throws IOException {
-return file.size();
-}
+  @Override
+  public long size() throws IOException {
+    return file.size();
+  }
 
-@Override
-public int read(ByteBuffer target, long position) throws IOException {
-return file.read(target, position);
-}
+  @Override
+  public int read(ByteBuffer target, long position) throws IOException {
+    return file.read(target, position);
+  }
 
-@Override
-public boolean hasBadBlocks() {
-return file.hasBadBlocks();
-}
+  @Override
+  public boolean hasBadBlocks() {
+    return file.hasBadBlocks();
+  }
 
-@Override
-public long transferTo(long position, long count, WritableByteChannel target) throws IOException {
-return file.transferTo(position, count, target);
-}
+  @Override
+  public long transferTo(long position, long count, WritableByteChannel target) throws IOException {
+    return file.transferTo(position, count, target);
+  }
 
-@Override
-public FileChannel channelOrNull() {
-return file.channelOrNull();
-}
+  @Override
+  public FileChannel channelOrNull() {
+    return file.channelOrNull();
+  }
 }

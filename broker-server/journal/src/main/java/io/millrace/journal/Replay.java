@@ -1,16 +1,17 @@
 package io.millrace.journal;
 
-import java.nio.ByteBuffer;
-import java.util.function.Consumer;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import java.io.IOException;
-import java.util.LinkedHashMap;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
-import java.util.Map;
+import java.nio.ByteBuffer;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
 /**
  * Writes the journal's copies into some segment files again, and fsyncs those. It is idempotent, so
  * a crash may interrupt it. Not thread-safe.
@@ -65,7 +66,8 @@ final class Replay {
     if (!failures.isEmpty()) {
       var first = failures.entrySet().iterator().next();
       throw new IOException(
-          "cannot replay the journal into " + first.getKey() + ": " + first.getValue(), first.getValue());
+          "cannot replay the journal into " + first.getKey() + ": " + first.getValue(),
+          first.getValue());
     }
   }
 

@@ -1,16 +1,17 @@
 package io.millrace.jraft;
 
-import java.util.ArrayList;
-import java.util.function.BooleanSupplier;
-import java.util.concurrent.CompletableFuture;
-import com.lmax.disruptor.EventHandler;
-import java.util.List;
+import com.alipay.sofa.jraft.Status;
 import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.storage.LogManager.StableClosure;
-import com.alipay.sofa.jraft.Status;
+import com.lmax.disruptor.EventHandler;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.BooleanSupplier;
+
 /**
- * Lets a log storage return from an append before it is durable. JRaft expects the storage to block,
- * so fifty logs that wait for one shared fsync would need fifty threads.
+ * Lets a log storage return from an append before it is durable. JRaft expects the storage to
+ * block, so fifty logs that wait for one shared fsync would need fifty threads.
  *
  * <p>To JRaft, a deferred append looks like a blocking one. The callbacks that acknowledge it are
  * held back, and the {@link RingPump} of its log handles no other event until they have run.
@@ -34,8 +35,8 @@ public final class DeferredAppends<T> implements EventHandler<T> {
   }
 
   /**
-   * Returns whether the calling storage may defer its append. It may not if JRaft appends on its way
-   * to something else, such as a truncation or a shutdown.
+   * Returns whether the calling storage may defer its append. It may not if JRaft appends on its
+   * way to something else, such as a truncation or a shutdown.
    */
   public static boolean isPossible() {
     DeferredAppends<?> current = APPENDING.get();

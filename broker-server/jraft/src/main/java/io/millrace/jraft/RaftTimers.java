@@ -112,7 +112,8 @@ public final class RaftTimers implements RaftTimerFactory {
 
     TickTimer.Task schedule(Runnable timeout, long delay, TimeUnit unit) {
       boolean normal = unit.toMillis(delay) >= NORMAL_ELECTION_MILLIS;
-return TICKS.schedule(timeout, delay, unit, normal ? NORMAL_ELECTION_TICKS : ELECTION_LONG_TICKS);
+      return TICKS.schedule(
+          timeout, delay, unit, normal ? NORMAL_ELECTION_TICKS : ELECTION_LONG_TICKS);
     }
 
     @Override

@@ -29,11 +29,11 @@ final class RingPump<T> implements EventProcessor {
 
   private final EventPoller<T> poller;
   private final EventHandler<? super T> handler;
-  
-/** The handler if this is the ring of a log manager, and otherwise null. */
-private final DeferredAppends<?> appends;
 
-private final Executor pool;
+  /** The handler if this is the ring of a log manager, and otherwise null. */
+  private final DeferredAppends<?> appends;
+
+  private final Executor pool;
   private final EventPoller.Handler<T> oneEvent = this::handle;
   // Pending signals. The thread that raises the count from 0 schedules the pump, and the pump exits
   // only after lowering it to 0. A flag would not be enough: the read-modify-write on both sides is
@@ -45,7 +45,7 @@ private final Executor pool;
   RingPump(RingBuffer<T> ring, EventHandler<? super T> handler, Executor pool) {
     this.poller = ring.newPoller();
     this.handler = handler;
-this.appends = handler instanceof DeferredAppends<?> deferring ? deferring : null;
+    this.appends = handler instanceof DeferredAppends<?> deferring ? deferring : null;
     this.pool = pool;
   }
 
@@ -102,8 +102,8 @@ this.appends = handler instanceof DeferredAppends<?> deferring ? deferring : nul
     } catch (Exception failure) {
       report(failure, sequence, event);
     }
-return !isDeferred();
-}
+    return !isDeferred();
+  }
 
   private void report(Throwable failure, long sequence, T event) {
     ExceptionHandler<? super T> target = exceptions;

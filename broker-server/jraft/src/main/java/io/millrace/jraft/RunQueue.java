@@ -1,9 +1,9 @@
 package io.millrace.jraft;
 
-import java.util.ArrayList;
-import java.util.List;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.Executor;
@@ -26,7 +26,7 @@ final class RunQueue implements Executor {
   private final int parallelism;
   private final long tickNanos;
   private final ThreadLocal<Runner> current = new ThreadLocal<>();
-private final ThreadLocal<List<Runnable>> heldBack = new ThreadLocal<>();
+  private final ThreadLocal<List<Runnable>> heldBack = new ThreadLocal<>();
 
   // Guarded by this.
   private final Queue<Runnable> tasks = new ArrayDeque<>();
@@ -122,7 +122,8 @@ private final ThreadLocal<List<Runnable>> heldBack = new ThreadLocal<>();
   }
 
   private synchronized Runnable nextTask(Runner runner) {
-    boolean replaced = runner.hasBlocked && !active.contains(runner) && active.size() >= parallelism;
+    boolean replaced =
+        runner.hasBlocked && !active.contains(runner) && active.size() >= parallelism;
     runner.hasBlocked = false;
     Runnable task = replaced ? null : tasks.poll();
     if (task == null) {
@@ -154,8 +155,8 @@ private final ThreadLocal<List<Runnable>> heldBack = new ThreadLocal<>();
   }
 
   private final class Runner implements Runnable {
-/** Whether its current task has called {@link #beforeBlocking}. */
-boolean hasBlocked;
+    /** Whether its current task has called {@link #beforeBlocking}. */
+    boolean hasBlocked;
 
     @Override
     public void run() {

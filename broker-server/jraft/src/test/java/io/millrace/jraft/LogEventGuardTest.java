@@ -70,7 +70,7 @@ class LogEventGuardTest {
     return log;
   }
 
-  private static <T> T fake(Class<T> type, Function<String, Object> resultByMethod) {
+  static <T> T fake(Class<T> type, Function<String, Object> resultByMethod) {
     return type.cast(
         Proxy.newProxyInstance(
             type.getClassLoader(),

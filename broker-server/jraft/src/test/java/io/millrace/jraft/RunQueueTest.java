@@ -34,6 +34,21 @@ class RunQueueTest {
   }
 
   @Test
+  void tasksSubmittedTogetherStartOnlyAfterwards() {
+    List<Runnable> threads = new ArrayList<>();
+    var queue = new RunQueue(threads::add, 1, NO_MONITOR);
+    List<Integer> ran = new ArrayList<>();
+    queue.submitTogether(
+        () -> {
+          queue.execute(() -> ran.add(1));
+          queue.submitTogether(() -> queue.execute(() -> ran.add(2)));
+          assertThat(threads).isEmpty();
+        });
+    threads.get(0).run();
+    assertThat(ran).containsExactly(1, 2);
+  }
+
+  @Test
   void tasksThatAnnounceBlockingRunConcurrently() throws Exception {
     RunQueue queue = queue(1, NO_MONITOR);
     runTasksThatWaitForEachOther(queue, queue::beforeBlocking);

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
 import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.RaftHeader;
+import io.millrace.protocol.message.ErrorInfo;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.List;
@@ -43,7 +43,7 @@ class ControlBatchTest {
   @ParameterizedTest
   @EnumSource(ControlType.class)
   void roundTripsMessageAndTakesNoOffset(ControlType type) throws Exception {
-    RaftHeader value = RaftHeader.newBuilder().setType(7).setGroup("t-1-0").build();
+    ErrorInfo value = ErrorInfo.newBuilder().setCode(7).setText("t-1-0").build();
     ByteBuffer batch = ControlBatch.encode(type, value);
     BatchHeader.patch(batch, 500, 9);
     BatchHeader header = BatchHeader.read(batch, 0);
@@ -61,7 +61,7 @@ class ControlBatchTest {
 
     ControlRecord record = ControlBatch.decode(batch);
     assertThat(record.type()).isEqualTo(type);
-    assertThat(RaftHeader.parseFrom(record.value())).isEqualTo(value);
+    assertThat(ErrorInfo.parseFrom(record.value())).isEqualTo(value);
   }
 
   @ParameterizedTest

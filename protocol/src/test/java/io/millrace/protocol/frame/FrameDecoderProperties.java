@@ -2,7 +2,7 @@ package io.millrace.protocol.frame;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.protocol.message.RaftHeader;
+import io.millrace.protocol.message.ErrorInfo;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufUtil;
 import io.netty.buffer.Unpooled;
@@ -40,7 +40,7 @@ class FrameDecoderProperties {
               ApiKind.RAFT,
               random.nextBoolean(),
               i,
-              RaftHeader.newBuilder().setType(i).setGroup("g".repeat(random.nextInt(300))).build(),
+              ErrorInfo.newBuilder().setCode(i).setText("g".repeat(random.nextInt(300))).build(),
               Unpooled.wrappedBuffer(payload));
       stream.writeBytes(frame);
       frame.release();
@@ -56,7 +56,7 @@ class FrameDecoderProperties {
     for (int i = 0; i < payloads.size(); i++) {
       Frame frame = channel.readInbound();
       assertThat(frame.correlation()).isEqualTo(i);
-      assertThat(frame.header(RaftHeader.parser()).getType()).isEqualTo(i);
+      assertThat(frame.header(ErrorInfo.parser()).getCode()).isEqualTo(i);
       assertThat(ByteBufUtil.getBytes(frame.payload())).isEqualTo(payloads.get(i));
       frame.release();
     }
@@ -93,7 +93,7 @@ class FrameDecoderProperties {
               ApiKind.RAFT,
               false,
               i,
-              RaftHeader.newBuilder().setType(i).setGroup("meta").build(),
+              ErrorInfo.newBuilder().setCode(i).setText("meta").build(),
               Unpooled.wrappedBuffer(new byte[random.nextInt(50)]));
       stream.writeBytes(frame);
       frame.release();
@@ -127,7 +127,7 @@ class FrameDecoderProperties {
       for (Frame f = channel.readInbound(); f != null; f = channel.readInbound()) {
         assertThat(f.bodyBytes()).isLessThanOrEqualTo(LIMIT);
         try {
-          f.header(RaftHeader.parser());
+          f.header(ErrorInfo.parser());
         } catch (MalformedFrameException e) {
           assertThat(e).as("a parse error").hasCauseInstanceOf(IOException.class);
         }

@@ -81,7 +81,7 @@ class ExercisesTest {
       assertThat(test.waitFor()).isOne();
       assertThat(output).content().contains("a guarantee was violated");
       Files.readAllLines(output).stream()
-          .filter(line -> line.contains("simulate --seed"))
+          .filter(line -> line.contains("replay it with"))
           .forEach(line -> System.out.println(exercise.patch() + ": " + line));
     } finally {
       test.destroyForcibly();

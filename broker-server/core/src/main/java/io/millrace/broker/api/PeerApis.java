@@ -1,7 +1,5 @@
 package io.millrace.broker.api;
 
-import java.io.IOException;
-import io.millrace.protocol.message.RaftResponseHeader;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import io.millrace.broker.cluster.Deadlines;
@@ -22,10 +20,11 @@ import io.millrace.protocol.message.LeaderAnnouncementResponse;
 import io.millrace.protocol.message.MetadataCommandHeader;
 import io.millrace.protocol.message.MetadataCommandResponse;
 import io.millrace.protocol.message.PeerPingRequest;
-import io.millrace.protocol.message.RaftHeader;
+import io.millrace.protocol.message.RaftResponseHeader;
 import io.millrace.protocol.message.TransferLeaderRequest;
 import io.millrace.protocol.message.TransferLeaderResponse;
 import io.netty.buffer.ByteBufUtil;
+import java.io.IOException;
 import java.util.UUID;
 import java.util.function.BiConsumer;
 import java.util.function.IntConsumer;

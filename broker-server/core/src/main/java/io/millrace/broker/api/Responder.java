@@ -46,9 +46,9 @@ public interface Responder {
   void respond(Message header, List<FetchSlice> slices, Runnable release);
 
   /** Sends a frame ahead of the response. Only the sender of a RAFT request expects that. */
-void respondPartially(Message header, ByteBuf payload);
+  void respondPartially(Message header, ByteBuf payload);
 
-/** Completes a one-way request, or one whose connection has closed. */
+  /** Completes a one-way request, or one whose connection has closed. */
   void noResponse();
 
   /** Responds with an error. */

@@ -161,7 +161,7 @@ public final class Reconciler {
     create(toCreate, toReport);
     report("started", toReport, MetadataCommands::replicasStarted);
     report("lost", lost, MetadataCommands::replicasLost);
-    
+
     Set<ReplicaId> directories = local.directories();
     Set<ReplicaId> deleted = deletedHere(state, directories);
     report("removed", delete(deleted, this::deleteWithTopic), MetadataCommands::replicasRemoved);

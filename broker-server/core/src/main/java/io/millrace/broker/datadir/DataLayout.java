@@ -96,7 +96,7 @@ public final class DataLayout {
     List<Path> files = new ArrayList<>(MirroredProperties.paths(dataDir.resolve(BROKER_ID)));
     files.add(dataDir.resolve(LastRunFile.FILE_NAME));
     files.add(clock(dataDir));
-files.add(journalMarker(dataDir));
+    files.add(journalMarker(dataDir));
     files.addAll(MirroredProperties.paths(raft(dataDir).resolve(PEERS)));
     files.addAll(MirroredProperties.paths(raft(dataDir).resolve(METADATA_MEMBERSHIP)));
     return files;

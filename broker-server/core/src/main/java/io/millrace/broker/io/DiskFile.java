@@ -1,11 +1,11 @@
 package io.millrace.broker.io;
 
-import java.util.concurrent.CompletableFuture;
 import java.io.Closeable;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.channels.WritableByteChannel;
+import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -39,7 +39,8 @@ public interface DiskFile extends Closeable {
    * @return null if no journal takes them, or else a future that tells whether they have become
    *     durable. Unless they have, the caller must {@link #sync}.
    */
-  default @Nullable CompletableFuture<Boolean> copyToJournal(long position, int length) throws IOException {
+  default @Nullable CompletableFuture<Boolean> copyToJournal(long position, int length)
+      throws IOException {
     return null;
   }
 

@@ -28,9 +28,9 @@ public final class PendingIo {
   /** Returns the age of the oldest operation in progress, or 0 if there is none. */
   public long longestNanos() {
     if (operations.isEmpty()) {
-return 0;
-}
-long longest = 0;
+      return 0;
+    }
+    long longest = 0;
     for (Operation operation : operations) {
       longest = Math.max(longest, Platform.current().nanoTime() - operation.startNanos);
     }

@@ -633,7 +633,7 @@ public final class SimulatedDisk implements Disk {
         try {
           operation();
         } catch (KilledException e) {
-storePart(source, position);
+          storePart(source, position);
           throw e;
         }
         if (++writes == failWriteAt) {

@@ -1,13 +1,13 @@
 package io.millrace.broker.log;
 
-import java.util.concurrent.CompletableFuture;
-import org.jspecify.annotations.Nullable;
-import java.util.Optional;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.PendingIo;
 import io.millrace.broker.log.segment.LogSegment;
 import java.io.IOException;
 import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Fsyncs the log and advances its recovery point. Thread-safe; one fsync runs at a time and covers

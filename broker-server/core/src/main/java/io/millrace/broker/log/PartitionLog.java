@@ -191,8 +191,8 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
   }
 
   /**
-   * Starts a {@link #sync} that shares its fsync with other logs, or returns null if the disk has no
-   * journal that takes it. The caller must finish it before it changes the log again.
+   * Starts a {@link #sync} that shares its fsync with other logs, or returns null if the disk has
+   * no journal that takes it. The caller must finish it before it changes the log again.
    */
   public @Nullable SharedSync startSharedSync() throws IOException {
     return syncer.startShared();

@@ -1,10 +1,14 @@
 package io.millrace.broker.log;
 
 import java.util.concurrent.CompletableFuture;
+
 /** A sync of a log that waits for the disk's journal without occupying a thread. */
 public interface SharedSync {
 
-  /** Completes, on any thread, with true if the journal has the entries, or false if it has given up. */
+  /**
+   * Completes, on any thread, with true if the journal has the entries, or false if it has given
+   * up.
+   */
   CompletableFuture<Boolean> ready();
 
   /**

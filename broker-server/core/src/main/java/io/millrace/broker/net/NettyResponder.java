@@ -112,10 +112,12 @@ final class NettyResponder implements Responder {
     connection.completeWithoutResponse();
   }
 
-@Override
-public void respondPartially(Message header, ByteBuf payload) {
-connection.send(OutboundResponse.partial(Frames.encode(allocator(), kind, true, correlation, header, payload)));
-}
+  @Override
+  public void respondPartially(Message header, ByteBuf payload) {
+    connection.send(
+        OutboundResponse.partial(
+            Frames.encode(allocator(), kind, true, correlation, header, payload)));
+  }
 
   @Override
   public void fail(ErrorCode code, @Nullable String text) {

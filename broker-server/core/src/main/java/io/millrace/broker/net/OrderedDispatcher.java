@@ -1,10 +1,10 @@
 package io.millrace.broker.net;
 
-import io.millrace.jraft.RaftPools;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.broker.net.OrderedProtocol.Exchange;
 import io.millrace.broker.net.OrderedProtocol.Response;
+import io.millrace.jraft.RaftPools;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.Unpooled;
 import io.netty.channel.ChannelHandlerContext;
@@ -50,7 +50,11 @@ final class OrderedDispatcher extends ChannelInboundHandlerAdapter {
             "the client sent plaintext. Set its security.protocol to SASL_SSL or SSL");
       } else if (!connection.isClosing() && ctx.channel().isActive()) {
         connection.requestStarted();
-        RaftPools.submitTogether(() -> add(new Slot(protocol.handle(connection, frame.nioBuffer()), frame.readableBytes())));
+        RaftPools.submitTogether(
+            () ->
+                add(
+                    new Slot(
+                        protocol.handle(connection, frame.nioBuffer()), frame.readableBytes())));
       }
     } finally {
       frame.release();

@@ -1,6 +1,5 @@
 package io.millrace.broker.net;
 
-import io.millrace.jraft.RaftPools;
 import io.millrace.broker.api.Connection.Role;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.RequestHandler;
@@ -11,6 +10,7 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.common.ErrorCode;
+import io.millrace.jraft.RaftPools;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.Frames;

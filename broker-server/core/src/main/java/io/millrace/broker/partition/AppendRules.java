@@ -23,9 +23,10 @@ import org.jspecify.annotations.Nullable;
  */
 public final class AppendRules {
 
-  private static final TopicSettings DEFAULTS = TopicSetting.effective(TopicSettings.getDefaultInstance());
+  private static final TopicSettings DEFAULTS =
+      TopicSetting.effective(TopicSettings.getDefaultInstance());
 
-private final PartitionId id;
+  private final PartitionId id;
   private final ClusterClock clock;
   private final Supplier<Barriers> barriers;
   private final PartitionTransactions transactions;
@@ -43,8 +44,7 @@ private final PartitionId id;
       PartitionTransactions transactions) {
     this.id = id;
     this.clock = clock;
-    this.topic =
-        DEFAULTS.toBuilder().setMaxRecordBytes(maxRecordBytes).build();
+    this.topic = DEFAULTS.toBuilder().setMaxRecordBytes(maxRecordBytes).build();
     this.barriers = barriers;
     this.transactions = transactions;
   }

@@ -32,11 +32,11 @@ final class ContainedHandler implements PeerNetwork.ResponseHandler {
   }
 
   @Override
-public boolean expectsMore() {
-return handler.expectsMore();
-}
+  public boolean expectsMore() {
+    return handler.expectsMore();
+  }
 
-private void contain(Runnable call) {
+  private void contain(Runnable call) {
     try {
       call.run();
     } catch (RejectedExecutionException stopped) {

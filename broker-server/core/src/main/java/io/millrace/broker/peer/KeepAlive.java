@@ -1,6 +1,5 @@
 package io.millrace.broker.peer;
 
-import io.millrace.protocol.message.RaftHeader;
 import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 import org.slf4j.Logger;
@@ -17,8 +16,6 @@ import org.slf4j.LoggerFactory;
 final class KeepAlive {
 
   static final long TICK_MILLIS = 2000;
-
-  
 
   /** More than one tick, because responses may still be unread after a local pause. */
   static final int SILENT_TICKS = 3;

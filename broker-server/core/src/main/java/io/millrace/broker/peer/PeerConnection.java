@@ -1,7 +1,7 @@
 package io.millrace.broker.peer;
 
-import io.millrace.protocol.message.RaftHeader;
 import static java.util.Objects.requireNonNull;
+
 import com.google.protobuf.Message;
 import io.millrace.broker.common.Backoff;
 import io.millrace.broker.common.FatalErrorHandler;
@@ -15,6 +15,7 @@ import io.millrace.protocol.frame.FrameDecoder;
 import io.millrace.protocol.frame.Frames;
 import io.millrace.protocol.frame.NameResolver;
 import io.millrace.protocol.message.PeerChannel;
+import io.millrace.protocol.message.RaftHeader;
 import io.netty.bootstrap.Bootstrap;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.Channel;
@@ -447,7 +448,9 @@ final class PeerConnection {
     private void awaitMore(int correlation, InFlight request) {
       inFlight.put(correlation, request);
       if (requireNonNull(request.timeout).isExpired()) { // The timer may have missed the request.
-        fail(correlation, PeerRequestException.timedOut("broker " + brokerId + " responded only in part"));
+        fail(
+            correlation,
+            PeerRequestException.timedOut("broker " + brokerId + " responded only in part"));
       }
     }
 

@@ -1,7 +1,7 @@
 package io.millrace.broker.raft;
 
-import io.millrace.broker.peer.PeerDisks;
 import io.millrace.broker.peer.FailureDetector;
+import io.millrace.broker.peer.PeerDisks;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -59,12 +59,13 @@ final class LeaderPatience {
   }
 
   /**
-   * Returns how long a replica of a new partition leaves the first election to the preferred leader.
-   * Brokers create hundreds of replicas at different speeds. The two fastest would elect one of
-   * themselves, and the balancer would then have to move those leaderships.
+   * Returns how long a replica of a new partition leaves the first election to the preferred
+   * leader. Brokers create hundreds of replicas at different speeds. The two fastest would elect
+   * one of themselves, and the balancer would then have to move those leaderships.
    */
   int ofNewReplica(int preferredLeader, PeerDisks disks) {
-    boolean unable = disks.hanging().contains(preferredLeader) || disks.low().contains(preferredLeader);
+    boolean unable =
+        disks.hanging().contains(preferredLeader) || disks.low().contains(preferredLeader);
     return preferredLeader == self || unable ? 0 : withBroker(preferredLeader);
   }
 

@@ -1,6 +1,5 @@
 package io.millrace.broker.raft;
 
-import io.millrace.broker.raft.transport.QuietFollowers;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.io.Disk;
@@ -8,6 +7,7 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.RateThrottler;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.storage.HardStateStore;
+import io.millrace.broker.raft.transport.QuietFollowers;
 import io.millrace.broker.raft.transport.RaftTransport;
 
 /**
@@ -23,7 +23,8 @@ public record RaftContext(
     Disk disk,
     HardStateStore hardState,
     PeerNetwork network,
-    RaftTransport requests, QuietFollowers quietFollowers,
+    RaftTransport requests,
+    QuietFollowers quietFollowers,
     RaftSettings settings,
     DiskSpace diskSpace,
     RateThrottler catchUpRate,

@@ -22,10 +22,10 @@ public record RaftSettings(
     long scrubIntervalMillis) {
 
   public int heartbeatMillis() {
-return electionTimeoutMillis / NodeOptionsFactory.HEARTBEAT_FACTOR;
-}
+    return electionTimeoutMillis / NodeOptionsFactory.HEARTBEAT_FACTOR;
+  }
 
-public static RaftSettings from(BrokerConfig config) {
+  public static RaftSettings from(BrokerConfig config) {
     return new RaftSettings(
         config.get(BrokerConfig.RAFT_ELECTION_TIMEOUT_MILLIS),
         config.get(BrokerConfig.CHECKPOINT_BYTES),

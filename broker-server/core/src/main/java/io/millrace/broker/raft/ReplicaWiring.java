@@ -1,6 +1,5 @@
 package io.millrace.broker.raft;
 
-import io.millrace.broker.raft.transport.QuietFollowers;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.State;
@@ -15,6 +14,7 @@ import io.millrace.broker.raft.storage.SegmentLogStorage;
 import io.millrace.broker.raft.transport.AppendEntriesGuard;
 import io.millrace.broker.raft.transport.InstallSnapshotGuard;
 import io.millrace.broker.raft.transport.NodeMessages;
+import io.millrace.broker.raft.transport.QuietFollowers;
 import io.millrace.broker.raft.transport.RaftNodeOptions;
 import io.millrace.jraft.RaftPools;
 import java.io.IOException;
@@ -144,7 +144,8 @@ public final class ReplicaWiring {
         new RaftNodeOptions.Group(
             spec.groupId(),
             context.network(),
-            context.requests(), context.quietFollowers(),
+            context.requests(),
+            context.quietFollowers(),
             // A peer can connect before the node has initialized its replicators.
             () ->
                 node.getNodeState() == State.STATE_UNINITIALIZED
@@ -185,14 +186,17 @@ public final class ReplicaWiring {
     }
     int millis = patience.ofFollower(replica.leader(), replica.term());
     // The last heartbeat of a quiet group may be that old when a stall begins.
-    boolean mayBeQuiet = millis >= LeaderPatience.PATIENCE_MILLIS && Math.max(replica.appliedIndex(), replica.latestConfiguration().getIndex()) >= log.lastIndex();
+    boolean mayBeQuiet =
+        millis >= LeaderPatience.PATIENCE_MILLIS
+            && Math.max(replica.appliedIndex(), replica.latestConfiguration().getIndex())
+                >= log.lastIndex();
     return mayBeQuiet ? millis + QuietFollowers.QUIET_MILLIS : millis;
   }
 
   /** A leader that campaigns for the next term has stepped down or restarted. */
   private void preVoteRequested(int candidate, long nextTerm) {
     context.quietFollowers().campaigned(spec.groupId());
-// After a failed transfer, its term may be several ahead of this follower's.
+    // After a failed transfer, its term may be several ahead of this follower's.
     if (candidate == replica.leader() && nextTerm > replica.term()) {
       patience.leaderResigned(replica.term());
     }

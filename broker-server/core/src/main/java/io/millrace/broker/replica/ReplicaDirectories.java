@@ -1,7 +1,5 @@
 package io.millrace.broker.replica;
 
-import java.util.Collection;
-import java.util.HashMap;
 import io.millrace.broker.cluster.LocalReplicas.DirectoryState;
 import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.datadir.ChecksummedProperties;
@@ -13,6 +11,8 @@ import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.HardStateStore;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.Collection;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -66,8 +66,8 @@ public final class ReplicaDirectories {
     for (Path directory : disk.list(topics)) {
       Matcher name = DataLayout.REPLICA_NAME.matcher(directory.getFileName().toString());
       if (byPath.containsKey(directory)) {
-all.add(byPath.get(directory));
-} else if (name.matches()) {
+        all.add(byPath.get(directory));
+      } else if (name.matches()) {
         all.add(
             new ReplicaId(
                 UUID.fromString(name.group(1)), Integer.parseInt(name.group(2)), idxOf(directory)));

@@ -30,10 +30,10 @@ public final class RecordingResponder implements Responder {
     silent = true;
   }
 
-@Override
-public void respondPartially(Message header, ByteBuf payload) {
-payload.release();
-}
+  @Override
+  public void respondPartially(Message header, ByteBuf payload) {
+    payload.release();
+  }
 
   @Override
   public synchronized void respond(Message response) {

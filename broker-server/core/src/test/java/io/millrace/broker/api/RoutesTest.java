@@ -21,6 +21,7 @@ import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.net.RawClient;
 import io.millrace.broker.raft.transport.RaftTransport;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
@@ -316,8 +317,7 @@ class RoutesTest {
     connection.acceptPeer(2);
     try (RaftTransport requests = new RaftTransport(1, broker -> {}, null, null)) {
       new PeerApis(1, requests, null, metadata, null, null, null, broker -> false).register(routes);
-      handle(
-          ApiKind.RAFT, RaftHeader.newBuilder().setType(2).setGroup("nowhere").build(), (byte) 1);
+      handle(ApiKind.RAFT, RaftHeader.getDefaultInstance(), RawClient.vote("nowhere"));
     }
     assertThat(responder.header).isInstanceOf(RaftResponseHeader.class);
     assertThat(responder.payload.isReadable()).isTrue();

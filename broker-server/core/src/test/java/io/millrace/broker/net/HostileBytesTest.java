@@ -51,8 +51,7 @@ class HostileBytesTest {
   private static final ClusterSecret SECRET = ClusterSecret.random();
   private static final String GROUP = "group";
 
-  /** A well-formed RequestVote with the highest possible term. */
-  private static final RaftHeader VOTE = RaftHeader.newBuilder().setType(1).setGroup(GROUP).build();
+  private static final RaftHeader VOTE = RaftHeader.getDefaultInstance();
 
   private final NetworkMetrics metrics = new NetworkMetrics(new SimpleMeterRegistry());
   private final CountingAllocator allocator = new CountingAllocator();
@@ -360,8 +359,9 @@ class HostileBytesTest {
   void validProofAllowsRaftRequests() throws IOException {
     try (RawClient broker = new RawClient(address)) {
       broker.peerHello("shop", 2, SECRET);
-      broker.send(ApiKind.RAFT, 3, VOTE, (byte) 10, (byte) 0);
-      await().until(() -> raft.parsedCount() == 1);
+      broker.send(ApiKind.RAFT, 3, VOTE, RawClient.vote(GROUP));
+      await().until(() -> raftMessages.get() == 1);
+      assertThat(raft.parsedCount()).isOne();
     }
     assertThat(authenticated).hasValue(1);
   }

@@ -1011,9 +1011,7 @@ class NettyServerTest {
         (request, responder) -> {
           threads.add(Thread.currentThread().getName());
           senders.add(request.connection().peerBrokerId());
-          responder.respond(
-              RaftResponseHeader.newBuilder().setType(request.frame().correlation()).build(),
-              request.payload().copy());
+          responder.respond(RaftResponseHeader.getDefaultInstance(), request.payload().copy());
         });
     handle(
         ApiKind.METADATA,

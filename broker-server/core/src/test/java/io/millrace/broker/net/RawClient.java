@@ -2,6 +2,7 @@ package io.millrace.broker.net;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.InvalidProtocolBufferException;
@@ -9,6 +10,7 @@ import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.PeerTranscript;
+import io.millrace.broker.raft.transport.RaftMessageType;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameFormat;
 import io.millrace.protocol.frame.Frames;
@@ -23,6 +25,7 @@ import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufUtil;
 import io.netty.buffer.Unpooled;
 import io.netty.buffer.UnpooledByteBufAllocator;
+import java.io.ByteArrayOutputStream;
 import java.io.DataInputStream;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -191,5 +194,22 @@ public final class RawClient implements AutoCloseable {
   @Override
   public void close() throws IOException {
     socket.close();
+  }
+
+  /** Returns the payload of a RAFT frame with one request for a vote in a very high term. */
+  public static byte[] vote(String group) throws IOException {
+    var payload = new ByteArrayOutputStream();
+    payload.write(new byte[] {0, (byte) RaftMessageType.REQUEST_VOTE.code(), 0});
+    RequestVoteRequest.newBuilder()
+        .setGroupId(group)
+        .setServerId("b2:0")
+        .setPeerId("b1:0")
+        .setTerm(1_000_000)
+        .setLastLogTerm(0)
+        .setLastLogIndex(0)
+        .setPreVote(false)
+        .build()
+        .writeDelimitedTo(payload);
+    return payload.toByteArray();
   }
 }

@@ -9,6 +9,7 @@ import io.millrace.broker.io.SimulatedDisk;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Arrays;
+import java.util.List;
 import java.util.UUID;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -35,7 +36,8 @@ class ReplicaDirectoriesTest {
     assertThat(directories.state(id)).isEqualTo(DirectoryState.PRESENT);
     assertThat(directories.state(new ReplicaId(id.topicId(), 0, 2)))
         .isEqualTo(DirectoryState.FOREIGN);
-    assertThat(directories.all()).containsExactly(id);
+    assertThat(directories.all(List.of())).containsExactly(id);
+    assertThat(directories.all(List.of(id))).containsExactly(id);
   }
 
   /** The topic is deleted while the replica is being removed. */

@@ -104,7 +104,8 @@ class ArchitectureTest {
             "io.millrace.auth",
             "io.millrace.queue",
             "io.millrace.transaction",
-            "io.millrace.journal", "io.millrace.backup")
+            "io.millrace.journal",
+            "io.millrace.backup")
         .and()
         .resideOutsideOfPackages("..broker.raft..", "..broker.replica..", "..broker.admin")
         .should()
@@ -123,7 +124,8 @@ class ArchitectureTest {
             "io.millrace.auth",
             "io.millrace.queue",
             "io.millrace.transaction",
-            "io.millrace.journal", "io.millrace.backup")
+            "io.millrace.journal",
+            "io.millrace.backup")
         .and()
         .resideOutsideOfPackages("..broker.config", "..broker.credentials")
         .and()
@@ -201,7 +203,8 @@ class ArchitectureTest {
             "io.millrace.auth",
             "io.millrace.queue",
             "io.millrace.transaction",
-            "io.millrace.journal", "io.millrace.backup",
+            "io.millrace.journal",
+            "io.millrace.backup",
             "io.millrace.kafka..",
             "io.millrace.http..")
         .should()

@@ -109,9 +109,9 @@ class PeerAuthenticationIT {
     start(ClusterFixture.builder().brokers(1));
     long term = status(1).getReplicas(0).getTerm();
     String group = status(1).getReplicas(0).getGroup() + "-" + cluster.clusterId();
-    RaftHeader vote = RaftHeader.newBuilder().setType(1).setGroup(group).build();
+    byte[] vote = RawClient.vote(group);
     try (RawClient stranger = connect(1)) {
-      stranger.send(ApiKind.RAFT, 1, vote, new byte[50]);
+      stranger.send(ApiKind.RAFT, 1, RaftHeader.getDefaultInstance(), vote);
       assertThat(stranger.read().error().getCode()).isEqualTo(ErrorCode.UNAUTHENTICATED.number());
       assertThat(stranger.isClosed()).isTrue();
     }
@@ -132,7 +132,7 @@ class PeerAuthenticationIT {
 
     try (RawClient broker = connect(1)) {
       assertThat(broker.peerHello(cluster.clusterId(), 2, secret()).error().getCode()).isZero();
-      broker.send(ApiKind.RAFT, 3, vote, new byte[50]);
+      broker.send(ApiKind.RAFT, 3, RaftHeader.getDefaultInstance(), vote);
       broker.read();
     }
     assertThat(gauge(1, "millrace.raft.messages")).isEqualTo(1);

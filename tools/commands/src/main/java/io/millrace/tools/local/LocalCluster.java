@@ -61,14 +61,18 @@ public final class LocalCluster {
   /**
    * On a small machine, the optimizing compiler would compete with the brokers for minutes. With
    * less inlining it needs less than half the time, and with higher thresholds it stays out of the
-   * way while they start.
+   * way while they start. The quick compiler keeps its thresholds, because interpreting is slower
+   * still.
    */
   private static final List<String> FRUGAL_COMPILER =
       List.of(
           "-XX:MaxInlineLevel=5",
           "-XX:FreqInlineSize=80",
           "-XX:InlineSmallCode=800",
-          "-XX:CompileThresholdScaling=3");
+          "-XX:Tier4InvocationThreshold=30000",
+          "-XX:Tier4MinInvocationThreshold=4000",
+          "-XX:Tier4CompileThreshold=60000",
+          "-XX:Tier4BackEdgeThreshold=120000");
 
   /**
    * Maps the class-data archive at a fixed address, so that the brokers share its pages instead of

@@ -1,5 +1,6 @@
 package io.millrace.simulation.cluster;
 
+import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.protocol.batch.BatchHeader;
@@ -16,6 +17,7 @@ import io.millrace.simulation.platform.SimulatedNetwork;
 import io.millrace.tools.fault.torture.Fault;
 import io.millrace.tools.fault.torture.Step;
 import java.nio.ByteBuffer;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -139,7 +141,10 @@ final class FaultInjector {
       }
       case ROLLING_RESTART -> running().forEach(each -> restart(each, operator));
       case POWER_LOSS ->
-          cutPower(losesData(fault) || random.nextBoolean() ? List.of(broker) : run.brokers);
+          losePower(
+              losesData(fault) || random.nextBoolean() ? List.of(broker) : run.brokers,
+              random,
+              operator);
       case PARTITION, ONE_WAY, BRIDGE, DELAY -> disturbPeers(fault, id, others, random, operator);
       case CLIENT_DELAY, CLIENT_RESET, CLIENT_BLACK_HOLE -> disturbClients(fault, id);
       case SLOW_FSYNC, FAILED_FSYNC, FULL_DISK -> disturbDisk(fault, broker, random);
@@ -198,6 +203,50 @@ final class FaultInjector {
       throw new IllegalStateException(broker + " does not shut down");
     }
     start(List.of(broker), operator);
+  }
+
+  /**
+   * Cuts the power between two tasks, or among the disk operations of one task, or once more during
+   * the recovery that follows.
+   */
+  private void losePower(List<SimulatedBroker> brokers, RandomGenerator random, Client operator) {
+    int moment = random.nextInt(3);
+    if (moment == 2) {
+      cutPower(brokers);
+      operator.sleep(1); // Their tasks unwind.
+      tell("starts %s again", brokers);
+      for (SimulatedBroker broker : brokers) {
+        healDisk(broker);
+        broker.host.reboot(run.random);
+        broker.start();
+      }
+      if (brokers.size() == run.brokers.size()) {
+        network.heal(); // A journal is created only once there is something to replicate.
+      }
+    }
+    if (moment > 0) {
+      List<SimulatedBroker> alive = brokers.stream().filter(SimulatedBroker::isAlive).toList();
+      String file = run.anyOf(List.of("journal", "journal.id.tmp", ".log"));
+      alive.forEach(broker -> stopNearAnFsync(broker.host.disk(), file));
+      operator.waitUntil(() -> !alive.stream().allMatch(SimulatedBroker::isAlive), 3000);
+      brokers.forEach(broker -> broker.host.disk().beforeSync(path -> {}));
+    }
+    cutPower(brokers);
+  }
+
+  /**
+   * An fsync of the journal ends a commit, or begins a replay. One of a segment is mostly part of a
+   * flush, which a random moment would rarely hit. One of journal.id completes a new journal.
+   */
+  private void stopNearAnFsync(SimulatedDisk disk, String suffix) {
+    int operations = run.random.nextInt(1, run.random.nextBoolean() ? 8 : 40);
+    disk.beforeSync(
+        path -> {
+          if (path.toString().endsWith(suffix)) {
+            disk.beforeSync(next -> {});
+            disk.killAfter(operations);
+          }
+        });
   }
 
   /** A host without power does not even refuse connections. */
@@ -293,9 +342,21 @@ final class FaultInjector {
       tell("kills %s and replaces its disk", broker);
       broker.host.replaceDisk(new SimulatedDisk(random.nextLong()));
       broker.format(List.of());
+    } else if (run.random.nextInt(4) == 0
+        && broker.host.disk().exists(DataLayout.journalMarker(SimulatedBroker.DATA))) {
+      corruptJournal(broker);
     } else {
       flipBit(broker, random);
     }
+  }
+
+  /** The journal is needed only after a power loss. */
+  private void corruptJournal(SimulatedBroker broker) {
+    Path journal = DataLayout.journal(SimulatedBroker.DATA);
+    broker.host.reboot(run.random);
+    int position = run.random.nextInt(broker.host.disk().content(journal).length);
+    tell("cuts the power of %s and flips a bit in byte %d of its journal", broker, position);
+    broker.host.disk().flip(journal, position, 0);
   }
 
   /** Half of the flips hit the few bytes of a segment's last batch that its checksum leaves out. */

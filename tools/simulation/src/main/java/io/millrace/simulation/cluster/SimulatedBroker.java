@@ -57,6 +57,7 @@ final class SimulatedBroker {
     settings.put("segment.delete.delay.millis", run.anyOf(List.of("500", "60000")));
     settings.put("scrub.interval.millis", run.anyOf(List.of("20000", "21600000")));
     settings.put("resync.bytes.per.second", run.anyOf(List.of("128KiB", "64MiB")));
+    settings.put("journal.enabled", String.valueOf(run.random.nextInt(8) > 0));
     return settings;
   }
 

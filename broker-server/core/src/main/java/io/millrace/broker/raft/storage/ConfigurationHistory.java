@@ -31,23 +31,24 @@ public final class ConfigurationHistory {
 
   private final NavigableMap<Long, ConfigurationAt> byIndex = new TreeMap<>();
 
-/** Parsed once, because every timer of the group asks for them. */
-private List<PeerId> newestPeers = List.of();
+  /** Parsed once, because every timer of the group asks for them. */
+  private List<PeerId> newestPeers = List.of();
 
   public synchronized void add(ConfigurationAt entry) {
     byIndex.put(entry.getIndex(), entry);
-parseNewestPeers();
+    parseNewestPeers();
   }
 
   synchronized void truncateSuffix(long lastIndexKept) {
     byIndex.tailMap(lastIndexKept, false).clear();
-parseNewestPeers();
-}
+    parseNewestPeers();
+  }
 
-private void parseNewestPeers() {
-ConfigurationAt newest = newest();
-newestPeers = newest == null ? List.of() : List.copyOf(peers(newest.getConfiguration().getPeersList()));
-}
+  private void parseNewestPeers() {
+    ConfigurationAt newest = newest();
+    newestPeers =
+        newest == null ? List.of() : List.copyOf(peers(newest.getConfiguration().getPeersList()));
+  }
 
   /** Drops entries before {@code firstIndex}, except the one still in effect there. */
   public synchronized void truncatePrefix(long firstIndex) {

@@ -441,7 +441,7 @@ public final class HardStateStore implements AutoCloseable {
 
   private void write(List<Change> batch) throws IOException {
     List<GroupRecord> records = new ArrayList<>(batch.size());
-    
+
     for (Change change : batch) {
       records.add(change.record().setSequence(sequence + records.size() + 1).build());
     }
@@ -454,8 +454,8 @@ public final class HardStateStore implements AutoCloseable {
       needsRewrite = false;
     } else {
       Map<String, GroupRecord> all = new HashMap<>(written);
-records.forEach(record -> apply(record, all));
-rewrite(all, false);
+      records.forEach(record -> apply(record, all));
+      rewrite(all, false);
     }
     records.forEach(record -> apply(record, written));
     lastError = "";

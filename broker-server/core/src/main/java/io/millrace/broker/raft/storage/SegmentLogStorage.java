@@ -1,7 +1,5 @@
 package io.millrace.broker.raft.storage;
 
-import io.millrace.jraft.DeferredAppends;
-import io.millrace.broker.log.SharedSync;
 import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
 import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.option.LogStorageOptions;
@@ -9,8 +7,10 @@ import com.alipay.sofa.jraft.storage.LogStorage;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.SharedSync;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.message.ConfigurationAt;
+import io.millrace.jraft.DeferredAppends;
 import io.millrace.jraft.RaftPools;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
@@ -32,7 +32,8 @@ import org.slf4j.LoggerFactory;
  * thread.
  *
  * <p>Durability: {@link #appendEntries} returns once the topic's fsync policy is satisfied. JRaft
- * then counts this replica towards the commit quorum. With the journal module, the method may return earlier, and {@link DeferredAppends} holds JRaft back instead.
+ * then counts this replica towards the commit quorum. With the journal module, the method may
+ * return earlier, and {@link DeferredAppends} holds JRaft back instead.
  *
  * <p>For example, on a follower whose last two entries came from a leader that has failed:
  *
@@ -212,7 +213,7 @@ public final class SegmentLogStorage implements LogStorage {
     if (shared == null) {
       RaftPools.beforeBlocking();
       log.sync();
-RaftPools.afterBlocking();
+      RaftPools.afterBlocking();
     } else {
       DeferredAppends.defer(shared.ready(), () -> finish(shared));
     }

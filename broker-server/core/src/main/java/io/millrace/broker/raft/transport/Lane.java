@@ -3,6 +3,7 @@ package io.millrace.broker.raft.transport;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotRequest;
 import io.millrace.protocol.message.PeerChannel;
+
 /**
  * The kinds of Raft request that share a frame. Requests keep their order within a lane. Raft
  * tolerates one lane overtaking another.

@@ -1,20 +1,21 @@
 package io.millrace.broker.raft.transport;
 
-import java.util.ArrayList;
-import io.netty.buffer.ByteBuf;
-import java.util.concurrent.Executor;
-import io.millrace.protocol.frame.Frame;
-import java.io.IOException;
-import com.alipay.sofa.jraft.rpc.InvokeCallback;
 import com.alipay.sofa.jraft.error.InvokeTimeoutException;
-import java.util.List;
-import io.millrace.protocol.frame.MalformedFrameException;
+import com.alipay.sofa.jraft.error.RemotingException;
+import com.alipay.sofa.jraft.rpc.InvokeCallback;
 import com.google.protobuf.Message;
-import org.jspecify.annotations.Nullable;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.peer.PeerRequestException;
+import io.millrace.protocol.frame.Frame;
+import io.millrace.protocol.frame.MalformedFrameException;
 import io.millrace.protocol.message.RaftResponseHeader;
-import com.alipay.sofa.jraft.error.RemotingException;
+import io.netty.buffer.ByteBuf;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.Executor;
+import org.jspecify.annotations.Nullable;
+
 /**
  * Combines the requests that all Raft groups send to one broker in one {@link Lane}. They share a
  * frame, a system call and a timer. Their responses may come in several frames; see {@link
@@ -51,7 +52,8 @@ final class Outbox {
   }
 
   /** Queues a request, whose data must not change until the callback runs. */
-  synchronized void send(Message request, boolean fsync, InvokeCallback callback, long timeoutMillis) {
+  synchronized void send(
+      Message request, boolean fsync, InvokeCallback callback, long timeoutMillis) {
     int size = request.getSerializedSize();
     if (bytes + size > MAX_FRAME_BYTES) {
       flush();
@@ -131,7 +133,8 @@ final class Outbox {
       tasks.submit();
     }
 
-    private void complete(int number, @Nullable Message response, @Nullable Throwable error, TaskBatcher tasks) {
+    private void complete(
+        int number, @Nullable Message response, @Nullable Throwable error, TaskBatcher tasks) {
       InvokeCallback callback = number >= 0 && number < waiting.length ? waiting[number] : null;
       if (callback != null) {
         waiting[number] = null;

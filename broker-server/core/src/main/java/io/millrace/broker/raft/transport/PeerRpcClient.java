@@ -4,7 +4,6 @@ import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.ForgottenReplicators;
 import com.alipay.sofa.jraft.entity.PeerId;
-import com.alipay.sofa.jraft.error.InvokeTimeoutException;
 import com.alipay.sofa.jraft.error.RemotingException;
 import com.alipay.sofa.jraft.option.RpcOptions;
 import com.alipay.sofa.jraft.rpc.InvokeCallback;
@@ -17,19 +16,9 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.PingRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.alipay.sofa.jraft.rpc.RpcUtils;
 import com.alipay.sofa.jraft.util.Endpoint;
-import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
-import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.peer.PeerRequestException;
 import io.millrace.jraft.RaftPools;
-import io.millrace.protocol.frame.ApiKind;
-import io.millrace.protocol.frame.Frame;
-import io.millrace.protocol.frame.MalformedFrameException;
-import io.millrace.protocol.message.PeerChannel;
-import io.millrace.protocol.message.RaftHeader;
-import io.millrace.protocol.message.RaftResponseHeader;
-import io.netty.buffer.ByteBuf;
-import io.netty.buffer.PooledByteBufAllocator;
 import java.util.concurrent.Executor;
 import java.util.function.IntConsumer;
 import org.jspecify.annotations.Nullable;
@@ -38,11 +27,12 @@ import org.jspecify.annotations.Nullable;
  * Adapts JRaft's RPC client for one Raft group to the broker's shared connections.
  *
  * <p>Thread-safe. {@link #invokeAsync} never blocks, and runs its callback once on a shared pool.
- *
  */
 final class PeerRpcClient implements RpcClient {
 
-  /** JRaft derives timeouts from the election timeout. A fast election's is too short for an fsync. */
+  /**
+   * JRaft derives timeouts from the election timeout. A fast election's is too short for an fsync.
+   */
   private static final long MIN_TIMEOUT_MILLIS = 1000;
 
   @SuppressWarnings("NullAway.Init") // Set by init.
@@ -150,7 +140,7 @@ final class PeerRpcClient implements RpcClient {
 
   private void send(int brokerId, Object request, InvokeCallback callback, long timeoutMs)
       throws PeerRequestException {
-    
+
     if (request instanceof RequestVoteRequest vote) {
       group.campaigns().accept(vote);
     }
@@ -164,7 +154,9 @@ final class PeerRpcClient implements RpcClient {
         .send(
             (Message) request,
             lane == Lane.ENTRIES && group.requiresFsync().getAsBoolean(),
-            lane == Lane.HEARTBEATS ? observed(brokerId, (AppendEntriesRequest) request, callback) : callback,
+            lane == Lane.HEARTBEATS
+                ? observed(brokerId, (AppendEntriesRequest) request, callback)
+                : callback,
             Math.max(timeoutMs, MIN_TIMEOUT_MILLIS));
   }
 
@@ -179,9 +171,9 @@ final class PeerRpcClient implements RpcClient {
           }
           callback.complete(response, error);
           if (response instanceof AppendEntriesResponse answer) {
- PeerId follower = PeerIds.parse(heartbeat.getPeerId());
- ForgottenReplicators.resumeIfStalled(replicators, follower);
- group.quietFollowers().responded(replicators, follower, heartbeat, answer);
+            PeerId follower = PeerIds.parse(heartbeat.getPeerId());
+            ForgottenReplicators.resumeIfStalled(replicators, follower);
+            group.quietFollowers().responded(replicators, follower, heartbeat, answer);
           }
         },
         callback.executor());
@@ -198,6 +190,4 @@ final class PeerRpcClient implements RpcClient {
       callback.complete(response, error);
     }
   }
-
-  
 }

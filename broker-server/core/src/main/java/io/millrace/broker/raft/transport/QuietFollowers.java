@@ -1,24 +1,25 @@
 package io.millrace.broker.raft.transport;
 
+import com.alipay.sofa.jraft.ReplicatorGroup;
+import com.alipay.sofa.jraft.core.SuspendedHeartbeats;
+import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
-import java.util.function.LongSupplier;
 import java.util.Map;
-import com.alipay.sofa.jraft.entity.PeerId;
-import com.alipay.sofa.jraft.ReplicatorGroup;
 import java.util.Set;
-import com.alipay.sofa.jraft.core.SuspendedHeartbeats;
 import java.util.function.IntToLongFunction;
+import java.util.function.LongSupplier;
 
 /**
  * Sends few heartbeats to followers that have every entry and know that it is committed. The pings
  * between brokers stand in for the others, as for CockroachDB's quiescent ranges.
  *
- * <p>A follower gets a heartbeat every {@link #QUIET_MILLIS}, and otherwise at the next check after:
+ * <p>A follower gets a heartbeat every {@link #QUIET_MILLIS}, and otherwise at the next check
+ * after:
  *
  * <ul>
  *   <li>a new entry, because only a later message tells it that the entry is committed;
@@ -61,7 +62,11 @@ public final class QuietFollowers {
   }
 
   /** Suspends further heartbeats if the response shows that they would tell nothing new. */
-  void responded(ReplicatorGroup replicators, PeerId follower, AppendEntriesRequest heartbeat, AppendEntriesResponse response) {
+  void responded(
+      ReplicatorGroup replicators,
+      PeerId follower,
+      AppendEntriesRequest heartbeat,
+      AppendEntriesResponse response) {
     int brokerId = PeerIds.brokerOf(follower);
     long lastIndex = heartbeat.getPrevLogIndex();
     if (response.getSuccess() && heartbeat.getCommittedIndex() == lastIndex && isSteady(brokerId)) {
@@ -109,6 +114,7 @@ public final class QuietFollowers {
   }
 
   private synchronized boolean isSteady(int brokerId) {
-    return Math.min(upMillis.applyAsLong(brokerId), lastCheckMillis - runningSinceMillis) >= MIN_UP_MILLIS;
+    return Math.min(upMillis.applyAsLong(brokerId), lastCheckMillis - runningSinceMillis)
+        >= MIN_UP_MILLIS;
   }
 }

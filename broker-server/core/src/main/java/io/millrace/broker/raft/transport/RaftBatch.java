@@ -1,17 +1,18 @@
 package io.millrace.broker.raft.transport;
 
-import java.util.ArrayList;
-import io.netty.buffer.ByteBuf;
-import io.netty.buffer.ByteBufUtil;
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.CodedOutputStream;
-import java.io.IOException;
 import com.google.protobuf.InvalidProtocolBufferException;
-import java.util.List;
 import com.google.protobuf.Message;
-import io.netty.buffer.PooledByteBufAllocator;
-import java.io.UncheckedIOException;
 import com.google.protobuf.UnsafeByteOperations;
+import io.netty.buffer.ByteBuf;
+import io.netty.buffer.ByteBufUtil;
+import io.netty.buffer.PooledByteBufAllocator;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.util.ArrayList;
+import java.util.List;
+
 /**
  * Encodes the requests of many Raft groups, or their responses, as the payload of one RAFT frame.
  *
@@ -64,7 +65,8 @@ final class RaftBatch {
    * @throws IOException if it is malformed or has too many items
    */
   static List<Item> decode(ByteBuf payload) throws IOException {
-    CodedInputStream in = UnsafeByteOperations.unsafeWrap(ByteBufUtil.getBytes(payload)).newCodedInput();
+    CodedInputStream in =
+        UnsafeByteOperations.unsafeWrap(ByteBufUtil.getBytes(payload)).newCodedInput();
     in.enableAliasing(true);
     List<Item> items = new ArrayList<>();
     while (!in.isAtEnd()) {

@@ -29,8 +29,6 @@ final class RaftGroupInbox {
     this.pool = pool;
   }
 
-  
-
   /** Queues a task, and returns whether the caller must submit {@link #run} to the pool. */
   synchronized boolean add(Runnable task) {
     queue.add(task);

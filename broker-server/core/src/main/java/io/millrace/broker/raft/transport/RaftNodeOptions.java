@@ -41,7 +41,8 @@ public final class RaftNodeOptions extends NodeOptions {
   public record Group(
       String id,
       PeerNetwork network,
-      RaftTransport transport, QuietFollowers quietFollowers,
+      RaftTransport transport,
+      QuietFollowers quietFollowers,
       Supplier<Configuration> members,
       Consumer<ReplicatorGroup> replicators,
       AppendResponses appendResponses,

@@ -1,34 +1,25 @@
 package io.millrace.broker.raft.transport;
 
-import io.millrace.jraft.TickTimer;
-import java.io.IOException;
-import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.stream.Stream;
-import io.millrace.jraft.TickTimer;
-import java.util.concurrent.TimeUnit;
-import io.netty.buffer.Unpooled;
-import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
-import com.google.protobuf.InvalidProtocolBufferException;
-import com.google.protobuf.Message;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.jraft.RaftPools;
+import io.millrace.jraft.TickTimer;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.PeerChannel;
 import io.millrace.protocol.message.RaftHeader;
-import io.millrace.protocol.message.RaftResponseHeader;
 import io.netty.buffer.ByteBuf;
-import io.netty.buffer.PooledByteBufAllocator;
-import io.netty.util.Timer;
+import io.netty.buffer.Unpooled;
+import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.IntConsumer;
-import java.util.function.IntFunction;
-import org.jspecify.annotations.Nullable;
+import java.util.stream.Stream;
 
 /**
  * The part of the Raft transport that all groups of a broker share. It routes inbound messages to
@@ -57,7 +48,7 @@ public final class RaftTransport implements AutoCloseable {
 
   private final IntConsumer heard;
   private final Links links;
-private final ScheduledExecutorService controlLoop;
+  private final ScheduledExecutorService controlLoop;
   private final Executor appendPool;
 
   /** For heartbeats and votes. Delaying them on an overloaded broker would cause elections. */
@@ -65,7 +56,6 @@ private final ScheduledExecutorService controlLoop;
 
   /** Its tasks run after the queued steps of replication, which may add to the same frame. */
   private final Executor flushPool = RaftPools.newPool(MAX_THREADS);
-
 
   private final Map<String, RaftGroupInbox> inboxes = new ConcurrentHashMap<>();
   private final Map<Integer, List<Outbox>> outboxes = new ConcurrentHashMap<>();
@@ -78,7 +68,14 @@ private final ScheduledExecutorService controlLoop;
         network.controlLoop(),
         (id, channel) ->
             (payload, timeout, handler) ->
-                network.request(id, channel, ApiKind.RAFT, RaftHeader.getDefaultInstance(), payload, timeout, handler));
+                network.request(
+                    id,
+                    channel,
+                    ApiKind.RAFT,
+                    RaftHeader.getDefaultInstance(),
+                    payload,
+                    timeout,
+                    handler));
   }
 
   /**
@@ -86,7 +83,8 @@ private final ScheduledExecutorService controlLoop;
    *
    * @param heard receives the sender of every frame
    */
-  public RaftTransport(int brokerId, IntConsumer heard, ScheduledExecutorService controlLoop, Links links) {
+  public RaftTransport(
+      int brokerId, IntConsumer heard, ScheduledExecutorService controlLoop, Links links) {
     this.heard = heard;
     this.links = links;
     this.controlLoop = controlLoop;
@@ -169,7 +167,8 @@ private final ScheduledExecutorService controlLoop;
     tasks.submit();
   }
 
-  private static void dispatch(RaftGroupInbox inbox, int sender, RaftBatch.Item request, Responses responses) {
+  private static void dispatch(
+      RaftGroupInbox inbox, int sender, RaftBatch.Item request, Responses responses) {
     if (request.fsync() && request.message() instanceof AppendEntriesRequest append) {
       inbox.handler.requireFsyncUpTo(append.getPrevLogIndex() + append.getEntriesCount());
     }

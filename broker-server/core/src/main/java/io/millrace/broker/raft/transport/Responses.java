@@ -1,9 +1,10 @@
 package io.millrace.broker.raft.transport;
 
-import java.util.ArrayList;
-import java.util.concurrent.Executor;
-import java.util.List;
 import com.google.protobuf.Message;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.Executor;
+
 /**
  * Collects the responses to one frame of Raft requests. They normally share a frame too. If some
  * groups are slow, the responses of the others go ahead in a partial response:

@@ -1,11 +1,12 @@
 package io.millrace.broker.raft.transport;
 
+import io.millrace.jraft.RaftPools;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
-import java.util.concurrent.Executor;
 import java.util.List;
-import io.millrace.jraft.RaftPools;
+import java.util.concurrent.Executor;
+
 /** Submits the work for the messages of one frame with few wake-ups. Not thread-safe. */
 final class TaskBatcher {
 

@@ -1,18 +1,17 @@
 package com.alipay.sofa.jraft.core;
 
-import java.lang.invoke.MethodHandles;
+import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.error.RaftError;
-import com.alipay.sofa.jraft.core.Replicator;
-import com.alipay.sofa.jraft.ReplicatorGroup;
-import java.util.concurrent.TimeUnit;
-import com.alipay.sofa.jraft.util.Utils;
-import java.lang.invoke.VarHandle;
 import com.alipay.sofa.jraft.util.ThreadId;
+import com.alipay.sofa.jraft.util.Utils;
+import java.lang.invoke.MethodHandles;
+import java.lang.invoke.VarHandle;
+import java.util.concurrent.TimeUnit;
 
 /**
- * The stopped heartbeat timer of one follower's replicator. JRaft starts that timer again only after
- * a heartbeat's response, so the holder must call {@link #resume} once. Thread-safe.
+ * The stopped heartbeat timer of one follower's replicator. JRaft starts that timer again only
+ * after a heartbeat's response, so the holder must call {@link #resume} once. Thread-safe.
  */
 public final class SuspendedHeartbeats {
 
@@ -34,7 +33,8 @@ public final class SuspendedHeartbeats {
    * @return null if the follower needs more than the entries up to {@code lastIndex}, or if the
    *     timer is not running
    */
-  public static SuspendedHeartbeats suspend(ReplicatorGroup group, PeerId follower, long lastIndex) {
+  public static SuspendedHeartbeats suspend(
+      ReplicatorGroup group, PeerId follower, long lastIndex) {
     ThreadId id = group.getReplicator(follower);
     Replicator replicator = id == null ? null : (Replicator) id.lock();
     if (replicator == null) {
@@ -51,7 +51,8 @@ public final class SuspendedHeartbeats {
 
   /** Returns false once the follower has stored another entry, or a request to it has failed. */
   public boolean isIdle() {
-    return replicator.getState() == Replicator.State.Replicate && Replicator.getNextIndexUnsafe(id) == nextIndex;
+    return replicator.getState() == Replicator.State.Replicate
+        && Replicator.getNextIndexUnsafe(id) == nextIndex;
   }
 
   /** Counts the follower as in contact now. That keeps the leader in office, but proves nothing. */
@@ -72,7 +73,8 @@ public final class SuspendedHeartbeats {
       return MethodHandles.privateLookupIn(Replicator.class, MethodHandles.lookup())
           .findVarHandle(Replicator.class, "lastRpcSendTimestamp", long.class);
     } catch (ReflectiveOperationException e) {
-      throw new IllegalStateException("Replicator.lastRpcSendTimestamp not found; JRaft 1.4.1 is required", e);
+      throw new IllegalStateException(
+          "Replicator.lastRpcSendTimestamp not found; JRaft 1.4.1 is required", e);
     }
   }
 }

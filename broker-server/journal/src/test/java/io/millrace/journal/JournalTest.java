@@ -1,0 +1,389 @@
+package io.millrace.journal;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
+
+import io.millrace.broker.datadir.DataLayout;
+import io.millrace.broker.io.AtomicFile;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.log.BatchEntry;
+import io.millrace.broker.log.FsyncPolicy;
+import io.millrace.broker.log.LogConfig;
+import io.millrace.broker.log.LogListener;
+import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.RecoveryHint;
+import io.millrace.broker.log.RecoveryPoint;
+import io.millrace.broker.log.SharedSync;
+import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.protocol.batch.ControlBatch;
+import io.millrace.protocol.batch.ControlType;
+import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Queue;
+import java.util.Random;
+import java.util.TreeMap;
+import java.util.UUID;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Runs real logs on a journal and a simulated disk. The test decides when background work runs. */
+class JournalTest {
+
+  private static final Path DATA = Path.of("/data");
+  private static final Path FILE = DataLayout.journal(DATA);
+  private static final int BLOCKS = 32;
+  private static final int LOGS = 3;
+  private static final int SMALL = 300;
+  private static final int LARGE = Journal.MAX_APPEND_BYTES;
+
+  private static final LogListener NO_OWNER =
+      new LogListener() {
+        @Override
+        public void failed(String reason, Throwable cause) {}
+
+        @Override
+        public void lowerRecoveryPoint(RecoveryPoint point) {}
+      };
+
+  /** A broker's storage, and the entries that it has acknowledged. */
+  private static final class Storage {
+    final SimulatedDisk device;
+    final Queue<Runnable> commits = new ArrayDeque<>();
+    final Queue<Runnable> background = new ArrayDeque<>();
+    final List<String> corruptions = new ArrayList<>();
+    final PartitionLog[] logs = new PartitionLog[LOGS];
+    final List<TreeMap<Long, byte[]>> acked =
+        Stream.generate(TreeMap<Long, byte[]>::new).limit(LOGS).toList();
+    final Random random = new Random(1);
+    Journal journal;
+    Disk disk;
+
+    Storage(long seed) {
+      device = new SimulatedDisk(seed);
+    }
+
+    /** Returns a storage whose journal exists and has one entry of each log. */
+    static Storage inUse(long seed) throws IOException {
+      var storage = new Storage(seed);
+      storage.start();
+      storage.rounds(2);
+      return storage;
+    }
+
+    static Path directory(int log) {
+      return DataLayout.topics(DATA).resolve(DataLayout.replicaName(new UUID(0, 0), log));
+    }
+
+    void recoverJournal() throws IOException {
+      commits.clear();
+      background.clear();
+      journal = new Journal(device, DATA);
+      disk = new JournaledDisk(device, DATA, journal);
+      journal.recover(corruptions::add);
+      journal.start(() -> BLOCKS * JournalFile.BLOCK_BYTES, commits::add, background::add);
+    }
+
+    void start() throws IOException {
+      recoverJournal();
+      for (int log = 0; log < LOGS; log++) {
+        open(log);
+      }
+    }
+
+    void open(int log) throws IOException {
+      var identity = new LogIdentity("test", new UUID(0, 0), log);
+      var config = new LogConfig(FsyncPolicy.ALWAYS, 0, log == 2 ? 2000 : 1 << 20);
+      logs[log] =
+          PartitionLog.open(
+              disk, directory(log), identity, config, new RecoveryHint(0, null, true), NO_OWNER);
+    }
+
+    /** Appends one entry to each log, as Raft does. */
+    void append(int bytes) throws IOException {
+      byte[] value = new byte[bytes];
+      random.nextBytes(value);
+      List<SharedSync> syncs = new ArrayList<>();
+      for (PartitionLog log : logs) {
+        ByteBuffer batch = ControlBatch.encode(ControlType.METADATA.code(), value);
+        log.write(List.of(new BatchEntry(log.lastIndex() + 1, 1, batch)));
+        syncs.add(log.startSharedSync());
+      }
+      runAll(commits);
+      for (int log = 0; log < LOGS; log++) {
+        if (syncs.get(log) == null) {
+          logs[log].sync();
+        } else {
+          assertThat(syncs.get(log).ready()).isDone();
+          syncs.get(log).finish();
+        }
+        acked.get(log).put(logs[log].lastIndex(), value);
+      }
+    }
+
+    void rounds(int count) throws IOException {
+      for (int i = 0; i < count; i++) {
+        append(SMALL);
+        runAll(background);
+      }
+    }
+
+    static void runAll(Queue<Runnable> tasks) {
+      while (!tasks.isEmpty()) {
+        tasks.remove().run();
+      }
+    }
+
+    void truncateLastEntry(int log) throws IOException {
+      acked.get(log).remove(logs[log].lastIndex());
+      logs[log].truncateSuffix(logs[log].lastIndex() - 1);
+    }
+
+    void recreate(int log) throws IOException {
+      acked.get(log).clear();
+      logs[log].close();
+      Path deleted = DataLayout.topics(DATA).resolve("gone");
+      disk.rename(directory(log), deleted);
+      disk.syncDirectory(deleted.getParent());
+      disk.deleteTree(deleted);
+      open(log);
+    }
+
+    /** Creates, wraps, flushes, overfills and deletes a journal, and changes copied bytes. */
+    void life() throws IOException {
+      start();
+      rounds(14);
+      truncateLastEntry(0);
+      append(LARGE);
+      rounds(2);
+      recreate(1);
+      for (int i = 0; i < 14; i++) {
+        append(SMALL + i);
+      }
+      rounds(2);
+      for (PartitionLog log : logs) {
+        log.close();
+      }
+      journal.close();
+    }
+
+    void losePowerAndVerify() throws Exception {
+      device.powerLoss();
+      start();
+      assertThat(corruptions).isEmpty();
+      for (int log = 0; log < LOGS; log++) {
+        for (var entry : acked.get(log).entrySet()) {
+          ByteBuffer batch = logs[log].read(entry.getKey());
+          assertThat(batch).as("entry %d of log %d", entry.getKey(), log).isNotNull();
+          assertThat(ControlBatch.decode(batch).value())
+              .isEqualTo(ByteBuffer.wrap(entry.getValue()));
+        }
+      }
+    }
+  }
+
+  private static void runUntilFault(ThrowingCallable work) {
+    Throwable thrown = catchThrowable(work);
+    if (thrown != null) {
+      assertThat(thrown).isInstanceOf(IOException.class);
+    }
+  }
+
+  private static SimulatedDisk afterWholeLife() throws IOException {
+    var storage = new Storage(0);
+    storage.life();
+    return storage.device;
+  }
+
+  @Test
+  void smallAppendsShareOneFsyncAndLargeOnesBypassIt() throws IOException {
+    var storage = Storage.inUse(0);
+    List<Path> synced = new ArrayList<>();
+    storage.device.beforeSync(synced::add);
+    storage.append(SMALL);
+    assertThat(synced).containsExactly(FILE);
+    synced.clear();
+    storage.append(LARGE);
+    assertThat(synced).isNotEmpty().doesNotContain(FILE);
+  }
+
+  @Test
+  void cleanShutdownLeavesNoJournal() throws IOException {
+    assertThat(afterWholeLife().list(DATA)).containsExactly(DataLayout.topics(DATA));
+  }
+
+  @Test
+  void powerLossAtEveryOperationLosesNoAck() throws Exception {
+    for (long step = afterWholeLife().operations(); step > 0; step--) {
+      var storage = new Storage(step);
+      storage.device.killAfter(step);
+      runUntilFault(storage::life);
+      storage.losePowerAndVerify();
+    }
+  }
+
+  @Test
+  void powerLossAtEveryOperationOfAReplayLosesNoAck() throws Exception {
+    boolean interrupted = true;
+    for (long step = 1; interrupted; step++) {
+      var storage = Storage.inUse(step);
+      storage.rounds(2);
+      storage.device.powerLoss();
+      storage.device.killAfter(step);
+      runUntilFault(storage::start);
+      interrupted = storage.device.isDead();
+      storage.losePowerAndVerify();
+    }
+  }
+
+  /** The page cache hides the loss from a process that is merely restarted. */
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void failureOfEveryFsyncLosesNoAck(boolean restartsFirst) throws Exception {
+    for (long step = afterWholeLife().syncs(); step > 0; step--) {
+      var storage = new Storage(step);
+      storage.device.failSync(step);
+      runUntilFault(storage::life);
+      if (restartsFirst) {
+        storage.device.restart();
+        storage.start();
+        storage.rounds(2);
+      }
+      storage.losePowerAndVerify();
+    }
+  }
+
+  @Test
+  void logLearnsOfAnFsyncThatFailedInAFlush() throws Exception {
+    var storage = Storage.inUse(0);
+    storage.device.failSync(1);
+    storage.truncateLastEntry(1); // Its flush begins with log 0.
+    assertThatThrownBy(() -> storage.append(SMALL)).hasMessageContaining("an earlier fsync failed");
+    storage.losePowerAndVerify();
+  }
+
+  @Test
+  void failedJournalFailsNoLogAndIsReplaced() throws Exception {
+    var storage = Storage.inUse(0);
+    storage.device.failNextWriteTo(FILE::equals);
+    storage.rounds(2);
+    assertThat(storage.journal.prepare()).isTrue();
+    storage.rounds(1);
+    storage.losePowerAndVerify();
+  }
+
+  @Test
+  void logsWorkWithoutRoomForAJournal() throws Exception {
+    var storage = new Storage(0);
+    storage.device.capacity(BLOCKS * JournalFile.BLOCK_BYTES);
+    storage.start();
+    storage.rounds(3);
+    assertThat(storage.device.exists(FILE)).isFalse();
+    storage.losePowerAndVerify();
+  }
+
+  @Test
+  void truncationAndDeletionWorkOnAFullDisk() throws Exception {
+    var storage = Storage.inUse(0);
+    storage.device.capacity(storage.device.usedBytes());
+    storage.recreate(1);
+    storage.truncateLastEntry(0);
+    storage.losePowerAndVerify();
+  }
+
+  @Test
+  void replaySkipsDeletedFilesAndLeavesReplacedOnesAlone() throws Exception {
+    var storage = Storage.inUse(0);
+    Path replaced = storage.logs[0].segmentFiles().get(0);
+    AtomicFile.write(storage.disk, replaced, ByteBuffer.allocate(5000));
+    storage.device.powerLoss();
+    storage.recoverJournal();
+    assertThat(storage.device.content(replaced)).containsOnly(0);
+
+    storage = Storage.inUse(0);
+    storage.disk.deleteTree(Storage.directory(0));
+    storage.device.restart();
+    storage.recoverJournal();
+    assertThat(storage.device.exists(replaced)).isFalse();
+    assertThat(storage.device.exists(FILE)).isFalse();
+  }
+
+  @Test
+  void segmentThatCannotBeReplayedFailsOnlyItsOwnLog() throws Exception {
+    var storage = Storage.inUse(0);
+    storage.device.powerLoss();
+    storage.device.beforeSync(
+        path -> storage.device.failSync(path.startsWith(Storage.directory(0)) ? 1 : 0));
+    storage.recoverJournal();
+    storage.open(1);
+    assertThatThrownBy(() -> storage.open(0))
+        .hasMessageContaining("cannot replay the journal into");
+    storage.device.beforeSync(path -> {});
+    storage.losePowerAndVerify();
+  }
+
+  @Test
+  void reportsAFlippedBitOrZerosInEveryBlock() throws IOException {
+    for (int block = 0; block < BLOCKS; block++) {
+      int start = block * JournalFile.BLOCK_BYTES;
+      int flipped = start + block; // Reaches each field of the header once.
+      assertReported(device -> device.flip(FILE, flipped, 3));
+      assertReported(
+          device -> {
+            byte[] content = device.content(FILE);
+            Arrays.fill(content, start, start + JournalFile.BLOCK_BYTES, (byte) 0);
+            device.put(FILE, content);
+          });
+    }
+  }
+
+  @Test
+  void reportsAMissingTruncatedOrUnreadableJournal() throws IOException {
+    assertReported(device -> device.lose(FILE));
+    assertReported(device -> device.put(FILE, Arrays.copyOf(device.content(FILE), 4096)));
+    assertReported(device -> device.loseSector(FILE, 0));
+  }
+
+  @Test
+  void reportsALostWriteBeforeTheLastCommit() throws IOException {
+    var storage = new Storage(0);
+    storage.start();
+    storage.rounds(1);
+    byte[] empty = storage.device.content(FILE);
+    assertReported(
+        device -> {
+          byte[] content = device.content(FILE);
+          System.arraycopy(empty, 0, content, 0, JournalFile.BLOCK_BYTES);
+          device.put(FILE, content);
+        });
+  }
+
+  @Test
+  void corruptJournalCostsNothingIfThePageCacheHasSurvived() throws Exception {
+    var storage = Storage.inUse(0);
+    storage.device.restart();
+    storage.device.lose(FILE);
+    storage.recoverJournal();
+    storage.corruptions.clear();
+    storage.losePowerAndVerify();
+  }
+
+  private static void assertReported(Consumer<SimulatedDisk> damage) throws IOException {
+    var storage = Storage.inUse(0);
+    storage.rounds(1);
+    storage.device.powerLoss();
+    damage.accept(storage.device);
+    storage.recoverJournal();
+    assertThat(storage.corruptions).singleElement().asString().startsWith(FILE + " is corrupt");
+  }
+}
