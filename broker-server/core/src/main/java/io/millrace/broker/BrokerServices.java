@@ -258,7 +258,7 @@ public final class BrokerServices {
    */
   public void reportUnsyncedAcks(String reason) throws IOException {
     if (broker.context.directory.unsyncedBytesMayBeLost()) {
-      broker.raft.hardState.saveAllTailsSuspect(reason);
+      broker.raft.hardState.saveAllIncomplete(reason);
     }
   }
 

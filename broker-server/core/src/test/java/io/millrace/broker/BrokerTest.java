@@ -1,5 +1,8 @@
 package io.millrace.broker;
 
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import io.millrace.broker.datadir.DataLayout;
+import java.nio.file.Files;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
 import static org.awaitility.Awaitility.await;
@@ -74,6 +77,13 @@ class BrokerTest {
           .untilAsserted(() -> assertThatIOException().isThrownBy(() -> connect(broker).close()));
     }
     assertThat(dir.resolve("last-run")).content().contains("clean=false");
+  }
+
+  @Test
+  void doesNotStartWithAJournalThatNoModuleWouldReplay() throws IOException {
+    Files.createFile(DataLayout.journalMarker(dir));
+    assertThatThrownBy(() -> new Extensions(List.of()).wrapDisk(new LocalDisk(), dir))
+        .hasMessageContaining("may hold acknowledged records, but millrace-journal is not");
   }
 
   @Test

@@ -45,7 +45,8 @@ class ExtensionsTest {
     "kafka.listen, 127.0.0.1:0, millrace-kafka",
     "queue.memory.bytes, 1MiB, millrace-queue",
     "queue.index.memory.bytes, 1MiB, millrace-queue",
-    "transaction.memory.bytes, 1MiB, millrace-transaction"
+    "journal.enabled, true, millrace-journal",
+"transaction.memory.bytes, 1MiB, millrace-transaction"
   })
   void refusesASettingOfAMissingModule(String key, String value, String module) {
     assertThatThrownBy(() -> Extensions.load(config(key, value)))

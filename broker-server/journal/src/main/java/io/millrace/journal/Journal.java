@@ -1,5 +1,6 @@
 package io.millrace.journal;
 
+import java.util.stream.Collectors;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataLayout;
@@ -49,7 +50,10 @@ final class Journal {
   /** Bounds the memory of the queue, and the size of a commit. */
   private static final int MAX_QUEUED_BYTES = 1 << 20;
 
-  private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(5);
+  /** With more unwritable files than this, the whole disk is failing. */
+private static final int MAX_PENDING_FILES = 500;
+
+private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(5);
 
   private static final Logger LOG = LoggerFactory.getLogger(Journal.class);
 
@@ -89,9 +93,13 @@ final class Journal {
   private final Disk disk;
   private final Path dataDir;
   private final Path path;
+private final Executor syncPool;
 
   /** Exists while the journal is complete, so that its loss is noticed. Has the format version. */
   private final ChecksummedProperties marker;
+
+  /** Exists while a retired journal is kept for a few unwritable segment files, and names them. */
+  private final ChecksummedProperties pending;
 
   private final Object flushLock = new Object();
   private final Object fileLock = new Object();
@@ -114,11 +122,14 @@ final class Journal {
 
   private volatile boolean running;
 
-  Journal(Disk disk, Path dataDir) {
+  /** The {@code syncPool} fsyncs the segment files of a flush in parallel. */
+Journal(Disk disk, Path dataDir, Executor syncPool) {
+this.syncPool = syncPool;
     this.disk = disk;
     this.dataDir = dataDir;
     this.path = DataLayout.journal(dataDir);
     this.marker = new ChecksummedProperties(disk, DataLayout.journalMarker(dataDir));
+this.pending = new ChecksummedProperties(disk, dataDir.resolve("journal.pending"));
   }
 
   // Starting and stopping
@@ -128,7 +139,7 @@ final class Journal {
    * segment file that cannot be written fails only its own log, when that is opened.
    */
   void recover(CorruptionHandler handler) throws IOException {
-    if (!marker.exists() && !disk.exists(path)) {
+    if (!marker.exists() && !disk.exists(path) && !pending.exists()) {
       return;
     }
     marker.load(); // Rejects the format of a newer release.
@@ -137,9 +148,15 @@ final class Journal {
       stored.sync(); // A later power loss must not bring back an earlier tail.
       JournalFile found = JournalFile.recover(stored);
       found.forEach(each -> segments.put(each.segmentIn(dataDir), new Copied(null, each.end())));
-      if (found.corruption() != null && marker.exists()) {
-        String reason = path + " is corrupt: " + found.corruption();
-        LOG.error("The journal {}", reason);
+      String corruption = found.corruption();
+      if (pending.exists()) {
+        ChecksummedProperties.Content named = pending.load();
+        segments.keySet().removeIf(segment -> !named.values().containsKey(nameOf(segment)));
+        corruption = named.corruption() == null ? corruption : pending.path() + " is unreadable";
+      }
+      if (corruption != null && marker.exists()) {
+        String reason = path + " is corrupt: " + corruption;
+        LOG.error("{}. After a power loss, every replica must resync before it votes", reason);
         syncAllSegments();
         handler.corrupt(reason);
       }
@@ -258,7 +275,7 @@ final class Journal {
   /** A failed fsync is never retried, so nothing more is written to this file. */
   private void retire(IOException cause) {
     LOG.warn(
-        "Failed to write {}; each log fsyncs by itself until it is replaced: {}",
+        "Retiring {}; each log fsyncs by itself until it is replaced: {}",
         path,
         cause.toString());
     accepting = false;
@@ -332,7 +349,15 @@ final class Journal {
       write(last);
       newTail = file.head();
     }
-    syncSegments(covered);
+    try {
+      syncSegments(covered);
+    } catch (IOException e) {
+      if (retired) {
+        keepOnlyUnwritable(covered, e);
+        throw e;
+      }
+      retire(e);
+    }
     if (retired) {
       delete();
     } else if (!freeUpTo(newTail)) {
@@ -341,6 +366,26 @@ final class Journal {
     synchronized (this) {
       covered.forEach(segments::remove); // A file with a newer copy has another value, and stays.
     }
+  }
+
+  /** Voids the copies of all other files, so that their logs can still be truncated. */
+  private void keepOnlyUnwritable(Map<Path, Copied> covered, IOException failure) {
+    List<Path> unwritable = covered.keySet().stream().filter(each -> covered.get(each).needsReplay()).toList();
+    if (unwritable.size() == covered.size() || unwritable.size() > MAX_PENDING_FILES) {
+      return;
+    }
+    try {
+      pending.write(unwritable.stream().collect(Collectors.toMap(this::nameOf, each -> "")));
+      synchronized (this) {
+        segments.keySet().retainAll(unwritable);
+      }
+    } catch (IOException e) {
+      failure.addSuppressed(e);
+    }
+  }
+
+  private String nameOf(Path segment) {
+    return dataDir.relativize(segment).toString();
   }
 
   private boolean freeUpTo(long newTail) {
@@ -357,19 +402,17 @@ final class Journal {
   }
 
   private void syncSegments(Map<Path, Copied> covered) throws IOException {
-    var replay = new Replay(disk, dataDir);
-    covered.forEach(
-        (segment, copied) -> {
-          if (copied.writer != null) {
-            copied.writer.syncCopiedBytes();
-          }
-          if (copied.needsReplay()) {
-            replay.include(segment);
-          }
-        });
+    Platform platform = Platform.current();
+    covered.values().stream()
+        .filter(copied -> copied.writer != null)
+        .map(copied -> CompletableFuture.runAsync(copied.writer::syncCopiedBytes, sync -> platform.startWrite(syncPool, sync)))
+        .toList()
+        .forEach(platform::join);
+    var replay = new Replay(disk, dataDir, segment -> covered.get(segment).replayed = true);
+    covered.keySet().stream().filter(each -> covered.get(each).needsReplay()).forEach(replay::include);
     if (!replay.isEmpty()) {
       synchronized (fileLock) {
-        replay.run(file, segment -> covered.get(segment).replayed = true);
+        replay.run(file);
       }
     }
   }
@@ -383,7 +426,7 @@ final class Journal {
   }
 
   private void deleteFiles() throws IOException {
-    for (Path each : List.of(marker.path(), path)) {
+    for (Path each : List.of(marker.path(), path, pending.path())) {
       disk.deleteIfExists(each);
       disk.syncDirectory(dataDir);
     }
@@ -427,7 +470,7 @@ final class Journal {
     try {
       JournalFile formatted = JournalFile.format(created, bytes);
       disk.syncDirectory(dataDir);
-      marker.write(Map.of());
+      marker.write(Map.of("boot", disk.bootId())); // For `log dump`.
       synchronized (fileLock) {
         file = formatted;
         accepting = true;

@@ -26,10 +26,14 @@ public final class JournalExtension implements Extension {
 
   private static final long MIN_BYTES = 16 << 10;
 
+/** The file system combines concurrent fsyncs. */
+private static final int SYNC_THREADS = 16;
+
   private static final Logger LOG = LoggerFactory.getLogger(JournalExtension.class);
 
   private Journal journal;
   private ExecutorService background;
+private ExecutorService syncPool;
 
   @Override
   public String name() {
@@ -43,14 +47,15 @@ public final class JournalExtension implements Extension {
 
   @Override
   public Disk wrapDisk(Disk disk, Path dataDir) {
-    journal = new Journal(disk, dataDir);
+    journal = new Journal(disk, dataDir, sync -> syncPool.execute(sync));
     return new JournaledDisk(disk, dataDir, journal);
   }
 
   /** Replays even if the journal is disabled, because the previous process may have used it. */
   @Override
   public void install(BrokerServices broker) throws IOException {
-    journal.recover(broker::reportUnsyncedAcks);
+    syncPool = broker.executors().newPool("journal-sync", SYNC_THREADS);
+journal.recover(broker::reportUnsyncedAcks);
     if (broker.config().get(ENABLED)) {
       background = broker.executors().newBackgroundScheduler("journal", 1);
       // A commit waits for its turn among Raft's tasks, so that the appends before it can join.
@@ -74,5 +79,8 @@ public final class JournalExtension implements Extension {
     } catch (IOException e) {
       LOG.error("Failed to flush the journal; the next start will replay it: {}", e.toString());
     }
+if (syncPool != null) {
+syncPool.shutdown();
+}
   }
 }

@@ -47,7 +47,10 @@ final class JournalFile implements Closeable {
   /** Linux caches a file in units as large as its first writes, and large units slow down fsync. */
   private static final int CHUNK_BLOCKS = 32;
 
-  interface Visitor {
+  /** A new tail is stored twice, so that one bad block cannot bring freed appends back. */
+private static final int FREEING_BLOCKS = 2;
+
+interface Visitor {
     void visit(Append append) throws IOException;
   }
 
@@ -82,7 +85,7 @@ final class JournalFile implements Closeable {
     return ring;
   }
 
-  /** Checks every block of an existing ring and finds its ends. Do not commit to it afterwards. */
+  /** Finds the ends of an existing ring. Do not commit to it afterwards. */
   static JournalFile recover(DiskFile file) throws IOException {
     var ring = new JournalFile(file, file.size());
     ByteBuffer chunk = ByteBuffer.allocate(CHUNK_BLOCKS * BLOCK_BYTES);
@@ -99,6 +102,8 @@ final class JournalFile implements Closeable {
     }
     if (ring.head == 0) {
       ring.corruption = "it is missing, truncated or overwritten";
+    } else {
+      ring.read(ring.head, ByteBuffer.allocate(BLOCK_BYTES)); // It may have been a further commit.
     }
     return ring;
   }
@@ -123,9 +128,14 @@ final class JournalFile implements Closeable {
       bytes += append.encodedSize();
     }
     int count = bytes / PAYLOAD_BYTES + 1;
-    if (head + count - tail > capacity) {
+    if (head + count - tail > capacity - FREEING_BLOCKS) {
       return false;
     }
+    write(appends, count);
+    return true;
+  }
+
+  private void write(List<Append> appends, int count) throws IOException {
     ByteBuffer payload = ByteBuffer.allocate(count * PAYLOAD_BYTES);
     appends.forEach(append -> append.encode(payload));
     ByteBuffer blocks = ByteBuffer.allocate(count * BLOCK_BYTES);
@@ -134,14 +144,12 @@ final class JournalFile implements Closeable {
     }
     writeAtHead(blocks.flip());
     file.sync();
-    return true;
   }
 
   /** Durably frees the blocks before an earlier {@link #head}, so that they are never replayed. */
   void freeUpTo(long newTail) throws IOException {
     tail = newTail;
-    // If even this commit has no room, the tail has not moved, and there is nothing to record.
-    commit(List.of());
+    write(List.of(), FREEING_BLOCKS);
   }
 
   /** Visits the appends of all complete commits, oldest first. */
@@ -150,8 +158,7 @@ final class JournalFile implements Closeable {
     ByteBuffer payload = ByteBuffer.allocate(0);
     long firstMissing = Long.MAX_VALUE;
     for (long number = tail; number < head; number++) {
-      file.readFully(block.clear(), positionOf(number));
-      Header header = decode(block.clear(), number);
+      Header header = read(number, block);
       if (header == null || header.number() != number) {
         firstMissing = Math.min(firstMissing, number);
         payload.limit(0); // Skips the rest of the commit.
@@ -181,12 +188,22 @@ final class JournalFile implements Closeable {
     target.putInt(start, checksum(target, start));
   }
 
-  /** Reads up to the payload. Returns null, and notes the corruption, if the block is invalid. */
+  /** Reads a block that may be in use, and notes if it is corrupt. */
+  private Header read(long number, ByteBuffer block) throws IOException {
+    file.readFully(block.clear(), positionOf(number));
+    Header header = decode(block.clear(), number);
+    if (header == null) {
+      corruption = "the block at byte " + positionOf(number) + " is invalid";
+    }
+    return header;
+  }
+
+  /** Advances to the payload. Returns null if the block is invalid. */
   private Header decode(ByteBuffer block, long slot) {
     boolean intact = block.getInt() == checksum(block, 0);
     long number = block.getLong();
     if (!intact || block.getInt() != capacity || positionOf(number) != positionOf(slot)) {
-      corruption = "the block at byte " + positionOf(slot) + " is invalid";
+      
       return null;
     }
     long storedTail = number - block.getInt();

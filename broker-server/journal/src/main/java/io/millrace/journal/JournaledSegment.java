@@ -1,5 +1,6 @@
 package io.millrace.journal;
 
+import java.nio.channels.ClosedChannelException;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.broker.io.DiskFile;
@@ -95,10 +96,12 @@ final class JournaledSegment implements DiskFile {
     }
   }
 
-  /** Fsyncs first, because the kernel may report a write-back error only to an open file. */
+  /** Does not fsync, because an event loop may close the file after a fetch. */
   @Override
-  public synchronized void close() throws IOException {
-    syncCopiedBytes();
+  public void close() throws IOException {
+    if (hasUnsyncedCopies) { // Only a failed log or a deleted segment leaves any.
+      syncFailure = new ClosedChannelException();
+    }
     file.close();
   }
 

@@ -22,10 +22,13 @@ final class Replay {
 
   private final Disk disk;
   private final Path dataDir;
+private final Consumer<Path> done;
   private final Map<Path, DiskFile> files = new LinkedHashMap<>();
   private final Map<Path, IOException> failures = new LinkedHashMap<>();
 
-  Replay(Disk disk, Path dataDir) {
+  /** Passes each file that needs no further replay to {@code done}. */
+Replay(Disk disk, Path dataDir, Consumer<Path> done) {
+this.done = done;
     this.disk = disk;
     this.dataDir = dataDir;
   }
@@ -37,6 +40,7 @@ final class Replay {
     } catch (NoSuchFileException e) {
       // Retention or a topic's deletion has removed it. A log notices any other loss by itself.
       LOG.debug("Not replaying the journal into the deleted {}", segment);
+done.accept(segment);
     } catch (IOException e) {
       failures.put(segment, e);
     }
@@ -49,10 +53,9 @@ final class Replay {
   /**
    * Replays the journal and closes the files.
    *
-   * @param restored receives each file that is complete and fsynced
-   * @throws IOException if a file is not, after the others have been restored
+   * @throws IOException if a file cannot be written, after the others have been restored
    */
-  void run(JournalFile journal, Consumer<Path> restored) throws IOException {
+  void run(JournalFile journal) throws IOException {
     LOG.info("Replaying the journal into {} segment files", files.size());
     try {
       journal.forEach(this::write);
@@ -62,7 +65,7 @@ final class Replay {
         file.close();
       }
     }
-    files.keySet().stream().filter(segment -> !failures.containsKey(segment)).forEach(restored);
+    files.keySet().stream().filter(segment -> !failures.containsKey(segment)).forEach(done);
     if (!failures.isEmpty()) {
       var first = failures.entrySet().iterator().next();
       throw new IOException(
@@ -75,7 +78,7 @@ final class Replay {
     Path segment = append.segmentIn(dataDir);
     DiskFile file = files.get(segment);
     try {
-      // Only corruption leaves a file that ends before a copy. The log will report it.
+      // Only corruption leaves a file that ends before a copy. Writing it would only add a hole.
       if (file != null && append.position() <= file.size()) {
         file.write(ByteBuffer.wrap(append.bytes()), append.position());
       }

@@ -88,7 +88,7 @@ class JournalTest {
     void recoverJournal() throws IOException {
       commits.clear();
       background.clear();
-      journal = new Journal(device, DATA);
+      journal = new Journal(device, DATA, Runnable::run);
       disk = new JournaledDisk(device, DATA, journal);
       journal.recover(corruptions::add);
       journal.start(() -> BLOCKS * JournalFile.BLOCK_BYTES, commits::add, background::add);
@@ -129,6 +129,13 @@ class JournalTest {
         }
         acked.get(log).put(logs[log].lastIndex(), value);
       }
+    }
+
+    void appendDirectly(int log) throws IOException {
+      byte[] value = new byte[SMALL];
+      ByteBuffer batch = ControlBatch.encode(ControlType.METADATA.code(), value);
+      logs[log].append(List.of(new BatchEntry(logs[log].lastIndex() + 1, 1, batch)));
+      acked.get(log).put(logs[log].lastIndex(), value);
     }
 
     void rounds(int count) throws IOException {
@@ -326,6 +333,8 @@ class JournalTest {
         path -> storage.device.failSync(path.startsWith(Storage.directory(0)) ? 1 : 0));
     storage.recoverJournal();
     storage.open(1);
+    storage.truncateLastEntry(1);
+    storage.appendDirectly(1);
     assertThatThrownBy(() -> storage.open(0))
         .hasMessageContaining("cannot replay the journal into");
     storage.device.beforeSync(path -> {});
@@ -333,10 +342,32 @@ class JournalTest {
   }
 
   @Test
-  void reportsAFlippedBitOrZerosInEveryBlock() throws IOException {
+  void flipInAnyBlockBringsNoTruncatedEntryBack() throws Exception {
     for (int block = 0; block < BLOCKS; block++) {
+      var storage = Storage.inUse(0);
+      storage.truncateLastEntry(0);
+      storage.appendDirectly(0);
+      storage.device.flip(FILE, (long) block * JournalFile.BLOCK_BYTES, 0);
+      storage.device.restart();
+      storage.recoverJournal();
+      storage.corruptions.clear();
+      storage.losePowerAndVerify();
+    }
+  }
+
+  @Test
+  void ignoresAFlipInAFreeBlock() throws Exception {
+    var storage = Storage.inUse(0);
+    storage.device.flip(FILE, BLOCKS * JournalFile.BLOCK_BYTES - 1, 0);
+    storage.losePowerAndVerify();
+  }
+
+  /** Two commits of three blocks each are in use, and the next block might have been a third. */
+  @Test
+  void reportsAFlippedBitOrZerosInEveryBlockInUse() throws IOException {
+    for (int block = 0; block <= 6; block++) {
       int start = block * JournalFile.BLOCK_BYTES;
-      int flipped = start + block; // Reaches each field of the header once.
+      int flipped = start + 4 * block;
       assertReported(device -> device.flip(FILE, flipped, 3));
       assertReported(
           device -> {

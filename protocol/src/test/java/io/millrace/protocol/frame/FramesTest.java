@@ -76,7 +76,7 @@ class FramesTest {
           frame.isResponse() ? frame.kind().response() : frame.kind().request();
       Message header = frame.header(parser);
       assertThat(TextFormat.printer().emittingSingleLine(true).printToString(header))
-          .isEqualTo(golden.text);
+          .isEqualTo(golden.text.equals("-") ? "" : golden.text);
       assertThat(ByteBufUtil.hexDump(frame.payload())).isEqualTo("aabbcc");
 
       ByteBuf again =

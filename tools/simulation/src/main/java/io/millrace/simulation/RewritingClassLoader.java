@@ -30,7 +30,7 @@ final class RewritingClassLoader extends ClassLoader {
 
   private static final Pattern COPIED =
       Pattern.compile(
-          "(?s)io.millrace.(broker|auth|queue|transaction|backup|simulation.(platform|cluster))\\..*");
+          "(?s)io.millrace.(broker|auth|queue|transaction|backup|journal|simulation.(platform|cluster))\\..*");
 
   private static final String TARGET = "io/millrace/simulation/platform/JRaftCalls";
 

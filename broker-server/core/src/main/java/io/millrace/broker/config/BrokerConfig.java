@@ -45,7 +45,7 @@ public final class BrokerConfig {
 
   /** The prefixes of the modules' keys. They only serve to name a module that is missing. */
   private static final List<String> MODULES =
-      List.of("journal", "auth", "http", "kafka", "queue", "transaction");
+      List.of("auth", "http", "journal", "kafka", "queue", "transaction");
 
   public static final ConfigKey<Integer> BROKER_ID =
       define(

@@ -22,6 +22,7 @@ final class LogSyncer {
 
   private final LogState state;
   private volatile RecoveryPoint recoveryPoint;
+private boolean hasUsedJournal; // Guarded by the sync lock.
 
   LogSyncer(LogState state, RecoveryPoint recoveryPoint) {
     this.state = state;
@@ -90,13 +91,20 @@ final class LogSyncer {
     return state.fail("fsync", cause);
   }
 
-  // Sharing an fsync with other logs. Only a broker with the journal module gets beyond the start.
+  // Sharing an fsync with other logs. A first reader can stop here: this needs the journal module.
+
+  /** Fsyncs the entries that are durable only in the journal. The caller holds the sync lock. */
+  void syncJournaledEntries() throws LogFailedException {
+    if (hasUsedJournal) {
+      sync(state.view);
+    }
+  }
 
   /** Implements {@link PartitionLog#startSharedSync}. */
   @Nullable SharedSync startShared() throws IOException {
     synchronized (state.syncLock) {
       LogView view = state.view;
-      long from = recoveryPoint.position();
+      long from = recoveryPoint.position(); // It is 0 after a truncation.
       int length = (int) (view.end().position() - from);
       boolean onlyAppended =
           from != 0
@@ -123,6 +131,7 @@ final class LogSyncer {
     Shared(LogView view, CompletableFuture<Boolean> copied) {
       this.view = view;
       this.copied = copied;
+hasUsedJournal = true;
     }
 
     @Override
@@ -137,7 +146,7 @@ final class LogSyncer {
           state.checkNotFailed();
           if (!copied.getNow(false)) {
             sync();
-          } else if (recoveryPoint.equals(before)) { // Or else a checkpoint has fsynced the log.
+          } else if (recoveryPoint.equals(before)) { // Or else a later fsync has covered it.
             advance();
           }
         }

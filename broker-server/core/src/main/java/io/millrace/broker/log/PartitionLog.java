@@ -192,7 +192,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
 
   /**
    * Starts a {@link #sync} that shares its fsync with other logs, or returns null if the disk has
-   * no journal that takes it. The caller must finish it before it changes the log again.
+   * no journal that takes it. The caller must finish it before it removes entries.
    */
   public @Nullable SharedSync startSharedSync() throws IOException {
     return syncer.startShared();
@@ -479,7 +479,7 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
           try {
             if (!state.closed && !failed()) {
               syncer.sync();
-              syncActiveIndex();
+              syncActiveSegment();
             }
           } finally {
             state.excludingReaders(() -> state.closed = true);
@@ -490,7 +490,8 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
     }
   }
 
-  private void syncActiveIndex() throws LogFailedException {
+  private void syncActiveSegment() throws LogFailedException {
+    syncer.syncJournaledEntries();
     try {
       state.view.active().index().sync();
     } catch (IOException e) {

@@ -1,5 +1,6 @@
 package io.millrace.tools.log;
 
+import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
@@ -65,7 +66,8 @@ final class DumpCommand extends Subcommand {
       throw new UsageException("--from-index and --from-offset cannot be combined");
     }
     Path path = location.resolve(context);
-    printer = new DumpPrinter(output().format(), context.terminal().out(), annotate, records);
+    warnOfUnreplayedJournal(path);
+printer = new DumpPrinter(output().format(), context.terminal().out(), annotate, records);
     try {
       switch (PathKind.of(disk, path)) {
         case SEGMENT -> dumpSegment(path, PathKind.isNewestSegment(disk, path));
@@ -84,6 +86,17 @@ final class DumpCommand extends Subcommand {
       context.terminal().out().flush();
     }
     failIf(corrupt);
+  }
+
+  /** After a power loss, the newest records may be only in the journal. */
+  private void warnOfUnreplayedJournal(Path path) throws IOException {
+    for (Path each = path.toAbsolutePath(); each != null; each = each.getParent()) {
+      var marker = new ChecksummedProperties(disk, DataLayout.journalMarker(each));
+      if (marker.exists() && !disk.bootId().equals(marker.load().values().get("boot"))) {
+        String message = "millrace: the newest records may be only in %s. Start the broker to restore them%n";
+        context.terminal().err().printf(message, DataLayout.journal(each));
+      }
+    }
   }
 
   private void dumpLog(Path directory) throws IOException {

@@ -219,17 +219,12 @@ public final class HardStateStore implements AutoCloseable {
             }));
   }
 
-  /** Records that every replica may have lost acknowledged entries from the end of its log. */
-  public void saveAllTailsSuspect(String reason) throws IOException {
+  /** Records that every replica may have lost acknowledged entries, and must resync. */
+  public void saveAllIncomplete(String reason) throws IOException {
     List<CompletableFuture<Void>> all = new ArrayList<>();
     synchronized (this) {
       for (String group : List.copyOf(states.keySet())) {
-        StoredHealth health =
-            switch (state(group).health()) {
-              case STORED_OK -> StoredHealth.STORED_SUSPECT;
-              case STORED_CORRUPT -> StoredHealth.STORED_NO_VOTE; // A range repair trusts the tail.
-              default -> state(group).health();
-            };
+        StoredHealth health = state(group).isJoining() ? StoredHealth.STORED_JOINING : StoredHealth.STORED_NO_VOTE;
         all.add(change(group, record -> record.setHealth(health).setReason(reason)));
       }
     }

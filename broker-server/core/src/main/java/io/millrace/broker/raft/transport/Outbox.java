@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * Combines the requests that all Raft groups send to one broker in one {@link Lane}. They share a
  * frame, a system call and a timer. Their responses may come in several frames; see {@link
- * Responses}.
+ * ResponseCollector}.
  *
  * <p>Each callback is invoked exactly once on its executor, with a response, a connection failure
  * or a timeout. Thread-safe and non-blocking.

@@ -153,7 +153,7 @@ public final class RaftTransport implements AutoCloseable {
     Lane lane = Lane.of(requests.get(0).message());
     boolean replicates = lane == Lane.ENTRIES || lane == Lane.PROBES;
     Executor flusher = replicates ? flushPool : flush -> flushAfter(WINDOW_MILLIS, flush);
-    var responses = new Responses(requests.size(), responder, flusher);
+    var responses = new ResponseCollector(requests.size(), responder, flusher);
     var tasks = new TaskBatcher(lane.messagesPerTask());
     for (RaftBatch.Item request : requests) {
       String group = RaftMessages.groupOf(request.message());
@@ -168,7 +168,7 @@ public final class RaftTransport implements AutoCloseable {
   }
 
   private static void dispatch(
-      RaftGroupInbox inbox, int sender, RaftBatch.Item request, Responses responses) {
+      RaftGroupInbox inbox, int sender, RaftBatch.Item request, ResponseCollector responses) {
     if (request.fsync() && request.message() instanceof AppendEntriesRequest append) {
       inbox.handler.requireFsyncUpTo(append.getPrevLogIndex() + append.getEntriesCount());
     }

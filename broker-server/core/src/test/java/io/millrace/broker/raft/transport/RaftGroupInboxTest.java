@@ -1,5 +1,6 @@
 package io.millrace.broker.raft.transport;
 
+import java.util.concurrent.Executor;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -15,15 +16,20 @@ class RaftGroupInboxTest {
   private final Queue<Runnable> submitted = new ArrayDeque<>();
   private final List<Integer> ran = new ArrayList<>();
   private boolean rejecting;
-  private final RaftGroupInbox inbox =
-      new RaftGroupInbox(
-          null,
+  private final Executor pool =
           task -> {
             if (rejecting) {
               throw new RejectedExecutionException();
             }
             submitted.add(task);
-          });
+};
+private final RaftGroupInbox inbox = new RaftGroupInbox(null, pool);
+
+private void execute(Runnable task) {
+if (inbox.add(task)) {
+pool.execute(inbox::run);
+}
+}
 
   private void drain() {
     while (!submitted.isEmpty()) {
@@ -34,10 +40,10 @@ class RaftGroupInboxTest {
   @Test
   void resumesAfterARejectedSubmission() {
     rejecting = true;
-    assertThatThrownBy(() -> inbox.execute(() -> ran.add(1)))
+    assertThatThrownBy(() -> execute(() -> ran.add(1)))
         .isInstanceOf(RejectedExecutionException.class);
     rejecting = false;
-    inbox.execute(() -> ran.add(2));
+    execute(() -> ran.add(2));
     drain();
     assertThat(ran).containsExactly(1, 2);
   }
@@ -48,19 +54,19 @@ class RaftGroupInboxTest {
     rejecting = true;
     assertThatThrownBy(inbox::run).isInstanceOf(RejectedExecutionException.class);
     rejecting = false;
-    inbox.execute(() -> ran.add(40));
+    execute(() -> ran.add(40));
     drain();
     assertThat(ran).hasSize(41).isSorted();
   }
 
   @Test
   void runsOneTaskAtATime() {
-    inbox.execute(
+    execute(
         () -> {
           drain();
           ran.add(1);
         });
-    inbox.execute(() -> ran.add(2));
+    execute(() -> ran.add(2));
     drain();
     assertThat(ran).containsExactly(1, 2);
   }

@@ -127,7 +127,7 @@ class RaftTransportTest {
   @Test
   void responsesShareAFrameUntilTheFlusherRuns() {
     var responses =
-        new Responses(
+        new ResponseCollector(
             3, (payload, last) -> sent.add(new Sent(decodeAndRelease(payload), last)), flush -> {});
     List.of(2, 0, 1).forEach(number -> responses.add(number, success(1)));
     assertThat(sent).hasSize(1).allMatch(frame -> frame.last() && frame.responses().size() == 3);

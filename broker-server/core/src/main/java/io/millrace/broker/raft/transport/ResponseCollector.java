@@ -17,7 +17,7 @@ import java.util.concurrent.Executor;
  *
  * <p>Thread-safe and non-blocking.
  */
-final class Responses {
+final class ResponseCollector {
 
   private final RaftTransport.Responder responder;
   private final Executor flusher;
@@ -25,7 +25,7 @@ final class Responses {
   private int missing;
 
   /** A response waits for others until the {@code flusher} runs its task. */
-  Responses(int requests, RaftTransport.Responder responder, Executor flusher) {
+  ResponseCollector(int requests, RaftTransport.Responder responder, Executor flusher) {
     this.missing = requests;
     this.responder = responder;
     this.flusher = flusher;
