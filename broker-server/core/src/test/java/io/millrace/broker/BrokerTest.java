@@ -1,13 +1,12 @@
 package io.millrace.broker;
 
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import io.millrace.broker.datadir.DataLayout;
-import java.nio.file.Files;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.net.RawClient;
@@ -22,6 +21,7 @@ import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
 import java.net.InetSocketAddress;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;

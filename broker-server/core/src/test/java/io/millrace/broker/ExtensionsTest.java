@@ -46,7 +46,7 @@ class ExtensionsTest {
     "queue.memory.bytes, 1MiB, millrace-queue",
     "queue.index.memory.bytes, 1MiB, millrace-queue",
     "journal.enabled, true, millrace-journal",
-"transaction.memory.bytes, 1MiB, millrace-transaction"
+    "transaction.memory.bytes, 1MiB, millrace-transaction"
   })
   void refusesASettingOfAMissingModule(String key, String value, String module) {
     assertThatThrownBy(() -> Extensions.load(config(key, value)))

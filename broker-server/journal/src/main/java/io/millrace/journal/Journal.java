@@ -1,6 +1,5 @@
 package io.millrace.journal;
 
-import java.util.stream.Collectors;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataLayout;
@@ -19,6 +18,7 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -51,9 +51,9 @@ final class Journal {
   private static final int MAX_QUEUED_BYTES = 1 << 20;
 
   /** With more unwritable files than this, the whole disk is failing. */
-private static final int MAX_PENDING_FILES = 500;
+  private static final int MAX_PENDING_FILES = 500;
 
-private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(5);
+  private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(5);
 
   private static final Logger LOG = LoggerFactory.getLogger(Journal.class);
 
@@ -93,7 +93,7 @@ private static final long RETRY_NANOS = TimeUnit.SECONDS.toNanos(5);
   private final Disk disk;
   private final Path dataDir;
   private final Path path;
-private final Executor syncPool;
+  private final Executor syncPool;
 
   /** Exists while the journal is complete, so that its loss is noticed. Has the format version. */
   private final ChecksummedProperties marker;
@@ -123,13 +123,13 @@ private final Executor syncPool;
   private volatile boolean running;
 
   /** The {@code syncPool} fsyncs the segment files of a flush in parallel. */
-Journal(Disk disk, Path dataDir, Executor syncPool) {
-this.syncPool = syncPool;
+  Journal(Disk disk, Path dataDir, Executor syncPool) {
+    this.syncPool = syncPool;
     this.disk = disk;
     this.dataDir = dataDir;
     this.path = DataLayout.journal(dataDir);
     this.marker = new ChecksummedProperties(disk, DataLayout.journalMarker(dataDir));
-this.pending = new ChecksummedProperties(disk, dataDir.resolve("journal.pending"));
+    this.pending = new ChecksummedProperties(disk, dataDir.resolve("journal.pending"));
   }
 
   // Starting and stopping
@@ -275,9 +275,7 @@ this.pending = new ChecksummedProperties(disk, dataDir.resolve("journal.pending"
   /** A failed fsync is never retried, so nothing more is written to this file. */
   private void retire(IOException cause) {
     LOG.warn(
-        "Retiring {}; each log fsyncs by itself until it is replaced: {}",
-        path,
-        cause.toString());
+        "Retiring {}; each log fsyncs by itself until it is replaced: {}", path, cause.toString());
     accepting = false;
   }
 
@@ -370,7 +368,8 @@ this.pending = new ChecksummedProperties(disk, dataDir.resolve("journal.pending"
 
   /** Voids the copies of all other files, so that their logs can still be truncated. */
   private void keepOnlyUnwritable(Map<Path, Copied> covered, IOException failure) {
-    List<Path> unwritable = covered.keySet().stream().filter(each -> covered.get(each).needsReplay()).toList();
+    List<Path> unwritable =
+        covered.keySet().stream().filter(each -> covered.get(each).needsReplay()).toList();
     if (unwritable.size() == covered.size() || unwritable.size() > MAX_PENDING_FILES) {
       return;
     }
@@ -405,11 +404,16 @@ this.pending = new ChecksummedProperties(disk, dataDir.resolve("journal.pending"
     Platform platform = Platform.current();
     covered.values().stream()
         .filter(copied -> copied.writer != null)
-        .map(copied -> CompletableFuture.runAsync(copied.writer::syncCopiedBytes, sync -> platform.startWrite(syncPool, sync)))
+        .map(
+            copied ->
+                CompletableFuture.runAsync(
+                    copied.writer::syncCopiedBytes, sync -> platform.startWrite(syncPool, sync)))
         .toList()
         .forEach(platform::join);
     var replay = new Replay(disk, dataDir, segment -> covered.get(segment).replayed = true);
-    covered.keySet().stream().filter(each -> covered.get(each).needsReplay()).forEach(replay::include);
+    covered.keySet().stream()
+        .filter(each -> covered.get(each).needsReplay())
+        .forEach(replay::include);
     if (!replay.isEmpty()) {
       synchronized (fileLock) {
         replay.run(file);

@@ -26,14 +26,14 @@ public final class JournalExtension implements Extension {
 
   private static final long MIN_BYTES = 16 << 10;
 
-/** The file system combines concurrent fsyncs. */
-private static final int SYNC_THREADS = 16;
+  /** The file system combines concurrent fsyncs. */
+  private static final int SYNC_THREADS = 16;
 
   private static final Logger LOG = LoggerFactory.getLogger(JournalExtension.class);
 
   private Journal journal;
   private ExecutorService background;
-private ExecutorService syncPool;
+  private ExecutorService syncPool;
 
   @Override
   public String name() {
@@ -55,7 +55,7 @@ private ExecutorService syncPool;
   @Override
   public void install(BrokerServices broker) throws IOException {
     syncPool = broker.executors().newPool("journal-sync", SYNC_THREADS);
-journal.recover(broker::reportUnsyncedAcks);
+    journal.recover(broker::reportUnsyncedAcks);
     if (broker.config().get(ENABLED)) {
       background = broker.executors().newBackgroundScheduler("journal", 1);
       // A commit waits for its turn among Raft's tasks, so that the appends before it can join.
@@ -79,8 +79,8 @@ journal.recover(broker::reportUnsyncedAcks);
     } catch (IOException e) {
       LOG.error("Failed to flush the journal; the next start will replay it: {}", e.toString());
     }
-if (syncPool != null) {
-syncPool.shutdown();
-}
+    if (syncPool != null) {
+      syncPool.shutdown();
+    }
   }
 }

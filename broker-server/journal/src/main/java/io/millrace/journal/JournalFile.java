@@ -48,9 +48,9 @@ final class JournalFile implements Closeable {
   private static final int CHUNK_BLOCKS = 32;
 
   /** A new tail is stored twice, so that one bad block cannot bring freed appends back. */
-private static final int FREEING_BLOCKS = 2;
+  private static final int FREEING_BLOCKS = 2;
 
-interface Visitor {
+  interface Visitor {
     void visit(Append append) throws IOException;
   }
 
@@ -203,7 +203,7 @@ interface Visitor {
     boolean intact = block.getInt() == checksum(block, 0);
     long number = block.getLong();
     if (!intact || block.getInt() != capacity || positionOf(number) != positionOf(slot)) {
-      
+
       return null;
     }
     long storedTail = number - block.getInt();

@@ -1,11 +1,11 @@
 package io.millrace.journal;
 
-import java.nio.channels.ClosedChannelException;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.broker.io.DiskFile;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.channels.ClosedChannelException;
 import java.nio.channels.FileChannel;
 import java.nio.channels.WritableByteChannel;
 import java.nio.file.Path;

@@ -22,13 +22,13 @@ final class Replay {
 
   private final Disk disk;
   private final Path dataDir;
-private final Consumer<Path> done;
+  private final Consumer<Path> done;
   private final Map<Path, DiskFile> files = new LinkedHashMap<>();
   private final Map<Path, IOException> failures = new LinkedHashMap<>();
 
   /** Passes each file that needs no further replay to {@code done}. */
-Replay(Disk disk, Path dataDir, Consumer<Path> done) {
-this.done = done;
+  Replay(Disk disk, Path dataDir, Consumer<Path> done) {
+    this.done = done;
     this.disk = disk;
     this.dataDir = dataDir;
   }
@@ -40,7 +40,7 @@ this.done = done;
     } catch (NoSuchFileException e) {
       // Retention or a topic's deletion has removed it. A log notices any other loss by itself.
       LOG.debug("Not replaying the journal into the deleted {}", segment);
-done.accept(segment);
+      done.accept(segment);
     } catch (IOException e) {
       failures.put(segment, e);
     }

@@ -75,7 +75,7 @@ public final class RaftPools {
   /**
    * Runs an action, and starts the steps of replication that it submits only afterwards, so it must
    * not wait for them. Otherwise the first would wake a thread and go ahead, in a frame and an
-   * fsync of its own. 
+   * fsync of its own.
    */
   public static void submitTogether(Runnable action) {
     RUN_QUEUE.submitTogether(action);

@@ -22,7 +22,7 @@ final class LogSyncer {
 
   private final LogState state;
   private volatile RecoveryPoint recoveryPoint;
-private boolean hasUsedJournal; // Guarded by the sync lock.
+  private boolean hasUsedJournal; // Guarded by the sync lock.
 
   LogSyncer(LogState state, RecoveryPoint recoveryPoint) {
     this.state = state;
@@ -131,7 +131,7 @@ private boolean hasUsedJournal; // Guarded by the sync lock.
     Shared(LogView view, CompletableFuture<Boolean> copied) {
       this.view = view;
       this.copied = copied;
-hasUsedJournal = true;
+      hasUsedJournal = true;
     }
 
     @Override

@@ -3,7 +3,6 @@ package io.millrace.broker.partition;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.Platform;
-import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.raft.ProposalFailure;
 import io.millrace.broker.raft.RaftGroup;
@@ -401,8 +400,9 @@ final class Sequencer {
    * Acknowledges a committed batch. <b>This is the only place where a new batch is acked.</b>
    *
    * <p>Raft applies an entry only after a majority of replicas has appended it (Raft section 5.3).
-   * A replica reports an append only when its log has stored the batch, and with {@code fsync=always} that includes the fsync; see {@code SegmentLogStorage.appendEntries}. So an ack means that a majority has the
-   * batch on disk. That majority need not include the leader.
+   * A replica reports an append only when its log has stored the batch, and with {@code
+   * fsync=always} that includes the fsync; see {@code SegmentLogStorage.appendEntries}. So an ack
+   * means that a majority has the batch on disk. That majority need not include the leader.
    *
    * <p>Followers run this method too. They only update the producer table.
    *

@@ -67,7 +67,7 @@ final class DumpCommand extends Subcommand {
     }
     Path path = location.resolve(context);
     warnOfUnreplayedJournal(path);
-printer = new DumpPrinter(output().format(), context.terminal().out(), annotate, records);
+    printer = new DumpPrinter(output().format(), context.terminal().out(), annotate, records);
     try {
       switch (PathKind.of(disk, path)) {
         case SEGMENT -> dumpSegment(path, PathKind.isNewestSegment(disk, path));
@@ -93,7 +93,8 @@ printer = new DumpPrinter(output().format(), context.terminal().out(), annotate,
     for (Path each = path.toAbsolutePath(); each != null; each = each.getParent()) {
       var marker = new ChecksummedProperties(disk, DataLayout.journalMarker(each));
       if (marker.exists() && !disk.bootId().equals(marker.load().values().get("boot"))) {
-        String message = "millrace: the newest records may be only in %s. Start the broker to restore them%n";
+        String message =
+            "millrace: the newest records may be only in %s. Start the broker to restore them%n";
         context.terminal().err().printf(message, DataLayout.journal(each));
       }
     }

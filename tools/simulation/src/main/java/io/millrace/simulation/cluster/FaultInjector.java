@@ -342,7 +342,8 @@ final class FaultInjector {
       tell("kills %s and replaces its disk", broker);
       broker.host.replaceDisk(new SimulatedDisk(random.nextLong()));
       broker.format(List.of());
-    } else if (run.random.nextInt(3) == 0 && broker.host.disk().exists(DataLayout.journalMarker(SimulatedBroker.DATA))) {
+    } else if (run.random.nextInt(3) == 0
+        && broker.host.disk().exists(DataLayout.journalMarker(SimulatedBroker.DATA))) {
       corruptJournal(broker);
     } else {
       flipBit(broker, random);

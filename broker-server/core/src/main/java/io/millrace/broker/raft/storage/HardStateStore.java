@@ -224,7 +224,8 @@ public final class HardStateStore implements AutoCloseable {
     List<CompletableFuture<Void>> all = new ArrayList<>();
     synchronized (this) {
       for (String group : List.copyOf(states.keySet())) {
-        StoredHealth health = state(group).isJoining() ? StoredHealth.STORED_JOINING : StoredHealth.STORED_NO_VOTE;
+        StoredHealth health =
+            state(group).isJoining() ? StoredHealth.STORED_JOINING : StoredHealth.STORED_NO_VOTE;
         all.add(change(group, record -> record.setHealth(health).setReason(reason)));
       }
     }

@@ -1,6 +1,5 @@
 package io.millrace.broker.raft.transport;
 
-import java.util.concurrent.Executor;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -8,6 +7,7 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
+import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
@@ -17,19 +17,19 @@ class RaftGroupInboxTest {
   private final List<Integer> ran = new ArrayList<>();
   private boolean rejecting;
   private final Executor pool =
-          task -> {
-            if (rejecting) {
-              throw new RejectedExecutionException();
-            }
-            submitted.add(task);
-};
-private final RaftGroupInbox inbox = new RaftGroupInbox(null, pool);
+      task -> {
+        if (rejecting) {
+          throw new RejectedExecutionException();
+        }
+        submitted.add(task);
+      };
+  private final RaftGroupInbox inbox = new RaftGroupInbox(null, pool);
 
-private void execute(Runnable task) {
-if (inbox.add(task)) {
-pool.execute(inbox::run);
-}
-}
+  private void execute(Runnable task) {
+    if (inbox.add(task)) {
+      pool.execute(inbox::run);
+    }
+  }
 
   private void drain() {
     while (!submitted.isEmpty()) {
