@@ -252,13 +252,14 @@ public final class BrokerServices {
   }
 
   /**
-   * Reports that any replica may have acknowledged entries that are not fsynced. If the machine has
-   * lost its page cache since, all replicas are durably marked for a resync. Call it from {@link
-   * Extension#install}.
+   * Reports that any partition may have acknowledged entries that are not fsynced. If the machine
+   * has lost its page cache since, their replicas are durably marked for a resync. Call it from
+   * {@link Extension#install}.
    */
   public void reportUnsyncedAcks(String reason) throws IOException {
     if (broker.context.directory.unsyncedBytesMayBeLost()) {
-      broker.raft.hardState.saveAllIncomplete(reason);
+      broker.raft.hardState.saveIncomplete(
+          group -> !group.startsWith(MetadataRaftGroup.NAME), reason);
     }
   }
 

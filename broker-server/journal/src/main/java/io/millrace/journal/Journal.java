@@ -156,7 +156,7 @@ final class Journal {
       }
       if (corruption != null && marker.exists()) {
         String reason = path + " is corrupt: " + corruption;
-        LOG.error("{}. After a power loss, every replica must resync before it votes", reason);
+        LOG.error("{}. After a power loss, every partition must resync before it votes", reason);
         syncAllSegments();
         handler.corrupt(reason);
       }

@@ -1,5 +1,6 @@
 package io.millrace.journal;
 
+import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.WriteBufferPool;
@@ -19,7 +20,8 @@ record JournaledDisk(Disk disk, Path dataDir, Journal journal) implements Disk {
 
   @Override
   public DiskFile open(Path path, boolean create) throws IOException {
-    if (!SegmentName.isLog(path)) {
+    // The metadata log stays out, because repairs after a corrupt journal depend on it.
+    if (!SegmentName.isLog(path) || !path.startsWith(DataLayout.topics(dataDir))) {
       return disk.open(path, create);
     }
     if (create) {

@@ -192,8 +192,7 @@ class JournalTest {
         for (var entry : acked.get(log).entrySet()) {
           ByteBuffer batch = logs[log].read(entry.getKey());
           assertThat(batch).as("entry %d of log %d", entry.getKey(), log).isNotNull();
-          assertThat(ControlBatch.decode(batch).value())
-              .isEqualTo(ByteBuffer.wrap(entry.getValue()));
+          assertThat(ControlBatch.decode(batch).value().toByteArray()).isEqualTo(entry.getValue());
         }
       }
     }
@@ -274,7 +273,8 @@ class JournalTest {
   void logLearnsOfAnFsyncThatFailedInAFlush() throws Exception {
     var storage = Storage.inUse(0);
     storage.device.failSync(1);
-    storage.truncateLastEntry(1); // Its flush begins with log 0.
+    storage.journal.beforeChange(
+        storage.logs[1].segmentFiles().get(0), 0); // The flush begins with log 0.
     assertThatThrownBy(() -> storage.append(SMALL)).hasMessageContaining("an earlier fsync failed");
     storage.losePowerAndVerify();
   }
@@ -300,11 +300,12 @@ class JournalTest {
   }
 
   @Test
-  void truncationAndDeletionWorkOnAFullDisk() throws Exception {
+  void flushAndDeletionNeedNoSpace() throws Exception {
     var storage = Storage.inUse(0);
     storage.device.capacity(storage.device.usedBytes());
-    storage.recreate(1);
-    storage.truncateLastEntry(0);
+    storage.journal.beforeChange(storage.logs[0].segmentFiles().get(0), 0);
+    storage.journal.close();
+    assertThat(storage.device.exists(FILE)).isFalse();
     storage.losePowerAndVerify();
   }
 

@@ -50,7 +50,7 @@ class HungDiskIT extends DiskFaultTestBase {
           .get(hung)
           .beforeSync(
               path -> {
-                if (path.toString().endsWith(".log")) {
+                if (path.toString().endsWith(".log") || path.endsWith("journal")) {
                   if (Arrays.toString(Thread.currentThread().getStackTrace())
                       .contains("FSMCaller")) {
                     stateMachineWaits.countDown();

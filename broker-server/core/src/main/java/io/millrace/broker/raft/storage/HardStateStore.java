@@ -28,6 +28,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -219,11 +220,11 @@ public final class HardStateStore implements AutoCloseable {
             }));
   }
 
-  /** Records that every replica may have lost acknowledged entries, and must resync. */
-  public void saveAllIncomplete(String reason) throws IOException {
+  /** Records that replicas may have lost acknowledged entries, and must resync. */
+  public void saveIncomplete(Predicate<String> groups, String reason) throws IOException {
     List<CompletableFuture<Void>> all = new ArrayList<>();
     synchronized (this) {
-      for (String group : List.copyOf(states.keySet())) {
+      for (String group : states.keySet().stream().filter(groups).toList()) {
         StoredHealth health =
             state(group).isJoining() ? StoredHealth.STORED_JOINING : StoredHealth.STORED_NO_VOTE;
         all.add(change(group, record -> record.setHealth(health).setReason(reason)));
