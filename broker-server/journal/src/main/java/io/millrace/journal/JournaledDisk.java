@@ -24,9 +24,7 @@ record JournaledDisk(Disk disk, Path dataDir, Journal journal) implements Disk {
     if (!SegmentName.isLog(path) || !path.startsWith(DataLayout.topics(dataDir))) {
       return disk.open(path, create);
     }
-    if (create) {
-      journal.beforeChange(path, 0);
-    }
+
     journal.beforeOpen(path);
     return new JournaledSegment(journal, disk.open(path, create), dataDir, path);
   }
