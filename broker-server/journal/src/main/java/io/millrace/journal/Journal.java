@@ -202,9 +202,7 @@ final class Journal {
       try {
         flush();
       } finally {
-        if (file != null) {
-          file.close();
-        }
+        closeFile();
       }
     }
   }
@@ -357,7 +355,8 @@ final class Journal {
       retire(e);
     }
     if (retired) {
-      delete();
+      deleteFiles();
+      closeFile();
     } else if (!freeUpTo(newTail)) {
       flush(); // The journal was retired meanwhile, and may have further copies.
     }
@@ -421,11 +420,12 @@ final class Journal {
     }
   }
 
-  private void delete() throws IOException {
+  private void closeFile() throws IOException {
     synchronized (fileLock) {
-      deleteFiles();
-      file.close();
-      file = null;
+      if (file != null) {
+        file.close();
+        file = null;
+      }
     }
   }
 
