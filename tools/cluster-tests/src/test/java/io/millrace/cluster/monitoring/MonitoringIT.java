@@ -278,7 +278,7 @@ class MonitoringIT extends MonitoringTestBase {
         .get(1)
         .beforeSync(
             path -> {
-              if (path.toString().endsWith(".log")) {
+              if (path.toString().endsWith(".log") || path.endsWith("journal")) {
                 resumed.join();
               }
             });

@@ -136,7 +136,9 @@ class PeerAuthenticationIT {
       broker.read();
     }
     assertThat(gauge(1, "millrace.raft.messages")).isEqualTo(1);
-    assertThat(status(1).getReplicas(0).getTerm()).isEqualTo(term);
+    assertThat(status(1).getReplicas(0).getTerm())
+        .as("the same vote, from a broker")
+        .isGreaterThan(term);
   }
 
   @Test

@@ -33,9 +33,23 @@ class FailedFsyncIT {
   private final Map<Integer, SimulatedDisk> disks = new HashMap<>();
   private final AtomicBoolean armed = new AtomicBoolean();
   private final AtomicBoolean failed = new AtomicBoolean();
+  private boolean journalEnabled = true;
+  private Predicate<Path> failing =
+      path -> path.toString().contains("topics") && path.toString().endsWith(".log");
+
+  @Test
+  void replicaNeedsNoRepairIfItIsTheJournalThatFails() throws Exception {
+    failing = path -> path.endsWith("journal");
+    try (ClusterFixture cluster = failOneFsync(FsyncPolicy.ALWAYS)) {
+      ReplicaStatus replica = await(cluster, "caught up", r -> r.getLogEndOffset() == 40);
+      assertThat(replica.getHealth()).isEqualTo(ReplicaHealth.HEALTH_OK);
+      assertThat(replica.getRecovery()).doesNotContain("repaired after");
+    }
+  }
 
   @Test
   void replicaTruncatesAndCatchesUpWithFsyncAlways() throws Exception {
+    journalEnabled = false;
     try (ClusterFixture cluster = failOneFsync(FsyncPolicy.ALWAYS)) {
       await(
           cluster,
@@ -96,15 +110,18 @@ class FailedFsyncIT {
     SimulatedDisk victim = disks.get(VICTIM);
     victim.beforeSync(
         path -> {
-          if (path.toString().contains("topics")
-              && path.toString().endsWith(".log")
-              && armed.compareAndSet(true, false)) {
+          if (failing.test(path) && armed.compareAndSet(true, false)) {
             victim.failSync(1);
             failed.set(true);
           }
         });
     ClusterFixture cluster =
-        ClusterFixture.builder().brokers(3).directory(directory).disks(disks::get).start();
+        ClusterFixture.builder()
+            .brokers(3)
+            .directory(directory)
+            .disks(disks::get)
+            .setting("journal.enabled", journalEnabled)
+            .start();
     try (MillraceClient client = cluster.connect()) {
       client.admin().createTopic(spec(policy)).get();
       produceTwenty(cluster);
