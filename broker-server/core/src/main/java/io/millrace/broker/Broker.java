@@ -393,7 +393,6 @@ public final class Broker implements AutoCloseable {
     Platform.current()
         .awaitUninterruptibly(
             raft.peerLoops.shutdownGracefully(0, 2, TimeUnit.SECONDS), TimeUnit.SECONDS.toNanos(3));
-
     context.clockFile.close();
     context.stopThreads();
     closeOrWarn("the Raft hard state", raft.hardState::close);

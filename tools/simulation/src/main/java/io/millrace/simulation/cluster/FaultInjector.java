@@ -37,6 +37,13 @@ final class FaultInjector {
 
   private static final int MAX_START_OR_STOP_MILLIS = 120_000;
 
+  // The methods of the journal that fsync. A power loss at a random moment would rarely hit a
+  // flush.
+  private static final List<String> RUNNING_JOURNAL_STEPS =
+      List.of("commitQueued", "syncSegments", "freeUpTo");
+  private static final List<String> STARTING_JOURNAL_STEPS =
+      List.of("recover", "syncSegments", "format");
+
   private final Run run;
   private final SimulatedNetwork network;
 
@@ -226,23 +233,22 @@ final class FaultInjector {
     }
     if (moment > 0) {
       List<SimulatedBroker> alive = brokers.stream().filter(SimulatedBroker::isAlive).toList();
-      String file = run.anyOf(List.of("journal", "journal.id.tmp", ".log"));
-      alive.forEach(broker -> stopNearAnFsync(broker.host.disk(), file));
-      operator.waitUntil(() -> !alive.stream().allMatch(SimulatedBroker::isAlive), 3000);
+      String step = run.anyOf(moment == 1 ? RUNNING_JOURNAL_STEPS : STARTING_JOURNAL_STEPS);
+      alive.forEach(broker -> stopNearAnFsync(broker.host.disk(), step));
+      operator.waitUntil(
+          () -> !alive.stream().allMatch(SimulatedBroker::isAlive), moment == 1 ? 20_000 : 3000);
       brokers.forEach(broker -> broker.host.disk().beforeSync(path -> {}));
     }
     cutPower(brokers);
   }
 
-  /**
-   * An fsync of the journal ends a commit, or begins a replay. One of a segment is mostly part of a
-   * flush, which a random moment would rarely hit. One of journal.id completes a new journal.
-   */
-  private void stopNearAnFsync(SimulatedDisk disk, String suffix) {
-    int operations = run.random.nextInt(1, run.random.nextBoolean() ? 8 : 40);
+  /** Stops the disk at the next fsync in a method of the journal, or a few operations later. */
+  private void stopNearAnFsync(SimulatedDisk disk, String method) {
+    int operations = run.random.nextInt(1, run.random.nextBoolean() ? 4 : 20);
     disk.beforeSync(
         path -> {
-          if (path.toString().endsWith(suffix)) {
+          if (StackWalker.getInstance()
+              .walk(frames -> frames.anyMatch(frame -> frame.getMethodName().equals(method)))) {
             disk.beforeSync(next -> {});
             disk.killAfter(operations);
           }
