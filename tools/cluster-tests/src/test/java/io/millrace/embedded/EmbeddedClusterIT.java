@@ -121,7 +121,10 @@ class EmbeddedClusterIT {
       // Voters are added one at a time. Wiping one of two would destroy the majority.
       again.await(
           "three metadata voters",
-          () -> again.broker(1).metadata().state().metadataGroup().voterBrokers().size() == 3);
+          () -> {
+            var group = again.broker(1).metadata().state().metadataGroup();
+            return group.voterBrokers().size() == 3 && !group.isChanging();
+          });
       again.stop(2);
       again.wipe(2);
       again.start(2);
