@@ -117,6 +117,23 @@
   </build>
 
   <profiles>
+    <profile>
+      <id>test-fixtures</id>
+      <activation>
+        <property>
+          <name>!quick</name>
+        </property>
+      </activation>
+      <dependencies>
+        <dependency>
+          <groupId>io.millrace</groupId>
+          <artifactId>millrace-jraft</artifactId>
+          <version>${project.version}</version>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+      </dependencies>
+    </profile>
     <!-- Fills target/lib with what the core needs to run alone. See docs/inside/modules.md. -->
     <profile>
       <id>core-libraries</id>

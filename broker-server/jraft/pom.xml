@@ -68,6 +68,23 @@
       </resource>
     </resources>
     <plugins>
+      <!-- Shares the fakes with the broker's tests. -->
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-jar-plugin</artifactId>
+        <executions>
+          <execution>
+            <goals>
+              <goal>test-jar</goal>
+            </goals>
+            <configuration>
+              <includes>
+                <include>**/Fakes*</include>
+              </includes>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
       <!-- Unpacks jraft-core without the classes that this module replaces. -->
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>

@@ -120,9 +120,7 @@ final class RaftLayer {
   }
 
   private QuietFollowers startQuietFollowers(int intervalMillis) {
-    var quiet =
-        new QuietFollowers(
-            network.detector()::upMillis, context.scheduler::nowMillis, intervalMillis);
+    var quiet = new QuietFollowers(network.detector()::steadyMillis, context.scheduler::nowMillis);
     network
         .controlLoop()
         .scheduleWithFixedDelay(

@@ -142,7 +142,6 @@ final class Journal {
     if (!marker.exists() && !disk.exists(path) && !pending.exists()) {
       return;
     }
-    marker.load(); // Rejects the format of a newer release.
     DiskFile stored = disk.open(path, true);
     try {
       stored.sync(); // A later power loss must not bring back an earlier tail.
@@ -382,7 +381,7 @@ final class Journal {
     }
   }
 
-  private String nameOf(Path segment) {
+  String nameOf(Path segment) {
     return dataDir.relativize(segment).toString();
   }
 

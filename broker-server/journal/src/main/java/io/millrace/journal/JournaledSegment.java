@@ -3,23 +3,21 @@ package io.millrace.journal;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.ForwardingFile;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.ClosedChannelException;
-import java.nio.channels.FileChannel;
-import java.nio.channels.WritableByteChannel;
 import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** An open segment file whose appends can be copied to the {@link Journal}. Thread-safe. */
-final class JournaledSegment implements DiskFile {
+final class JournaledSegment extends ForwardingFile {
 
   private static final Logger LOG = LoggerFactory.getLogger(JournaledSegment.class);
 
   private final Journal journal;
-  private final DiskFile file;
   private final Path path;
   private final byte[] name;
 
@@ -31,11 +29,11 @@ final class JournaledSegment implements DiskFile {
    */
   private volatile IOException syncFailure;
 
-  JournaledSegment(Journal journal, DiskFile file, Path dataDir, Path path) {
+  JournaledSegment(Journal journal, DiskFile file, Path path) {
+    super(file);
     this.journal = journal;
-    this.file = file;
     this.path = path;
-    this.name = dataDir.relativize(path).toString().getBytes(UTF_8);
+    this.name = journal.nameOf(path).getBytes(UTF_8);
   }
 
   Path path() {
@@ -103,30 +101,5 @@ final class JournaledSegment implements DiskFile {
       syncFailure = new ClosedChannelException();
     }
     file.close();
-  }
-
-  @Override
-  public long size() throws IOException {
-    return file.size();
-  }
-
-  @Override
-  public int read(ByteBuffer target, long position) throws IOException {
-    return file.read(target, position);
-  }
-
-  @Override
-  public boolean hasBadBlocks() {
-    return file.hasBadBlocks();
-  }
-
-  @Override
-  public long transferTo(long position, long count, WritableByteChannel target) throws IOException {
-    return file.transferTo(position, count, target);
-  }
-
-  @Override
-  public FileChannel channelOrNull() {
-    return file.channelOrNull();
   }
 }

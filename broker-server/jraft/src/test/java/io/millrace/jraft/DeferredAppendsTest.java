@@ -3,15 +3,10 @@ package io.millrace.jraft;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.alipay.sofa.jraft.Status;
-import com.alipay.sofa.jraft.conf.ConfigurationManager;
-import com.alipay.sofa.jraft.core.NodeMetrics;
 import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
 import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.entity.LogId;
-import com.alipay.sofa.jraft.option.LogManagerOptions;
-import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.storage.LogManager;
-import com.alipay.sofa.jraft.storage.LogStorage;
 import com.alipay.sofa.jraft.storage.impl.LogManagerImpl;
 import java.util.ArrayList;
 import java.util.List;
@@ -32,13 +27,7 @@ class DeferredAppendsTest {
 
   @BeforeEach
   void start() {
-    var options = new LogManagerOptions();
-    options.setGroupId("test");
-    options.setRaftOptions(new RaftOptions());
-    options.setNodeMetrics(new NodeMetrics(false));
-    options.setConfigurationManager(new ConfigurationManager());
-    options.setLogStorage(LogEventGuardTest.fake(LogStorage.class, this::callStorage));
-    log.init(options);
+    log.init(Fakes.logOptions(this::callStorage));
   }
 
   @AfterEach

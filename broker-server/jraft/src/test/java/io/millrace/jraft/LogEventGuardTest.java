@@ -5,23 +5,16 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.alipay.sofa.jraft.FSMCaller;
 import com.alipay.sofa.jraft.Status;
-import com.alipay.sofa.jraft.conf.ConfigurationManager;
-import com.alipay.sofa.jraft.core.NodeMetrics;
 import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
 import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.entity.LogId;
-import com.alipay.sofa.jraft.option.LogManagerOptions;
-import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.storage.LogManager;
-import com.alipay.sofa.jraft.storage.LogStorage;
 import com.alipay.sofa.jraft.storage.impl.LogManagerImpl;
-import java.lang.reflect.Proxy;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
-import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 
 class LogEventGuardTest {
@@ -52,29 +45,16 @@ class LogEventGuardTest {
   private LogManager logThatFailsAppends() {
     Map<String, Object> results =
         Map.of("init", true, "getFirstLogIndex", 1L, "getLastLogIndex", 0L, "appendEntries", 0);
-    var options = new LogManagerOptions();
-    options.setGroupId("test");
-    options.setRaftOptions(new RaftOptions());
-    options.setNodeMetrics(new NodeMetrics(false));
-    options.setConfigurationManager(new ConfigurationManager());
-    options.setLogStorage(fake(LogStorage.class, results::get));
+    var options = Fakes.logOptions(results::get);
     options.setFsmCaller(
-        fake(
+        Fakes.fake(
             FSMCaller.class,
-            onError -> {
+            (onError, arguments) -> {
               errors.release();
               return true;
             }));
     var log = new LogManagerImpl();
     assertThat(log.init(options)).isTrue();
     return log;
-  }
-
-  static <T> T fake(Class<T> type, Function<String, Object> resultByMethod) {
-    return type.cast(
-        Proxy.newProxyInstance(
-            type.getClassLoader(),
-            new Class<?>[] {type},
-            (proxy, method, arguments) -> resultByMethod.apply(method.getName())));
   }
 }

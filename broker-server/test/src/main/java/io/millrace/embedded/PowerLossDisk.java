@@ -2,13 +2,11 @@ package io.millrace.embedded;
 
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
-import io.millrace.broker.io.WriteBufferPool;
+import io.millrace.broker.io.ForwardingDisk;
+import io.millrace.broker.io.ForwardingFile;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
-import java.nio.channels.WritableByteChannel;
 import java.nio.file.Path;
-import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicLong;
@@ -17,15 +15,14 @@ import java.util.concurrent.atomic.AtomicLong;
  * A real disk that remembers each file's size at its last fsync, so that a simulated power loss can
  * discard the bytes appended since. Overwrites and directory changes always survive. Thread-safe.
  */
-final class PowerLossDisk implements Disk {
+final class PowerLossDisk extends ForwardingDisk {
 
-  private final Disk disk;
   private final int reboots;
   private final Map<Path, AtomicLong> syncedSizes = new ConcurrentHashMap<>();
   private volatile boolean powered = true;
 
   PowerLossDisk(Disk disk, int reboots) {
-    this.disk = disk;
+    super(disk);
     this.reboots = reboots;
   }
 
@@ -85,52 +82,16 @@ final class PowerLossDisk implements Disk {
   }
 
   @Override
-  public List<Path> list(Path directory) throws IOException {
-    return disk.list(directory);
-  }
-
-  @Override
-  public boolean exists(Path path) {
-    return disk.exists(path);
-  }
-
-  @Override
-  public boolean isDirectory(Path path) {
-    return disk.isDirectory(path);
-  }
-
-  @Override
   public void createDirectory(Path directory) throws IOException {
     requirePower();
     disk.createDirectory(directory);
   }
 
-  @Override
-  public void syncDirectory(Path directory) throws IOException {
-    disk.syncDirectory(directory);
-  }
-
-  @Override
-  public long usableBytes(Path path) throws IOException {
-    return disk.usableBytes(path);
-  }
-
-  @Override
-  public long totalBytes(Path path) throws IOException {
-    return disk.totalBytes(path);
-  }
-
-  @Override
-  public WriteBufferPool writeBuffers() {
-    return disk.writeBuffers();
-  }
-
-  private final class TrackedFile implements DiskFile {
-    private final DiskFile file;
+  private final class TrackedFile extends ForwardingFile {
     private final AtomicLong syncedSize;
 
     TrackedFile(DiskFile file, AtomicLong syncedSize) {
-      this.file = file;
+      super(file);
       this.syncedSize = syncedSize;
     }
 
@@ -153,37 +114,6 @@ final class PowerLossDisk implements Disk {
       requirePower();
       file.truncate(size);
       syncedSize.accumulateAndGet(size, Math::min);
-    }
-
-    @Override
-    public long size() throws IOException {
-      return file.size();
-    }
-
-    @Override
-    public int read(ByteBuffer target, long position) throws IOException {
-      return file.read(target, position);
-    }
-
-    @Override
-    public boolean hasBadBlocks() {
-      return file.hasBadBlocks();
-    }
-
-    @Override
-    public long transferTo(long position, long count, WritableByteChannel target)
-        throws IOException {
-      return file.transferTo(position, count, target);
-    }
-
-    @Override
-    public FileChannel channelOrNull() {
-      return file.channelOrNull();
-    }
-
-    @Override
-    public void close() throws IOException {
-      file.close();
     }
   }
 }

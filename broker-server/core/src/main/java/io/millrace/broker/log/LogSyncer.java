@@ -22,7 +22,7 @@ final class LogSyncer {
 
   private final LogState state;
   private volatile RecoveryPoint recoveryPoint;
-  private boolean hasUsedJournal; // Guarded by the sync lock.
+  private boolean hasJournaledEntries; // Guarded by the sync lock.
 
   LogSyncer(LogState state, RecoveryPoint recoveryPoint) {
     this.state = state;
@@ -71,6 +71,7 @@ final class LogSyncer {
       }
       state.syncDirectory();
       view.active().log().sync();
+      hasJournaledEntries = false;
       advanceTo(view);
     } catch (IOException e) {
       throw failed(view, e);
@@ -95,7 +96,7 @@ final class LogSyncer {
 
   /** Fsyncs the entries that are durable only in the journal. The caller holds the sync lock. */
   void syncJournaledEntries() throws LogFailedException {
-    if (hasUsedJournal) {
+    if (hasJournaledEntries) {
       sync(state.view);
     }
   }
@@ -131,7 +132,7 @@ final class LogSyncer {
     Shared(LogView view, CompletableFuture<Boolean> copied) {
       this.view = view;
       this.copied = copied;
-      hasUsedJournal = true;
+      hasJournaledEntries = true;
     }
 
     @Override

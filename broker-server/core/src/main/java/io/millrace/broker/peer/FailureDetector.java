@@ -106,13 +106,15 @@ public final class FailureDetector implements AutoCloseable {
   private final int silenceMillis;
   private volatile @Nullable Listener listener; // Null unless the detector is running.
   private final Map<Integer, Peer> peers = new ConcurrentHashMap<>();
-  private long lastTickNanos;
+  private volatile long lastTickNanos;
+  private volatile long lastPauseNanos;
 
   FailureDetector(Pinger pinger, LongSupplier nanoClock, int silenceMillis) {
     this.silenceMillis = silenceMillis;
     this.pinger = pinger;
     this.nanoClock = nanoClock;
     this.lastTickNanos = nanoClock.getAsLong();
+    this.lastPauseNanos = lastTickNanos;
   }
 
   /** Returns the configured silence limit. */
@@ -183,6 +185,20 @@ public final class FailureDetector implements AutoCloseable {
     }
   }
 
+  /**
+   * Like {@link #upMillis}, but also restarts after a pause of this process, during which the other
+   * broker may have taken this one for down.
+   */
+  public long steadyMillis(int brokerId) {
+    long now = nanoClock.getAsLong();
+    long runningNanos = isTickOverdue(now) ? 0 : now - lastPauseNanos;
+    return Math.min(upMillis(brokerId), TimeUnit.NANOSECONDS.toMillis(runningNanos));
+  }
+
+  private boolean isTickOverdue(long now) {
+    return now - lastTickNanos > TimeUnit.MILLISECONDS.toNanos(OWN_PAUSE_MILLIS);
+  }
+
   /** Returns whether a previously connected broker is suspected to be down. */
   public boolean isDown(int brokerId) {
     Peer peer = peers.get(brokerId);
@@ -202,7 +218,10 @@ public final class FailureDetector implements AutoCloseable {
   /** Called every {@link #PING_INTERVAL_MILLIS}, by one thread. */
   void tick() {
     long now = nanoClock.getAsLong();
-    boolean paused = now - lastTickNanos > TimeUnit.MILLISECONDS.toNanos(OWN_PAUSE_MILLIS);
+    boolean paused = isTickOverdue(now);
+    if (paused) {
+      lastPauseNanos = now;
+    }
     lastTickNanos = now;
     peers.forEach(
         (brokerId, peer) -> {

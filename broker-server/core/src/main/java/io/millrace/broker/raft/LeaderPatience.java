@@ -2,6 +2,7 @@ package io.millrace.broker.raft;
 
 import io.millrace.broker.peer.FailureDetector;
 import io.millrace.broker.peer.PeerDisks;
+import io.millrace.broker.raft.transport.QuietFollowers;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -56,6 +57,12 @@ final class LeaderPatience {
   /** Returns how long a follower waits for its leader, or 0 if it has none or that one is gone. */
   int ofFollower(int leader, long term) {
     return leader == 0 || term == resignedTerm ? 0 : withBroker(leader);
+  }
+
+  /** Like {@link #ofFollower}, but the last heartbeat may already be old when a stall begins. */
+  int ofQuietFollower(int leader, long term) {
+    int millis = ofFollower(leader, term);
+    return millis < PATIENCE_MILLIS ? millis : millis + QuietFollowers.QUIET_MILLIS;
   }
 
   /**

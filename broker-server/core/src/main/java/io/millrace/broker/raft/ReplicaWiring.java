@@ -14,7 +14,6 @@ import io.millrace.broker.raft.storage.SegmentLogStorage;
 import io.millrace.broker.raft.transport.AppendEntriesGuard;
 import io.millrace.broker.raft.transport.InstallSnapshotGuard;
 import io.millrace.broker.raft.transport.NodeMessages;
-import io.millrace.broker.raft.transport.QuietFollowers;
 import io.millrace.broker.raft.transport.RaftNodeOptions;
 import io.millrace.jraft.RaftPools;
 import java.io.IOException;
@@ -142,7 +141,6 @@ public final class ReplicaWiring {
   private RaftNodeOptions options(SegmentLogStorage storage, CheckpointSnapshotStorage snapshots) {
     RaftNodeOptions.Group group =
         new RaftNodeOptions.Group(
-            spec.groupId(),
             context.network(),
             context.requests(),
             context.quietFollowers(),
@@ -184,13 +182,12 @@ public final class ReplicaWiring {
     if (replica.term() == 0) {
       return patience.ofNewReplica(spec.firstLeader(), context.network().disks());
     }
-    int millis = patience.ofFollower(replica.leader(), replica.term());
-    // The last heartbeat of a quiet group may be that old when a stall begins.
     boolean mayBeQuiet =
-        millis >= LeaderPatience.PATIENCE_MILLIS
-            && Math.max(replica.appliedIndex(), replica.latestConfiguration().getIndex())
-                >= log.lastIndex();
-    return mayBeQuiet ? millis + QuietFollowers.QUIET_MILLIS : millis;
+        Math.max(replica.appliedIndex(), replica.latestConfiguration().getIndex())
+            >= log.lastIndex();
+    return mayBeQuiet
+        ? patience.ofQuietFollower(replica.leader(), replica.term())
+        : patience.ofFollower(replica.leader(), replica.term());
   }
 
   /** A leader that campaigns for the next term has stepped down or restarted. */

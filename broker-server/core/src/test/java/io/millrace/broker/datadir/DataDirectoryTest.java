@@ -14,11 +14,11 @@ import io.millrace.broker.cluster.message.ReplicasLeft;
 import io.millrace.broker.cluster.message.TopicImage;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
-import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.ForwardingDisk;
+import io.millrace.broker.io.ForwardingFile;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.io.SimulatedDisk;
-import io.millrace.broker.io.WriteBufferPool;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -609,47 +609,25 @@ class DataDirectoryTest {
   }
 
   /** The local disk with a settable boot id, an event log and injectable rename failures. */
-  private static final class TestDisk implements Disk {
-
-    private final LocalDisk real = new LocalDisk();
+  private static final class TestDisk extends ForwardingDisk {
     private final List<String> events = new java.util.ArrayList<>();
     private String bootId = "boot-1";
     private boolean failRename;
 
+    TestDisk() {
+      super(new LocalDisk());
+    }
+
     @Override
     public DiskFile open(Path path, boolean create) throws IOException {
       events.add("open " + path.getFileName());
-      DiskFile file = real.open(path, create);
-      return (DiskFile)
-          java.lang.reflect.Proxy.newProxyInstance(
-              DiskFile.class.getClassLoader(),
-              new Class<?>[] {DiskFile.class},
-              (proxy, method, arguments) -> {
-                if (method.getName().equals("sync")) {
-                  events.add("sync " + path.getFileName());
-                }
-                return method.invoke(file, arguments);
-              });
-    }
-
-    @Override
-    public List<Path> list(Path directory) throws IOException {
-      return real.list(directory);
-    }
-
-    @Override
-    public boolean exists(Path path) {
-      return real.exists(path);
-    }
-
-    @Override
-    public void createDirectory(Path directory) throws IOException {
-      real.createDirectory(directory);
-    }
-
-    @Override
-    public void delete(Path path) throws IOException {
-      real.delete(path);
+      return new ForwardingFile(disk.open(path, create)) {
+        @Override
+        public void sync() throws IOException {
+          events.add("sync " + path.getFileName());
+          file.sync();
+        }
+      };
     }
 
     @Override
@@ -658,38 +636,18 @@ class DataDirectoryTest {
         throw new IOException("rename failed");
       }
       events.add("rename " + to.getFileName());
-      real.rename(from, to);
+      disk.rename(from, to);
     }
 
     @Override
     public void syncDirectory(Path directory) throws IOException {
       events.add("sync directory " + directory.getFileName());
-      real.syncDirectory(directory);
-    }
-
-    @Override
-    public long usableBytes(Path path) throws IOException {
-      return real.usableBytes(path);
-    }
-
-    @Override
-    public boolean isDirectory(Path path) {
-      return real.isDirectory(path);
-    }
-
-    @Override
-    public long totalBytes(Path path) throws IOException {
-      return real.totalBytes(path);
+      disk.syncDirectory(directory);
     }
 
     @Override
     public String bootId() {
       return bootId;
-    }
-
-    @Override
-    public WriteBufferPool writeBuffers() {
-      return real.writeBuffers();
     }
   }
 }

@@ -1,6 +1,7 @@
 package io.millrace.broker.net;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.broker.api.Routes;
@@ -13,10 +14,16 @@ import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.peer.FailureDetector;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.PeerNetwork;
+import io.millrace.broker.peer.PeerRequestException;
 import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.NameResolver;
+import io.millrace.protocol.message.PeerChannel;
+import io.millrace.protocol.message.RaftHeader;
+import io.millrace.protocol.message.RaftResponseHeader;
 import io.netty.buffer.ByteBufAllocator;
+import io.netty.buffer.Unpooled;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.nio.NioIoHandler;
@@ -30,11 +37,53 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 class PeerNetworkTest {
 
+  private static final InetSocketAddress ANY_PORT =
+      new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
   private static final LocalBroker OTHER = new LocalBroker("shop", 1, new UUID(1, 2));
+
+  private final PeerCredentials credentials = new PeerCredentials(ClusterSecret.random(), null);
+  private final EventLoopGroup loops =
+      new MultiThreadIoEventLoopGroup(1, NioIoHandler.newFactory());
+  private final HashedWheelTimer timer = new HashedWheelTimer();
+  private NameResolver names = new NameResolver(Thread::new, InetAddress::getAllByName);
+
+  @AfterEach
+  void stop() {
+    timer.stop();
+    loops.shutdownGracefully(0, 1, TimeUnit.SECONDS);
+  }
+
+  private static NettyServer server(Routes routes) {
+    return new NettyServer(
+        NetworkConfig.from(TestConfigs.defaults()),
+        routes,
+        new NetworkMetrics(new SimpleMeterRegistry()),
+        TestExecutors.of(1),
+        new NetworkFaults(),
+        null,
+        ByteBufAllocator.DEFAULT);
+  }
+
+  /** Returns the network of broker 2, which finds broker 1 at an address. */
+  private PeerNetwork networkTo(InetSocketAddress address, int silenceMillis) {
+    return new PeerNetwork(
+        new PeerNetwork.LocalIdentity("shop", 2, "here", () -> address, () -> false, () -> 0),
+        (id, attempt) -> id == 1 ? address : InetSocketAddress.createUnresolved("removed", 1),
+        names,
+        (id, incarnation) -> null,
+        credentials,
+        loops,
+        timer,
+        new NetworkFaults(),
+        ClusterClock.ofSystem(() -> 0),
+        1 << 20,
+        silenceMillis);
+  }
 
   /**
    * Simulates a firewall that silently drops an open connection to broker 1. Meanwhile the lookup
@@ -43,77 +92,83 @@ class PeerNetworkTest {
   @Test
   void reopensASilentDataConnectionWhileALookupHangs() throws Exception {
     var dnsTimeout = new CompletableFuture<Void>();
-    var names =
+    names =
         new NameResolver(
             Thread::new,
             host -> {
               dnsTimeout.join();
               throw new UnknownHostException(host);
             });
-    PeerCredentials credentials = new PeerCredentials(ClusterSecret.random(), null);
     // Two initial connections, plus the reopened data connection.
     CountDownLatch opened = new CountDownLatch(3);
     Routes handlers =
         TestRoutes.handshake(OTHER, 1 << 20, credentials, hello -> opened.countDown())
             .add(ApiKind.RAFT, (request, responder) -> {});
-    EventLoopGroup loops = new MultiThreadIoEventLoopGroup(1, NioIoHandler.newFactory());
-    HashedWheelTimer timer = new HashedWheelTimer();
-    NetworkConfig config = NetworkConfig.from(TestConfigs.defaults());
-    try (NettyServer server =
-        new NettyServer(
-            config,
-            handlers,
-            new NetworkMetrics(new SimpleMeterRegistry()),
-            TestExecutors.of(1),
-            new NetworkFaults(),
-            null,
-            ByteBufAllocator.DEFAULT)) {
-      InetSocketAddress address =
-          server.start(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
-      try (PeerNetwork network =
-          new PeerNetwork(
-              new PeerNetwork.LocalIdentity("shop", 2, "here", () -> address, () -> false, () -> 0),
-              (id, attempt) -> id == 1 ? address : InetSocketAddress.createUnresolved("removed", 1),
-              names,
-              (id, incarnation) -> null,
-              credentials,
-              loops,
-              timer,
-              new NetworkFaults(),
-              ClusterClock.ofSystem(() -> 0),
-              config.maxFrameBytes(),
-              800)) {
-        network.addPeer(3);
-        network.addPeer(1);
-        opened.await();
-      }
+    try (NettyServer server = server(handlers);
+        PeerNetwork network = networkTo(server.start(ANY_PORT), 800)) {
+      network.addPeer(3);
+      network.addPeer(1);
+      opened.await();
     } finally {
       dnsTimeout.complete(null);
-      timer.stop();
-      loops.shutdownGracefully(0, 1, TimeUnit.SECONDS);
+    }
+  }
+
+  @Test
+  void requestTimesOutAfterAPartialResponse() throws Exception {
+    Routes handlers =
+        TestRoutes.handshake(OTHER, 1 << 20, credentials, hello -> {})
+            .add(
+                ApiKind.RAFT,
+                (request, responder) ->
+                    responder.respondPartially(
+                        RaftResponseHeader.getDefaultInstance(), Unpooled.EMPTY_BUFFER));
+    var events = new LinkedBlockingQueue<String>();
+    var handler =
+        new PeerNetwork.ResponseHandler() {
+          @Override
+          public void onResponse(Frame frame) {
+            frame.release();
+            events.add("response");
+          }
+
+          @Override
+          public boolean expectsMore() {
+            return true;
+          }
+
+          @Override
+          public void onFailure(PeerRequestException failure) {
+            events.add(failure.isTimeout() ? "timeout" : failure.text());
+          }
+        };
+    try (NettyServer server = server(handlers);
+        PeerNetwork network = networkTo(server.start(ANY_PORT), 800)) {
+      network.addPeer(1);
+      await()
+          .ignoreException(PeerRequestException.class)
+          .untilAsserted(
+              () ->
+                  network.request(
+                      1,
+                      PeerChannel.PEER_DATA,
+                      ApiKind.RAFT,
+                      RaftHeader.getDefaultInstance(),
+                      null,
+                      1500,
+                      handler));
+
+      assertThat(events.take()).isEqualTo("response");
+      assertThat(events.take()).isEqualTo("timeout");
     }
   }
 
   @Test
   void aStoppedPeerIsDownAlthoughItsPortDoesNotRefuse() throws Exception {
-    EventLoopGroup loops = new MultiThreadIoEventLoopGroup(1, NioIoHandler.newFactory());
-    HashedWheelTimer timer = new HashedWheelTimer();
     var reports = new LinkedBlockingQueue<Integer>();
     try (var silent = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
       var address = (InetSocketAddress) silent.getLocalSocketAddress();
-      try (var network =
-          new PeerNetwork(
-              new PeerNetwork.LocalIdentity("shop", 2, "here", () -> address, () -> false, () -> 0),
-              (id, attempt) -> address,
-              new NameResolver(Thread::new, InetAddress::getAllByName),
-              (id, incarnation) -> null,
-              new PeerCredentials(ClusterSecret.random(), null),
-              loops,
-              timer,
-              new NetworkFaults(),
-              ClusterClock.ofSystem(() -> 0),
-              1 << 20,
-              3_600_000)) {
+      try (var network = networkTo(address, 3_600_000)) {
         network.watch(
             new FailureDetector.Listener() {
               @Override
@@ -133,9 +188,6 @@ class PeerNetworkTest {
         network.heard(1); // A message that was still on its way revives the peer only briefly.
         assertThat(reports.take()).isOne();
       }
-    } finally {
-      timer.stop();
-      loops.shutdownGracefully(0, 1, TimeUnit.SECONDS);
     }
   }
 }

@@ -276,6 +276,18 @@ class FailureDetectorTest {
   }
 
   @Test
+  void localPauseEndsTheSteadyTime() {
+    connected(2);
+    ticks(5);
+    assertThat(detector.steadyMillis(2)).isEqualTo(1000);
+
+    passMillis(SILENCE_MILLIS);
+    assertThat(detector.steadyMillis(2)).isZero();
+    ticks(2);
+    assertThat(detector.steadyMillis(2)).isEqualTo(FailureDetector.PING_INTERVAL_MILLIS);
+  }
+
+  @Test
   void aPauseBringsNoDeadBrokerBack() {
     connected(2);
     events.clear();

@@ -7,6 +7,8 @@ import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.datadir.ChecksummedProperties;
+import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.raft.storage.HardStateStore;
@@ -104,6 +106,20 @@ class LogCommandTest {
         .contains("1001/0/0-1", "none", "ok");
     assertThat(lines.get(6)).matches("\\s+4\\s+2\\s+2\\s+1\\s.*").contains("zstd");
     assertThat(files(log)).isEqualTo(before);
+  }
+
+  @Test
+  void dumpWarnsOfAJournalOnlyAfterAReboot() throws IOException {
+    StoredLog.writeTiny(log);
+    var disk = new LocalDisk();
+    var marker = new ChecksummedProperties(disk, DataLayout.journalMarker(home));
+
+    marker.write(Map.of("boot", disk.bootId()));
+    assertThat(run("log", "dump", log.toString()).err()).isEmpty();
+
+    marker.write(Map.of("boot", "earlier"));
+    assertThat(run("log", "dump", log.toString()).err())
+        .contains("may be only in " + DataLayout.journal(home));
   }
 
   @Test

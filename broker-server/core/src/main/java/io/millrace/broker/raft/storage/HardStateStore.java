@@ -438,7 +438,6 @@ public final class HardStateStore implements AutoCloseable {
 
   private void write(List<Change> batch) throws IOException {
     List<GroupRecord> records = new ArrayList<>(batch.size());
-
     for (Change change : batch) {
       records.add(change.record().setSequence(sequence + records.size() + 1).build());
     }

@@ -36,29 +36,19 @@ public final class QuietFollowers {
   /** A follower's patience is at most the time for which it has seen its leader's broker up. */
   private static final int MIN_UP_MILLIS = 2 * QUIET_MILLIS;
 
-  /** A check that is later than this shows that the local process was paused. */
-  private static final int MAX_LATE_MILLIS = 200;
-
   private record Follower(String group, SuspendedHeartbeats heartbeats) {}
 
-  private final IntToLongFunction upMillis;
+  private final IntToLongFunction steadyMillis;
   private final LongSupplier nowMillis;
-  private final int intervalMillis;
   private final Map<Integer, List<Follower>> byBroker = new HashMap<>();
   private final Set<String> campaigning = new HashSet<>();
   private long lastCheckMillis;
-  private long runningSinceMillis;
 
-  /**
-   * @param upMillis tells how long a broker has been up
-   * @param intervalMillis the normal heartbeat interval, at which the owner calls {@link #check}
-   */
-  public QuietFollowers(IntToLongFunction upMillis, LongSupplier nowMillis, int intervalMillis) {
-    this.upMillis = upMillis;
+  /** {@code steadyMillis} tells for how long neither a given broker nor this one has been away. */
+  public QuietFollowers(IntToLongFunction steadyMillis, LongSupplier nowMillis) {
+    this.steadyMillis = steadyMillis;
     this.nowMillis = nowMillis;
-    this.intervalMillis = intervalMillis;
     lastCheckMillis = nowMillis.getAsLong();
-    runningSinceMillis = lastCheckMillis;
   }
 
   /** Suspends further heartbeats if the response shows that they would tell nothing new. */
@@ -86,12 +76,12 @@ public final class QuietFollowers {
     campaigning.add(group);
   }
 
-  /** Resumes the heartbeats that are needed, and counts the other followers as in contact. */
+  /**
+   * Resumes the heartbeats that are needed, and counts the other followers as in contact. Call it
+   * at the normal heartbeat interval.
+   */
   public synchronized void check() {
     long now = nowMillis.getAsLong();
-    if (now - lastCheckMillis > intervalMillis + MAX_LATE_MILLIS) {
-      runningSinceMillis = now;
-    }
     // All are due together, so that they share a frame.
     boolean due = Math.floorDiv(now, QUIET_MILLIS) != Math.floorDiv(lastCheckMillis, QUIET_MILLIS);
     lastCheckMillis = now;
@@ -113,8 +103,7 @@ public final class QuietFollowers {
     return false;
   }
 
-  private synchronized boolean isSteady(int brokerId) {
-    return Math.min(upMillis.applyAsLong(brokerId), lastCheckMillis - runningSinceMillis)
-        >= MIN_UP_MILLIS;
+  private boolean isSteady(int brokerId) {
+    return steadyMillis.applyAsLong(brokerId) >= MIN_UP_MILLIS;
   }
 }

@@ -39,7 +39,6 @@ public final class RaftNodeOptions extends NodeOptions {
    * @param requiresFsync whether a leader makes its followers fsync
    */
   public record Group(
-      String id,
       PeerNetwork network,
       RaftTransport transport,
       QuietFollowers quietFollowers,

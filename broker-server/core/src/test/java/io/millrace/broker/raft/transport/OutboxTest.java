@@ -10,6 +10,7 @@ import com.alipay.sofa.jraft.rpc.InvokeCallback;
 import com.google.protobuf.ByteString;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.peer.PeerRequestException;
+import io.millrace.jraft.RaftTimers;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.FrameDecoder;
 import io.millrace.protocol.frame.Frames;
@@ -21,8 +22,13 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executor;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 class OutboxTest {
@@ -100,6 +106,49 @@ class OutboxTest {
     frame.respond(0);
     assertThat(slow).containsExactly(RemotingException.class);
     assertThat(fast).containsExactly(success(1));
+  }
+
+  @Test
+  void eachRequestEndsOnceWhenSendersResponsesAndFailuresRace() {
+    var pool = new ForkJoinPool(4);
+    Outbox.Link link =
+        (payload, timeoutMillis, handler) -> {
+          var frame = new Sent(decodeAndRelease(payload), timeoutMillis, handler);
+          pool.execute(() -> frame.respond(IntStream.range(0, frame.requests().size()).toArray()));
+          pool.execute(() -> handler.onFailure(PeerRequestException.notSent("lost")));
+        };
+    var shared = new Outbox(Lane.ENTRIES, link, pool);
+    List<Callback> callbacks =
+        Stream.generate(() -> new Callback(new CopyOnWriteArrayList<>(), pool))
+            .limit(20_000)
+            .toList();
+
+    callbacks.forEach(
+        each -> pool.execute(() -> shared.send(append("g", 1, 1), false, each, 1000)));
+    pool.awaitQuiescence(1, TimeUnit.MINUTES);
+    pool.shutdown();
+
+    assertThat(callbacks).allMatch(each -> each.outcomes().size() == 1);
+  }
+
+  /** There is no event loop here, so nothing but the end of the tick can send the frame. */
+  @Test
+  void heartbeatsOfOneTimerTickShareAFrameThatLeavesAtItsEnd() {
+    var sent = new CompletableFuture<List<RaftBatch.Item>>();
+    Outbox.Link link =
+        (payload, timeoutMillis, handler) -> sent.complete(decodeAndRelease(payload));
+    Outbox heartbeats =
+        new RaftTransport(1, sender -> {}, null, (broker, channel) -> link)
+            .outbox(2, Lane.HEARTBEATS);
+    var callback = new Callback(new ArrayList<>(), Runnable::run);
+    Runnable tick =
+        () ->
+            List.of("a", "b", "c")
+                .forEach(group -> heartbeats.send(append(group, 1, 0), false, callback, 1000));
+
+    new RaftTimers().createScheduler(1, "test").schedule(tick, 500, TimeUnit.MILLISECONDS);
+
+    assertThat(sent.join()).hasSize(3);
   }
 
   @Test

@@ -60,7 +60,7 @@ class PeerRpcClientTest {
   void slowCallbackDoesNotDelayOtherBrokers() {
     client.group =
         new RaftNodeOptions.Group(
-            "g", null, null, null, null, null, (id, request) -> Runnable::run, null, null, null);
+            null, null, null, null, null, (id, request) -> Runnable::run, null, null, null);
     CompletableFuture<Void> read = new CompletableFuture<>();
     List<Integer> order = new CopyOnWriteArrayList<>();
     for (int i = 0; i < 20; i++) {

@@ -1,33 +1,28 @@
 package io.millrace.broker.raft.transport;
+import java.util.concurrent.ScheduledFuture;
 
+import static io.millrace.jraft.Fakes.fake;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.Status;
-import com.alipay.sofa.jraft.core.BallotBox;
-import com.alipay.sofa.jraft.core.NodeImpl;
-import com.alipay.sofa.jraft.core.NodeMetrics;
 import com.alipay.sofa.jraft.core.Replicator;
-import com.alipay.sofa.jraft.core.ReplicatorType;
 import com.alipay.sofa.jraft.core.Scheduler;
 import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
 import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.option.RaftOptions;
-import com.alipay.sofa.jraft.option.ReplicatorOptions;
 import com.alipay.sofa.jraft.rpc.RaftClientService;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
 import com.alipay.sofa.jraft.rpc.RpcResponseClosure;
 import com.alipay.sofa.jraft.storage.LogManager;
 import com.alipay.sofa.jraft.util.ThreadId;
-import io.netty.util.concurrent.ScheduledFuture;
-import java.lang.reflect.Proxy;
+import io.millrace.jraft.Fakes;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
-import java.util.function.BiFunction;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -44,28 +39,14 @@ class QuietFollowersTest {
   private final List<Object> timers = new ArrayList<>();
   private long now;
   private long upMillis = 60_000;
-  private final QuietFollowers quiet =
-      new QuietFollowers(id -> upMillis, () -> now, INTERVAL_MILLIS);
+  private final QuietFollowers quiet = new QuietFollowers(id -> upMillis, () -> now);
   private ThreadId id;
   private LogManager.NewLogCallback onNewEntry;
   private long lastIndex = 40;
 
   @BeforeEach
   void startReplicator() {
-    var options = new ReplicatorOptions();
-    options.setGroupId("g");
-    options.setServerId(LEADER);
-    options.setPeerId(FOLLOWER);
-    options.setTerm(1);
-    options.setReplicatorType(ReplicatorType.Follower);
-    options.setBallotBox(new BallotBox());
-    options.setNode(
-        new NodeImpl("g", LEADER) {
-          @Override
-          public NodeMetrics getNodeMetrics() {
-            return new NodeMetrics(false);
-          }
-        });
+    var options = Fakes.replicatorOptions(LEADER, FOLLOWER);
     options.setLogManager(fake(LogManager.class, this::callLog));
     options.setRaftRpcService(fake(RaftClientService.class, this::callFollower));
     options.setTimerManager(
@@ -77,7 +58,6 @@ class QuietFollowersTest {
             }));
     id = Replicator.start(options, new RaftOptions());
     respond(); // To the probe.
-    pass(2 * QuietFollowers.QUIET_MILLIS);
   }
 
   @Test
@@ -113,11 +93,6 @@ class QuietFollowersTest {
   @Test
   void outageOfTheFollowersBrokerResumesTheHeartbeats() {
     assertResumedBy(() -> upMillis = 100);
-  }
-
-  @Test
-  void localPauseResumesTheHeartbeats() {
-    assertResumedBy(() -> now += 800);
   }
 
   private void assertResumedBy(Runnable event) {
@@ -164,13 +139,5 @@ class QuietFollowersTest {
     }
     sent.add((RpcResponseClosure<AppendEntriesResponse>) arguments[3]);
     return new CompletableFuture<>();
-  }
-
-  private static <T> T fake(Class<T> type, BiFunction<String, Object[], Object> methods) {
-    return type.cast(
-        Proxy.newProxyInstance(
-            QuietFollowersTest.class.getClassLoader(),
-            new Class<?>[] {type},
-            (proxy, method, arguments) -> methods.apply(method.getName(), arguments)));
   }
 }

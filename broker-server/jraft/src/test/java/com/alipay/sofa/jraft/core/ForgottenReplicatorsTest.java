@@ -1,5 +1,6 @@
 package com.alipay.sofa.jraft.core;
 
+import static io.millrace.jraft.Fakes.fake;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.alipay.sofa.jraft.ReplicatorGroup;
@@ -7,7 +8,6 @@ import com.alipay.sofa.jraft.Status;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.entity.RaftOutter.SnapshotMeta;
 import com.alipay.sofa.jraft.option.RaftOptions;
-import com.alipay.sofa.jraft.option.ReplicatorOptions;
 import com.alipay.sofa.jraft.rpc.RaftClientService;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
@@ -19,14 +19,13 @@ import com.alipay.sofa.jraft.storage.SnapshotStorage;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotReader;
 import com.alipay.sofa.jraft.util.ThreadId;
 import com.google.protobuf.Message;
-import java.lang.reflect.Proxy;
+import io.millrace.jraft.Fakes;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ScheduledFuture;
-import java.util.function.BiFunction;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -50,20 +49,7 @@ class ForgottenReplicatorsTest {
 
   @BeforeEach
   void startReplicator() {
-    var options = new ReplicatorOptions();
-    options.setGroupId("g");
-    options.setServerId(LEADER);
-    options.setPeerId(FOLLOWER);
-    options.setTerm(1);
-    options.setReplicatorType(ReplicatorType.Follower);
-    options.setBallotBox(new BallotBox());
-    options.setNode(
-        new NodeImpl("g", LEADER) {
-          @Override
-          public NodeMetrics getNodeMetrics() {
-            return new NodeMetrics(false);
-          }
-        });
+    var options = Fakes.replicatorOptions(LEADER, FOLLOWER);
     options.setLogManager(fake(LogManager.class, this::callLog));
     options.setRaftRpcService(fake(RaftClientService.class, this::callFollower));
     options.setSnapshotStorage(fake(SnapshotStorage.class, (name, arguments) -> new Snapshot()));
@@ -137,14 +123,6 @@ class ForgottenReplicatorsTest {
     Object callback = arguments[arguments.length - 1];
     sent.add(new Sent((Message) arguments[1], (RpcResponseClosure<Message>) callback));
     return new CompletableFuture<>();
-  }
-
-  private static <T> T fake(Class<T> type, BiFunction<String, Object[], Object> methods) {
-    return type.cast(
-        Proxy.newProxyInstance(
-            ForgottenReplicatorsTest.class.getClassLoader(),
-            new Class<?>[] {type},
-            (proxy, method, arguments) -> methods.apply(method.getName(), arguments)));
   }
 
   private static final class Snapshot extends SnapshotReader {
