@@ -23,6 +23,9 @@ final class JournaledSegment extends ForwardingFile {
 
   private volatile boolean hasUnsyncedCopies;
 
+  /** The start of the latest copy. All bytes before it are durable, here or in the journal. */
+  private volatile long durableEnd;
+
   /**
    * The first failed fsync. The kernel reports it only once, perhaps to a flush of the journal. The
    * log must learn of it too, or it would take its next fsync for a success.
@@ -53,6 +56,7 @@ final class JournaledSegment extends ForwardingFile {
     if (!file.readFully(ByteBuffer.wrap(bytes), position) || file.hasBadBlocks()) {
       return null;
     }
+    durableEnd = position;
     hasUnsyncedCopies = true;
     return journal.add(this, new Append(name, position, bytes));
   }
@@ -91,6 +95,26 @@ final class JournaledSegment extends ForwardingFile {
       }
     } catch (IOException e) {
       LOG.warn("Failed to fsync {}; the journal will write it again: {}", path, e.toString());
+      rewriteTail();
+    }
+  }
+
+  /**
+   * Writes the bytes without a copy again, which makes their pages dirty again. If the process dies
+   * before the log has heard of the failed fsync, the next process finds them in the page cache.
+   * Its fsync would otherwise skip them.
+   */
+  private void rewriteTail() {
+    ByteBuffer chunk = ByteBuffer.allocate(Journal.MAX_APPEND_BYTES);
+    try {
+      long end = file.size();
+      for (long at = durableEnd;
+          at < end && file.read(chunk.clear(), at) > 0;
+          at += chunk.limit()) {
+        file.write(chunk.flip(), at);
+      }
+    } catch (IOException e) {
+      syncFailure.addSuppressed(e);
     }
   }
 

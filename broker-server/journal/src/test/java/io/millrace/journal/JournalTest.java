@@ -279,6 +279,28 @@ class JournalTest {
     storage.losePowerAndVerify();
   }
 
+  /**
+   * The process dies before its log hears of the failure, so the next one trusts the page cache.
+   */
+  @Test
+  void fsyncThatFailedInAFlushLosesNoBytesWithoutACopy() throws Exception {
+    for (int seed = 0; seed < 20; seed++) {
+      var storage = Storage.inUse(seed);
+      byte[] value = new byte[LARGE];
+      storage.random.nextBytes(value);
+      ByteBuffer batch = ControlBatch.encode(ControlType.METADATA.code(), value);
+      storage.logs[0].write(List.of(new BatchEntry(storage.logs[0].lastIndex() + 1, 1, batch)));
+      storage.device.failSync(1);
+      storage.journal.beforeChange(storage.logs[1].segmentFiles().get(0), 0);
+
+      storage.device.restart();
+      storage.start();
+      storage.rounds(2);
+
+      storage.losePowerAndVerify();
+    }
+  }
+
   @Test
   void failedJournalFailsNoLogAndIsReplaced() throws Exception {
     var storage = Storage.inUse(0);
