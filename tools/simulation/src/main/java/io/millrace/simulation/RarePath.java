@@ -16,6 +16,13 @@ public enum RarePath {
   JOURNAL_REPLAY("Replaying the journal"),
   FAILED_JOURNAL("each log fsyncs by itself"),
   CORRUPT_JOURNAL("journal is corrupt"),
+  POWER_LOSS_IN_COMMIT("all lose power in the journal's COMMIT"),
+  POWER_LOSS_IN_FLUSH("all lose power in the journal's FLUSH"),
+  POWER_LOSS_IN_FREEING("all lose power in the journal's FREEING"),
+  POWER_LOSS_IN_RECOVERY("all lose power in the journal's RECOVERY"),
+  POWER_LOSS_IN_REPLAY("all lose power in the journal's REPLAY"),
+  POWER_LOSS_IN_DELETION("all lose power in the journal's DELETION"),
+  POWER_LOSS_IN_CREATION("all lose power in the journal's CREATION"),
   NEW_REPLICA("copying the log to a new replica"),
   COMPACTION("compacted the offsets below"),
   SILENT_CONNECTION("reopening the data connection"),
@@ -29,7 +36,7 @@ public enum RarePath {
 
   /** Returns the number of seeds after which a miss is no longer bad luck. */
   int expectedWithinSeeds() {
-    return this == DIVERGENT_ENTRIES ? 5000 : 500;
+    return this == DIVERGENT_ENTRIES ? 5000 : name().startsWith("POWER_LOSS") ? 2000 : 500;
   }
 
   public boolean isReportedBy(String message) {

@@ -37,13 +37,6 @@ final class FaultInjector {
 
   private static final int MAX_START_OR_STOP_MILLIS = 120_000;
 
-  // The methods of the journal that fsync. A power loss at a random moment would rarely hit a
-  // flush.
-  private static final List<String> RUNNING_JOURNAL_STEPS =
-      List.of("commitQueued", "syncSegments", "freeUpTo");
-  private static final List<String> STARTING_JOURNAL_STEPS =
-      List.of("recover", "syncSegments", "format");
-
   private final Run run;
   private final SimulatedNetwork network;
 
@@ -203,53 +196,60 @@ final class FaultInjector {
   }
 
   private void restart(SimulatedBroker broker, Client operator) {
+    stop(broker, operator);
+    start(List.of(broker), operator);
+  }
+
+  private void stop(SimulatedBroker broker, Client operator) {
     tell("stops %s", broker);
     healDisk(broker);
     broker.stop();
     if (!operator.waitUntil(() -> !broker.isAlive(), MAX_START_OR_STOP_MILLIS)) {
       throw new IllegalStateException(broker + " does not shut down");
     }
-    start(List.of(broker), operator);
   }
 
-  /**
-   * Cuts the power between two tasks, or among the disk operations of one task, or once more during
-   * the recovery that follows.
-   */
+  /** Cuts the power between two tasks, or among the disk operations of a step of the journal. */
   private void losePower(List<SimulatedBroker> brokers, RandomGenerator random, Client operator) {
-    int moment = random.nextInt(3);
-    if (moment == 2) {
-      cutPower(brokers);
-      operator.sleep(1); // Their tasks unwind.
-      tell("starts %s again", brokers);
-      for (SimulatedBroker broker : brokers) {
-        healDisk(broker);
-        broker.host.reboot(run.random);
-        broker.start();
+    if (random.nextInt(3) > 0) {
+      JournalStep step = run.anyOf(List.of(JournalStep.values()));
+      if (step.followsCrash) {
+        cyclePower(brokers, operator);
       }
-      if (brokers.size() == run.brokers.size()) {
-        network.heal(); // A journal is created only once there is something to replicate.
-      }
-    }
-    if (moment > 0) {
       List<SimulatedBroker> alive = brokers.stream().filter(SimulatedBroker::isAlive).toList();
-      String step = run.anyOf(moment == 1 ? RUNNING_JOURNAL_STEPS : STARTING_JOURNAL_STEPS);
-      alive.forEach(broker -> stopNearAnFsync(broker.host.disk(), step));
+      String who = brokers.size() == run.brokers.size() ? "all lose" : "it loses";
+      alive.forEach(broker -> stopDiskIn(step, broker, who));
       operator.waitUntil(
-          () -> !alive.stream().allMatch(SimulatedBroker::isAlive), moment == 1 ? 20_000 : 3000);
-      brokers.forEach(broker -> broker.host.disk().beforeSync(path -> {}));
+          () -> !alive.stream().allMatch(SimulatedBroker::isAlive),
+          step.followsCrash ? 5000 : 20_000);
+      brokers.forEach(broker -> broker.host.disk().beforeAnySync(path -> {}));
     }
     cutPower(brokers);
   }
 
-  /** Stops the disk at the next fsync in a method of the journal, or a few operations later. */
-  private void stopNearAnFsync(SimulatedDisk disk, String method) {
+  private void cyclePower(List<SimulatedBroker> brokers, Client operator) {
+    cutPower(brokers);
+    operator.sleep(1); // Their tasks unwind.
+    tell("starts %s again", brokers);
+    for (SimulatedBroker broker : brokers) {
+      healDisk(broker);
+      broker.host.reboot(run.random);
+      broker.start();
+    }
+    if (brokers.size() == run.brokers.size()) {
+      network.heal(); // A journal is created only once there is something to replicate.
+    }
+  }
+
+  /** Stops the disk at the next fsync in a step, or a few operations later. */
+  private void stopDiskIn(JournalStep step, SimulatedBroker broker, String who) {
+    SimulatedDisk disk = broker.host.disk();
     int operations = run.random.nextInt(1, run.random.nextBoolean() ? 4 : 20);
-    disk.beforeSync(
+    disk.beforeAnySync(
         path -> {
-          if (StackWalker.getInstance()
-              .walk(frames -> frames.anyMatch(frame -> frame.getMethodName().equals(method)))) {
-            disk.beforeSync(next -> {});
+          if (step.isOnTheStack()) {
+            run.logged(broker.id(), who + " power in the journal's " + step, null);
+            disk.beforeAnySync(next -> {});
             disk.killAfter(operations);
           }
         });
@@ -342,18 +342,24 @@ final class FaultInjector {
 
   private void destroyData(
       Fault fault, SimulatedBroker broker, RandomGenerator random, Client operator) {
+    if (fault == Fault.CORRUPT && hasJournal(broker) && run.random.nextBoolean()) {
+      stop(broker, operator); // After a kill, the journal's replay would undo most flips.
+    }
     broker.kill();
     operator.sleep(1); // Its tasks unwind.
     if (fault == Fault.WIPE) {
       tell("kills %s and replaces its disk", broker);
       broker.host.replaceDisk(new SimulatedDisk(random.nextLong()));
       broker.format(List.of());
-    } else if (run.random.nextInt(3) == 0
-        && broker.host.disk().exists(DataLayout.journalMarker(SimulatedBroker.DATA))) {
+    } else if (run.random.nextInt(3) == 0 && hasJournal(broker)) {
       corruptJournal(broker);
     } else {
       flipBit(broker, random);
     }
+  }
+
+  private static boolean hasJournal(SimulatedBroker broker) {
+    return broker.host.disk().exists(DataLayout.journalMarker(SimulatedBroker.DATA));
   }
 
   /** The journal is needed only after a power loss. */

@@ -1,5 +1,4 @@
 package io.millrace.broker.raft.transport;
-import java.util.concurrent.ScheduledFuture;
 
 import static io.millrace.jraft.Fakes.fake;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -23,6 +22,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ScheduledFuture;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
