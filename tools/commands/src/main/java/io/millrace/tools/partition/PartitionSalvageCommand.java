@@ -77,7 +77,7 @@ final class PartitionSalvageCommand extends ClientCommand {
     fields.put("replicas", rows(replicas, plans));
     fields.put("keptToOffset", loss == null ? null : loss.keptNextOffset());
     fields.put("keptFromOffset", loss == null || !loss.atLogStart() ? null : loss.keptFromOffset());
-    fields.put("lostOffsets", loss == null || loss.records() == 0 ? null : loss.text());
+    fields.put("lostOffsets", loss == null ? null : loss.text());
     if (acceptLossFrom != null) {
       fields.put("salvaging", execute(replicas, group, plans));
     }
@@ -113,6 +113,9 @@ final class PartitionSalvageCommand extends ClientCommand {
     }
 
     String text() {
+      if (records() == 0) {
+        return keptNextOffset + " and later, if there were any";
+      }
       if (atLogStart()) {
         return keptNextOffset + " to " + (keptFromOffset - 1);
       }

@@ -18,7 +18,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Shortens a corrupt log so that it can be opened and resynced, by quarantining whole segments.
+ * Shortens a corrupt log so that it can be opened and resynced. The original files are quarantined.
  *
  * <p>The log then opens as if it had never been longer. The caller must first record durably that
  * the replica may have lost entries. After a crash, each operation can be repeated.
@@ -38,7 +38,7 @@ public final class LogSalvage {
    * The outcome of {@link #run}.
    *
    * @param reason the first problem found, or null if the log is intact
-   * @param quarantined the new locations of the removed segments
+   * @param quarantined the new locations of the segments that were removed entirely
    */
   public record Result(@Nullable String reason, List<Path> quarantined) {}
 
@@ -53,7 +53,8 @@ public final class LogSalvage {
   }
 
   /**
-   * Verifies the log and quarantines the first segment with a problem and all later ones.
+   * Verifies the log and ends it before its first problem. It keeps the valid start of that
+   * segment, because no other replica may have those entries.
    *
    * @param lastSynced the last entry before a failed fsync, or {@link #ALL_SYNCED}
    * @throws LogFormatException if the files belong to another log or a newer version
@@ -62,6 +63,8 @@ public final class LogSalvage {
     if (!disk.exists(directory)) {
       return new Result(null, List.of());
     }
+    var repair = new SegmentRepair(inspector, Long.MAX_VALUE);
+    repair.finishInterrupted();
     List<SegmentName> segments = segments();
     long lastTrusted = Math.min(lastSynced, storedSyncFailure());
     SegmentReport previous = null;
@@ -70,12 +73,19 @@ public final class LogSalvage {
       List<String> problems =
           LogInspector.continuityProblems(previous, report, i == segments.size() - 1);
       report.corrupt().stream().findFirst().ifPresent(range -> problems.add(range.toString()));
-      if (report.nextIndex() - 1 > lastTrusted) {
+      boolean synced = report.nextIndex() - 1 <= lastTrusted;
+      if (!synced) {
         problems.add("an fsync failed after entry " + lastTrusted);
       }
       if (!problems.isEmpty()) {
         String reason = report.log().getFileName() + ": " + String.join("; ", problems);
-        return new Result(reason, quarantine(segments.subList(i, segments.size()), reason));
+        boolean continuesLog = LogInspector.continuityProblems(previous, report, true).isEmpty();
+        boolean shortened = synced && continuesLog && repair.keepValidPrefix(report);
+        if (shortened) {
+          LOG.warn("Shortened a segment in {} and quarantined the original: {}", directory, reason);
+        }
+        List<SegmentName> removed = segments.subList(shortened ? i + 1 : i, segments.size());
+        return new Result(reason, quarantine(removed, reason));
       }
       previous = report;
     }

@@ -295,6 +295,31 @@ public final class SegmentRepair {
   }
 
   /**
+   * Replaces a segment with its first valid range. Returns false, and changes nothing, if the
+   * segment does not start with a valid header and entry.
+   */
+  boolean keepValidPrefix(SegmentReport report) throws IOException {
+    ValidRange prefix = report.valid().isEmpty() ? null : report.valid().get(0);
+    if (report.header() == null
+        || prefix == null
+        || prefix.firstIndex() != report.name().firstIndex()) {
+      return false;
+    }
+    var end = new SegmentName(prefix.nextOffset(), prefix.nextIndex());
+    var plan = new Plan(report, report.header(), List.of(), end, 0, 0, false);
+    try {
+      return rebuild(
+              plan,
+              index -> {
+                throw new AssertionError("a prefix has no gap");
+              })
+          == null;
+    } catch (InterruptedException e) {
+      throw new AssertionError("only a fetch waits", e);
+    }
+  }
+
+  /**
    * Writes, verifies and installs the segment. If several files are missing, each call restores
    * one.
    *

@@ -138,7 +138,7 @@ final class RepairTarget {
     }
   }
 
-  /** Quarantines the first corrupt segment and all later ones, then opens the log. */
+  /** Removes the first corrupt entry and all later ones, then opens the log. */
   void openIntactPrefix() throws IOException {
     resetRecoveryPoint();
     HardState state = state();

@@ -18,10 +18,12 @@ import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.log.segment.SegmentName;
+import io.millrace.protocol.batch.BatchHeader;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.BeforeEach;
@@ -70,6 +72,17 @@ class LogSalvageTest {
         .toList();
   }
 
+  /** Flips a bit in the fourth entry of a segment, and returns that entry's index. */
+  private long corruptFourthEntry(Path segment) {
+    ByteBuffer content = ByteBuffer.wrap(disk.content(segment));
+    int position = 0;
+    for (int batch = 0; batch < 4; batch++) { // The first batch is the segment's header.
+      position += (int) BatchHeader.sizeInBytes(content, position);
+    }
+    disk.flip(segment, position + BatchHeader.SIZE, 3);
+    return SegmentName.parse(segment).firstIndex() + 3;
+  }
+
   private void assertKeeps(long last) throws IOException {
     try (PartitionLog log = open()) {
       assertThat(log.lastIndex()).isEqualTo(last);
@@ -89,17 +102,17 @@ class LogSalvageTest {
   }
 
   @Test
-  void quarantinesFromFirstCorruptSegment() throws IOException {
+  void keepsTheEntriesBeforeTheFirstCorruptOne() throws IOException {
     List<Path> segments = segments();
     Path corrupt = segments.get(2);
-    long first = SegmentName.parse(corrupt).firstIndex();
-    disk.flip(corrupt, 2000, 3);
+    long first = corruptFourthEntry(corrupt);
     Map<Path, ByteBuffer> before = disk.allContent();
 
     LogSalvage.Result result = salvage().run(LogSalvage.ALL_SYNCED);
 
     assertThat(result.reason()).contains(corrupt.getFileName().toString()).contains("checksum");
-    assertThat(result.quarantined()).hasSize(segments.size() - 2);
+    assertThat(result.quarantined()).hasSize(segments.size() - 3);
+    assertThat(disk.allContent()).containsValue(before.get(corrupt));
     for (Path moved : result.quarantined()) {
       assertThat(disk.allContent().get(moved))
           .isEqualTo(before.get(DIRECTORY.resolve(moved.getFileName())));
@@ -129,12 +142,12 @@ class LogSalvageTest {
   }
 
   @Test
-  void quarantinesTornLastSegment() throws IOException {
+  void tornTailCostsOnlyItsOwnEntry() throws IOException {
     Path last = segments().get(segments().size() - 1);
-    disk.flip(last, disk.content(last).length - 5, 1);
+    disk.put(last, Arrays.copyOf(disk.content(last), disk.content(last).length - 5));
     assertThat(salvage().run(LogSalvage.ALL_SYNCED).reason())
         .contains(last.getFileName().toString());
-    assertKeeps(SegmentName.parse(last).firstIndex() - 1);
+    assertKeeps(ENTRIES - 1);
   }
 
   /** Such entries may exist only in the page cache. */
@@ -196,12 +209,11 @@ class LogSalvageTest {
   @Test
   void canBeRepeatedAfterCrashAtEveryOperation() throws IOException {
     Path corrupt = segments().get(2);
-    long first = SegmentName.parse(corrupt).firstIndex();
     for (int operations = 1; ; operations++) {
       disk = new SimulatedDisk(operations);
       written.clear();
       write();
-      disk.flip(corrupt, 2000, 3);
+      long first = corruptFourthEntry(corrupt);
       disk.killAfter(operations);
       try {
         salvage().run(LogSalvage.ALL_SYNCED);
@@ -209,7 +221,7 @@ class LogSalvageTest {
         return;
       } catch (IOException killed) {
         assertThat(disk.isDead()).isTrue();
-        disk.restart();
+        disk.powerLoss();
         salvage().run(LogSalvage.ALL_SYNCED);
         assertKeeps(first - 1);
       }
