@@ -252,15 +252,12 @@ public final class BrokerServices {
   }
 
   /**
-   * Reports that any partition may have acknowledged entries that are not fsynced. If the machine
-   * has lost its page cache since, their replicas are durably marked for a resync. Call it from
-   * {@link Extension#install}.
+   * Reports that any partition may have lost acknowledged entries, and durably marks their replicas
+   * for a resync. Call it from {@link Extension#install}.
    */
-  public void reportUnsyncedAcks(String reason) throws IOException {
-    if (broker.context.directory.unsyncedBytesMayBeLost()) {
-      broker.raft.hardState.saveIncomplete(
-          group -> !group.startsWith(MetadataRaftGroup.NAME), reason);
-    }
+  public void reportLostAcks(String reason) throws IOException {
+    broker.raft.hardState.saveIncomplete(
+        group -> !group.startsWith(MetadataRaftGroup.NAME), reason);
   }
 
   /** Returns the quota for the committed offsets on this broker. */

@@ -81,6 +81,7 @@ class BrokerTest {
 
   @Test
   void doesNotStartWithAJournalThatNoModuleWouldReplay() throws IOException {
+    Files.createDirectories(DataLayout.raft(dir));
     Files.createFile(DataLayout.journalMarker(dir));
     assertThatThrownBy(() -> new Extensions(List.of()).wrapDisk(new LocalDisk(), dir))
         .hasMessageContaining("may hold acknowledged records, but millrace-journal is not");

@@ -155,9 +155,13 @@ final class Journal {
       }
       if (corruption != null && marker.exists()) {
         String reason = path + " is corrupt: " + corruption;
-        LOG.error("{}. After a power loss, every partition must resync before it votes", reason);
-        syncAllSegments();
-        handler.corrupt(reason);
+        if (saveFromPageCache()) {
+          LOG.warn("{}. Nothing is lost, because the page cache still had all records", reason);
+        } else {
+          LOG.error(
+              "{}. Every partition must resync before it votes; see `cluster status`", reason);
+          handler.corrupt(reason);
+        }
       }
       file = found;
     } finally {
@@ -169,16 +173,24 @@ final class Journal {
   }
 
   /**
-   * Saves what the page cache still has, when it is unknown which files the lost copies were of.
+   * Fsyncs all segment files, because it is unknown which ones the lost copies were of. Returns
+   * false if that cannot replace the copies: after a reboot, or after a failed write.
    */
-  private void syncAllSegments() throws IOException {
+  private boolean saveFromPageCache() throws IOException {
+    if (pending.exists() || !disk.bootId().equals(marker.load().values().get("boot"))) {
+      return false;
+    }
     for (Path replica : DataLayout.replicas(disk, dataDir)) {
       for (SegmentName name : SegmentName.listSegments(disk, replica)) {
         try (DiskFile segment = disk.open(name.log(replica), false)) {
           segment.sync();
+        } catch (IOException e) {
+          LOG.warn("Failed to fsync {}: {}", name.log(replica), e.toString());
+          return false;
         }
       }
     }
+    return true;
   }
 
   /**
@@ -431,7 +443,7 @@ final class Journal {
   private void deleteFiles() throws IOException {
     for (Path each : List.of(marker.path(), path, pending.path())) {
       disk.deleteIfExists(each);
-      disk.syncDirectory(dataDir);
+      disk.syncDirectory(each.getParent());
     }
   }
 
@@ -473,7 +485,7 @@ final class Journal {
     try {
       JournalFile formatted = JournalFile.format(created, bytes);
       disk.syncDirectory(dataDir);
-      marker.write(Map.of("boot", disk.bootId())); // For `log dump`.
+      marker.write(Map.of("boot", disk.bootId()));
       synchronized (fileLock) {
         file = formatted;
         accepting = true;

@@ -55,7 +55,7 @@ public final class JournalExtension implements Extension {
   @Override
   public void install(BrokerServices broker) throws IOException {
     syncPool = broker.executors().newPool("journal-sync", SYNC_THREADS);
-    journal.recover(broker::reportUnsyncedAcks);
+    journal.recover(broker::reportLostAcks);
     if (broker.config().get(ENABLED)) {
       background = broker.executors().newBackgroundScheduler("journal", 1);
       // A commit waits for its turn among Raft's tasks, so that the appends before it can join.

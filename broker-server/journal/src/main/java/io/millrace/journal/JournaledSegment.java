@@ -23,8 +23,8 @@ final class JournaledSegment extends ForwardingFile {
 
   private volatile boolean hasUnsyncedCopies;
 
-  /** The start of the latest copy. All bytes before it are durable, here or in the journal. */
-  private volatile long durableEnd;
+  /** The position of the first copy since the last fsync. */
+  private volatile long unsyncedFrom;
 
   /**
    * The first failed fsync. The kernel reports it only once, perhaps to a flush of the journal. The
@@ -56,7 +56,9 @@ final class JournaledSegment extends ForwardingFile {
     if (!file.readFully(ByteBuffer.wrap(bytes), position) || file.hasBadBlocks()) {
       return null;
     }
-    durableEnd = position;
+    if (!hasUnsyncedCopies) {
+      unsyncedFrom = position;
+    }
     hasUnsyncedCopies = true;
     return journal.add(this, new Append(name, position, bytes));
   }
@@ -89,28 +91,28 @@ final class JournaledSegment extends ForwardingFile {
 
   /** On return, the copied bytes are durable in this file too, or else it {@link #hasFailed}. */
   synchronized void syncCopiedBytes() {
+    if (!hasUnsyncedCopies || hasFailed()) {
+      return;
+    }
+    long from = unsyncedFrom;
     try {
-      if (hasUnsyncedCopies && !hasFailed()) {
-        sync();
-      }
+      sync();
     } catch (IOException e) {
       LOG.warn("Failed to fsync {}; the journal will write it again: {}", path, e.toString());
-      rewriteTail();
+      rewrite(from);
     }
   }
 
   /**
-   * Writes the bytes without a copy again, which makes their pages dirty again. If the process dies
-   * before the log has heard of the failed fsync, the next process finds them in the page cache.
-   * Its fsync would otherwise skip them.
+   * Writes the unsynced bytes again, which makes their pages dirty again. Some may have no copy, or
+   * a corrupt one. If the process dies before the log has heard of the failed fsync, the next
+   * process finds them in the page cache, and its fsync would otherwise skip them.
    */
-  private void rewriteTail() {
+  private void rewrite(long from) {
     ByteBuffer chunk = ByteBuffer.allocate(Journal.MAX_APPEND_BYTES);
     try {
       long end = file.size();
-      for (long at = durableEnd;
-          at < end && file.read(chunk.clear(), at) > 0;
-          at += chunk.limit()) {
+      for (long at = from; at < end && file.read(chunk.clear(), at) > 0; at += chunk.limit()) {
         file.write(chunk.flip(), at);
       }
     } catch (IOException e) {

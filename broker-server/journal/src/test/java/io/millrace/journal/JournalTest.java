@@ -88,6 +88,7 @@ class JournalTest {
     void recoverJournal() throws IOException {
       commits.clear();
       background.clear();
+      device.createDirectory(DataLayout.raft(DATA));
       journal = new Journal(device, DATA, Runnable::run);
       disk = new JournaledDisk(device, DATA, journal);
       journal.recover(corruptions::add);
@@ -149,6 +150,10 @@ class JournalTest {
       while (!tasks.isEmpty()) {
         tasks.remove().run();
       }
+    }
+
+    void failSyncsOf(int log) {
+      device.beforeSync(path -> device.failSync(path.startsWith(directory(log)) ? 1 : 0));
     }
 
     void truncateLastEntry(int log) throws IOException {
@@ -225,7 +230,8 @@ class JournalTest {
 
   @Test
   void cleanShutdownLeavesNoJournal() throws IOException {
-    assertThat(afterWholeLife().list(DATA)).containsExactly(DataLayout.topics(DATA));
+    assertThat(afterWholeLife().list(DATA))
+        .containsExactly(DataLayout.raft(DATA), DataLayout.topics(DATA));
   }
 
   @Test
@@ -352,8 +358,7 @@ class JournalTest {
   void segmentThatCannotBeReplayedFailsOnlyItsOwnLog() throws Exception {
     var storage = Storage.inUse(0);
     storage.device.powerLoss();
-    storage.device.beforeSync(
-        path -> storage.device.failSync(path.startsWith(Storage.directory(0)) ? 1 : 0));
+    storage.failSyncsOf(0);
     storage.recoverJournal();
     storage.open(1);
     storage.truncateLastEntry(1);
@@ -373,7 +378,7 @@ class JournalTest {
       storage.device.flip(FILE, (long) block * JournalFile.BLOCK_BYTES, 0);
       storage.device.restart();
       storage.recoverJournal();
-      storage.corruptions.clear();
+
       storage.losePowerAndVerify();
     }
   }
@@ -428,8 +433,49 @@ class JournalTest {
     storage.device.restart();
     storage.device.lose(FILE);
     storage.recoverJournal();
-    storage.corruptions.clear();
+
     storage.losePowerAndVerify();
+  }
+
+  @Test
+  void reportsACorruptJournalIfThePageCacheCannotBeSaved() throws Exception {
+    var storage = Storage.inUse(0);
+    storage.device.restart();
+    storage.device.lose(FILE);
+    storage.failSyncsOf(0);
+
+    storage.recoverJournal();
+
+    assertThat(storage.corruptions).hasSize(1);
+  }
+
+  @Test
+  void reportsAnUnreadableListOfUnwritableFilesWithoutAReboot() throws Exception {
+    var storage = Storage.inUse(0);
+    storage.device.restart();
+    storage.failSyncsOf(0);
+    storage.recoverJournal();
+    storage.device.beforeSync(path -> {});
+    storage.device.restart();
+    storage.device.flip(DATA.resolve("journal.pending"), 20, 0);
+
+    storage.recoverJournal();
+
+    assertThat(storage.corruptions).hasSize(1);
+  }
+
+  @Test
+  void failedFlushLosesNoAckWhoseCopyIsCorrupt() throws Exception {
+    for (int seed = 0; seed < 10; seed++) {
+      var storage = Storage.inUse(seed);
+      storage.append(SMALL);
+      storage.device.put(FILE, new byte[BLOCKS * JournalFile.BLOCK_BYTES]);
+      storage.device.failSync(1);
+
+      storage.journal.close();
+
+      storage.losePowerAndVerify();
+    }
   }
 
   private static void assertReported(Consumer<SimulatedDisk> damage) throws IOException {

@@ -15,7 +15,7 @@ import java.util.regex.Pattern;
  * broker.id, .copy           cluster id, broker id, incarnation and initial voters
  * lock, last-run, reserve    see DirectoryLock, LastRunFile and DiskSpace
  * clock                      the elapsed time; see ClockFile
- * journal, journal.id        recent appends of partitions, until a clean shutdown
+ * journal, raft/journal.id   recent appends of partitions, until a clean shutdown
  * pending-admin              an administrator that is not in the metadata yet
  * raft/votes.a, votes.b      hard state of all Raft groups
  * raft/peers, .copy          known incarnations of the other brokers
@@ -65,8 +65,9 @@ public final class DataLayout {
     return dataDir.resolve("journal");
   }
 
+  /** It is kept apart from the journal, so that one mistake does not delete both. */
   public static Path journalMarker(Path dataDir) {
-    return dataDir.resolve("journal.id");
+    return raft(dataDir).resolve("journal.id");
   }
 
   public static Path queueIndex(Path dataDir) {

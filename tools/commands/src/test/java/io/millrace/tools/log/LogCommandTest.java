@@ -112,6 +112,7 @@ class LogCommandTest {
   void dumpWarnsOfAJournalOnlyAfterAReboot() throws IOException {
     StoredLog.writeTiny(log);
     var disk = new LocalDisk();
+    disk.createDirectory(DataLayout.raft(home));
     var marker = new ChecksummedProperties(disk, DataLayout.journalMarker(home));
 
     marker.write(Map.of("boot", disk.bootId()));
