@@ -255,7 +255,6 @@ final class Journal {
           synchronized (fileLock) {
             write(takeQueued());
           }
-          RaftPools.afterBlocking();
         });
   }
 

@@ -67,11 +67,6 @@ public final class RaftPools {
     RUN_QUEUE.beforeBlocking();
   }
 
-  /** Announces that the current task has finished waiting, and will end soon. */
-  public static void afterBlocking() {
-    RUN_QUEUE.afterBlocking();
-  }
-
   /**
    * Runs an action, and starts the steps of replication that it submits only afterwards, so it must
    * not wait for them. Otherwise the first would wake a thread and go ahead, in a frame and an

@@ -101,14 +101,6 @@ final class RunQueue implements Executor {
     addRunnerIfNeeded();
   }
 
-  /** Lets the calling thread run the tasks that it submits next, instead of waking another one. */
-  synchronized void afterBlocking() {
-    Runner runner = current.get();
-    if (runner != null && active.size() < parallelism) {
-      active.add(runner);
-    }
-  }
-
   private void addRunnerIfNeeded() {
     Runner runner;
     synchronized (this) {
@@ -122,8 +114,7 @@ final class RunQueue implements Executor {
   }
 
   private synchronized Runnable nextTask(Runner runner) {
-    boolean replaced =
-        runner.hasBlocked && !active.contains(runner) && active.size() >= parallelism;
+    boolean replaced = runner.hasBlocked && active.size() >= parallelism;
     runner.hasBlocked = false;
     Runnable task = replaced ? null : tasks.poll();
     if (task == null) {

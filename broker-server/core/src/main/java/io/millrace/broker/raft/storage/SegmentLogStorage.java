@@ -213,7 +213,6 @@ public final class SegmentLogStorage implements LogStorage {
     if (shared == null) {
       RaftPools.beforeBlocking();
       log.sync();
-      RaftPools.afterBlocking();
     } else {
       DeferredAppends.defer(shared.ready(), () -> finish(shared));
     }
