@@ -169,6 +169,18 @@ final class InFlightProposals {
     budget.release(released);
   }
 
+  /**
+   * Returns whether entries that wait only for the local disk approach a limit. They do not pile up
+   * if the followers' disks are just as slow.
+   */
+  boolean hasWriteBacklog() {
+    long unwrittenBytes = unwritten.stream().mapToLong(Unwritten::bytes).sum();
+    boolean holdsScarceBudget = unwrittenBytes > bytes / 2 && budget.used() > budget.limit() / 2;
+    return unwritten.size() > settings.maxPendingEntries() / 4
+        || unwrittenBytes > settings.maxPendingBytes() / 2
+        || holdsScarceBudget;
+  }
+
   boolean contains(Proposal proposal) {
     return proposals.contains(proposal);
   }

@@ -363,6 +363,11 @@ public final class Partition implements ReplicaStateMachine {
   }
 
   @Override
+  public boolean hasWriteBacklog() {
+    return sequencer.hasWriteBacklog();
+  }
+
+  @Override
   public void leaderStarted(long term) {
     sequencer.leaderStarted(term);
     leaderTerm = term;

@@ -635,6 +635,12 @@ final class Sequencer {
     }
   }
 
+  boolean hasWriteBacklog() {
+    synchronized (stateLock) {
+      return inFlight.hasWriteBacklog();
+    }
+  }
+
   int inFlightEntries() {
     synchronized (stateLock) {
       return inFlight.entries();

@@ -277,6 +277,11 @@ public final class Replica implements RaftGroup {
     return bridge.copyOfState();
   }
 
+  /** See {@link ReplicaStateMachine#hasWriteBacklog}. */
+  public boolean hasWriteBacklog() {
+    return bridge.stateMachine.hasWriteBacklog();
+  }
+
   public ReplicaMembers members() {
     return members;
   }

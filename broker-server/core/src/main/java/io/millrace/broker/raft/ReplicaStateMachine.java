@@ -34,6 +34,14 @@ public interface ReplicaStateMachine {
    */
   default void logWritten(long lastIndex) {}
 
+  /**
+   * Returns whether so many committed entries wait for the local disk that proposals will soon be
+   * throttled. Any thread may call it. Must not block.
+   */
+  default boolean hasWriteBacklog() {
+    return false;
+  }
+
   /** Called when this replica is the leader and has applied all entries of earlier terms. */
   void leaderStarted(long term);
 

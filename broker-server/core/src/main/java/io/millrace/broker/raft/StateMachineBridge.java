@@ -37,7 +37,7 @@ final class StateMachineBridge extends StateMachineAdapter {
   }
 
   final ElectionHistory elections;
-  private final ReplicaStateMachine stateMachine;
+  final ReplicaStateMachine stateMachine;
   private final Checkpointer checkpointer;
   private final Replica replica;
   private final StateMachineFactory observer;

@@ -43,6 +43,8 @@ public final class LeaderTransfers implements AutoCloseable {
   /** Exceeds the drain timeout, so that transfers of one partition do not overlap. */
   private static final long CHECK_MILLIS = DRAIN_MILLIS + 1000;
 
+  private static final long DISK_CHECK_MILLIS = 250;
+
   private final int brokerId;
   private final LocalPartitions partitions;
   private final ReplicaManager replicas;
@@ -52,6 +54,11 @@ public final class LeaderTransfers implements AutoCloseable {
 
   /** The result of the previous check. Worker thread only. */
   private List<Integer> betterConnected = List.of();
+
+  /** The number of consecutive checks that found the disk hung. Worker thread only. */
+  private int hungChecks;
+
+  private long nextTransferNanos = Platform.current().nanoTime();
 
   public LeaderTransfers(
       BrokerExecutors executors,
@@ -69,7 +76,7 @@ public final class LeaderTransfers implements AutoCloseable {
 
   public void start() {
     worker.scheduleWithFixedDelay(
-        this::transferIfDiskHung, CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
+        this::checkDisk, DISK_CHECK_MILLIS, DISK_CHECK_MILLIS, TimeUnit.MILLISECONDS);
     worker.scheduleWithFixedDelay(
         this::transferMetadataIfLinkFailed, CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
   }
@@ -95,10 +102,25 @@ public final class LeaderTransfers implements AutoCloseable {
     }
   }
 
-  private void transferIfDiskHung() {
+  /**
+   * Acts on the third check in a row that finds the disk hung, and then every {@link
+   * #CHECK_MILLIS}. By then, peers that share the disk have reported it too, and are not chosen. A
+   * write backlog shows that their disks work, so it needs no such wait.
+   */
+  private void checkDisk() {
     if (!replicas.isDiskHung()) {
+      hungChecks = 0;
       return;
     }
+    hungChecks++;
+    long now = Platform.current().nanoTime();
+    if (now - nextTransferNanos >= 0 && (hungChecks >= 3 || replicas.isDiskAboutToStallWrites())) {
+      nextTransferNanos = now + TimeUnit.MILLISECONDS.toNanos(CHECK_MILLIS);
+      transferFromHungDisk();
+    }
+  }
+
+  private void transferFromHungDisk() {
     transferMetadata(false);
     int led = beginTransfers(false).size();
     if (led > 0) {

@@ -46,6 +46,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -82,6 +83,8 @@ public final class ReplicaManager implements AutoCloseable {
 
   /** A disk operation that takes longer than this counts as hung. */
   private static final long DISK_HUNG_NANOS = TimeUnit.SECONDS.toNanos(5);
+
+  private static final long DISK_STALL_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
 
   private final RaftContext context;
   private final HardStateStore hardState;
@@ -570,11 +573,28 @@ public final class ReplicaManager implements AutoCloseable {
     return scrubber;
   }
 
-  /** Returns whether any replica has been blocked on the disk for several seconds. */
+  /**
+   * Returns whether any replica has been blocked on the disk for several seconds, or {@link
+   * #isDiskAboutToStallWrites}.
+   */
   public boolean isDiskHung() {
+    return anyStalled(
+        replica ->
+            replica.hasWriteBacklog()
+                || replica.log().pendingIo().longestNanos() > DISK_HUNG_NANOS);
+  }
+
+  /** Returns whether a busy leader is blocked on the disk while its followers keep committing. */
+  boolean isDiskAboutToStallWrites() {
+    return anyStalled(Replica::hasWriteBacklog);
+  }
+
+  private boolean anyStalled(Predicate<Replica> condition) {
     for (ReplicaSlot slot : slots.values()) {
       Replica replica = slot.replica;
-      if (replica != null && replica.log().pendingIo().longestNanos() > DISK_HUNG_NANOS) {
+      if (replica != null
+          && replica.log().pendingIo().longestNanos() > DISK_STALL_NANOS
+          && condition.test(replica)) {
         return true;
       }
     }

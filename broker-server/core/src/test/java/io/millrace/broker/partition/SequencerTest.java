@@ -437,6 +437,22 @@ class SequencerTest {
   }
 
   @Test
+  void onlyCommittedEntriesMakeAWriteBacklog() {
+    fixture.raft.lead(1);
+    fixture.raft.writeBeforeApply = false;
+    for (int i = 0; i < SequencerFixture.SETTINGS.maxPendingEntries() / 2; i++) {
+      assertThat(fixture.send(Batches.plain(1, 1))).as("not throttled yet").isNotDone();
+    }
+    assertThat(fixture.sequencer.hasWriteBacklog()).isFalse();
+
+    fixture.raft.commitAll();
+    assertThat(fixture.sequencer.hasWriteBacklog()).isTrue();
+
+    fixture.sequencer.logWritten(Long.MAX_VALUE);
+    assertThat(fixture.sequencer.hasWriteBacklog()).isFalse();
+  }
+
+  @Test
   void failedTransferDoesNotReorderBatches() {
     fixture.raft.lead(1);
     CompletableFuture<AppendResult> first = send(batch(PRODUCER, 0, 1));
