@@ -307,13 +307,12 @@ public final class SegmentRepair {
     }
     var end = new SegmentName(prefix.nextOffset(), prefix.nextIndex());
     var plan = new Plan(report, report.header(), List.of(), end, 0, 0, false);
+    EntrySource none =
+        index -> {
+          throw new AssertionError("a prefix has no gap");
+        };
     try {
-      return rebuild(
-              plan,
-              index -> {
-                throw new AssertionError("a prefix has no gap");
-              })
-          == null;
+      return rebuild(plan, none) == null;
     } catch (InterruptedException e) {
       throw new AssertionError("only a fetch waits", e);
     }
