@@ -230,8 +230,9 @@ class JournalTest {
 
   @Test
   void cleanShutdownLeavesNoJournal() throws IOException {
-    assertThat(afterWholeLife().list(DATA))
-        .containsExactly(DataLayout.raft(DATA), DataLayout.topics(DATA));
+    SimulatedDisk device = afterWholeLife();
+    assertThat(device.list(DATA)).containsExactly(DataLayout.raft(DATA), DataLayout.topics(DATA));
+    assertThat(device.list(DataLayout.raft(DATA))).isEmpty();
   }
 
   @Test

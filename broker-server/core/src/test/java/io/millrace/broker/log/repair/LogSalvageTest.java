@@ -28,6 +28,8 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class LogSalvageTest {
 
@@ -206,8 +208,9 @@ class LogSalvageTest {
     assertThat(disk.allContent()).isEqualTo(before);
   }
 
-  @Test
-  void canBeRepeatedAfterCrashAtEveryOperation() throws IOException {
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void canBeRepeatedAfterCrashAtEveryOperation(boolean losesPower) throws IOException {
     Path corrupt = segments().get(2);
     for (int operations = 1; ; operations++) {
       disk = new SimulatedDisk(operations);
@@ -221,7 +224,11 @@ class LogSalvageTest {
         return;
       } catch (IOException killed) {
         assertThat(disk.isDead()).isTrue();
-        disk.powerLoss();
+        if (losesPower) {
+          disk.powerLoss();
+        } else {
+          disk.restart();
+        }
         salvage().run(LogSalvage.ALL_SYNCED);
         assertKeeps(first - 1);
       }
