@@ -28,6 +28,8 @@ import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.nio.NioIoHandler;
 import io.netty.util.HashedWheelTimer;
+import io.netty.util.Timeout;
+import io.netty.util.TimerTask;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
@@ -37,6 +39,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -44,12 +47,28 @@ class PeerNetworkTest {
 
   private static final InetSocketAddress ANY_PORT =
       new InetSocketAddress(InetAddress.getLoopbackAddress(), 0);
+  private static final int HOUR_MILLIS = 3_600_000;
   private static final LocalBroker OTHER = new LocalBroker("shop", 1, new UUID(1, 2));
 
   private final PeerCredentials credentials = new PeerCredentials(ClusterSecret.random(), null);
   private final EventLoopGroup loops =
       new MultiThreadIoEventLoopGroup(1, NioIoHandler.newFactory());
-  private final HashedWheelTimer timer = new HashedWheelTimer();
+
+  /** The timeout of a request that may take an hour. A test fires it early. */
+  private final AtomicReference<Timeout> requestTimeout = new AtomicReference<>();
+
+  private final HashedWheelTimer timer =
+      new HashedWheelTimer() {
+        @Override
+        public Timeout newTimeout(TimerTask task, long delay, TimeUnit unit) {
+          Timeout timeout = super.newTimeout(task, delay, unit);
+          if (unit.toMillis(delay) == HOUR_MILLIS) {
+            requestTimeout.set(timeout);
+          }
+          return timeout;
+        }
+      };
+
   private NameResolver names = new NameResolver(Thread::new, InetAddress::getAllByName);
 
   @AfterEach
@@ -143,7 +162,7 @@ class PeerNetworkTest {
           }
         };
     try (NettyServer server = server(handlers);
-        PeerNetwork network = networkTo(server.start(ANY_PORT), 800)) {
+        PeerNetwork network = networkTo(server.start(ANY_PORT), HOUR_MILLIS)) {
       network.addPeer(1);
       await()
           .ignoreException(PeerRequestException.class)
@@ -155,10 +174,14 @@ class PeerNetworkTest {
                       ApiKind.RAFT,
                       RaftHeader.getDefaultInstance(),
                       null,
-                      1500,
+                      HOUR_MILLIS,
                       handler));
 
       assertThat(events.take()).isEqualTo("response");
+      Timeout timeout = requestTimeout.get();
+      loops.submit(() -> {}).sync(); // Lets the only event loop finish handling the response.
+      assertThat(timeout.isCancelled()).isFalse();
+      timeout.task().run(timeout);
       assertThat(events.take()).isEqualTo("timeout");
     }
   }
@@ -168,7 +191,7 @@ class PeerNetworkTest {
     var reports = new LinkedBlockingQueue<Integer>();
     try (var silent = new ServerSocket(0, 50, InetAddress.getLoopbackAddress())) {
       var address = (InetSocketAddress) silent.getLocalSocketAddress();
-      try (var network = networkTo(address, 3_600_000)) {
+      try (var network = networkTo(address, HOUR_MILLIS)) {
         network.watch(
             new FailureDetector.Listener() {
               @Override
