@@ -21,7 +21,8 @@ import org.slf4j.LoggerFactory;
  * Shortens a corrupt log so that it can be opened and resynced. The original files are quarantined.
  *
  * <p>The log then opens as if it had never been longer. The caller must first record durably that
- * the replica may have lost entries. After a crash, each operation can be repeated.
+ * the replica may have lost entries. After a crash and {@link SegmentRepair#finishInterrupted},
+ * each operation can be repeated.
  *
  * <p>Not thread-safe. The log must be closed.
  */
@@ -43,10 +44,12 @@ public final class LogSalvage {
   public record Result(@Nullable String reason, List<Path> quarantined) {}
 
   private final LogInspector inspector;
+  private final SegmentRepair repair;
   private final Disk disk;
   private final Path directory;
 
-  public LogSalvage(LogInspector inspector) {
+  public LogSalvage(LogInspector inspector, SegmentRepair repair) {
+    this.repair = repair;
     this.inspector = inspector;
     this.disk = inspector.disk();
     this.directory = inspector.directory();
@@ -63,8 +66,7 @@ public final class LogSalvage {
     if (!disk.exists(directory)) {
       return new Result(null, List.of());
     }
-    var repair = new SegmentRepair(inspector, Long.MAX_VALUE);
-    repair.finishInterrupted();
+
     List<SegmentName> segments = segments();
     long lastTrusted = Math.min(lastSynced, storedSyncFailure());
     SegmentReport previous = null;

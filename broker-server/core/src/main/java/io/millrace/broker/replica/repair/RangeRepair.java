@@ -60,12 +60,7 @@ final class RangeRepair {
   RangeRepair(RepairTarget target) {
     this.target = target;
     this.name = target.spec.displayName();
-    this.segments = new SegmentRepair(target.inspector, target.spec.logConfig().segmentBytes());
-  }
-
-  /** Completes a segment replacement that a crash interrupted. */
-  void finishInterrupted() throws IOException {
-    segments.finishInterrupted();
+    this.segments = target.segments;
   }
 
   /**

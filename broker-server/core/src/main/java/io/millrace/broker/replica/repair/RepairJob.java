@@ -117,7 +117,7 @@ public final class RepairJob {
   private Outcome runStrategy() throws IOException, InterruptedException {
     if (target.logIfOpen() == null) {
       target.report("inspecting the local log");
-      rangeRepair.finishInterrupted();
+      target.segments.finishInterrupted();
       if (target.state().health() == StoredHealth.STORED_CORRUPT) {
         return rangeRepair.attempt(peersLost);
       }

@@ -13,6 +13,7 @@ import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.repair.LogSalvage;
+import io.millrace.broker.log.repair.SegmentRepair;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.message.Checkpoint;
@@ -54,6 +55,7 @@ final class RepairTarget {
   final RepairContext context;
   final ReplicaSpec spec;
   final LogInspector inspector;
+  final SegmentRepair segments;
   final LogSalvage salvage;
 
   private final LogListener listener;
@@ -70,7 +72,8 @@ final class RepairTarget {
     this.peers = peers;
     this.inspector =
         new LogInspector(context.disk(), spec.directory(), spec.identity(), this::throttle);
-    this.salvage = new LogSalvage(inspector);
+    this.segments = new SegmentRepair(inspector, spec.logConfig().segmentBytes());
+    this.salvage = new LogSalvage(inspector, segments);
   }
 
   HardState state() {

@@ -62,8 +62,15 @@ class LogSalvageTest {
         LogFixtures.NO_LISTENER);
   }
 
-  private LogSalvage salvage() {
-    return new LogSalvage(new LogInspector(disk, DIRECTORY, LogScript.IDENTITY, Throttler.NONE));
+  private LogSalvage salvage() throws IOException {
+    return salvage(LogScript.IDENTITY);
+  }
+
+  private LogSalvage salvage(LogIdentity identity) throws IOException {
+    var inspector = new LogInspector(disk, DIRECTORY, identity, Throttler.NONE);
+    var repair = new SegmentRepair(inspector, 4096);
+    repair.finishInterrupted();
+    return new LogSalvage(inspector, repair);
   }
 
   private List<Path> segments() {
@@ -200,10 +207,7 @@ class LogSalvageTest {
     Map<Path, ByteBuffer> before = disk.allContent();
     LogIdentity other =
         new LogIdentity("other", LogScript.IDENTITY.topicId(), LogScript.IDENTITY.partition());
-    assertThatThrownBy(
-            () ->
-                new LogSalvage(new LogInspector(disk, DIRECTORY, other, Throttler.NONE))
-                    .run(LogSalvage.ALL_SYNCED))
+    assertThatThrownBy(() -> salvage(other).run(LogSalvage.ALL_SYNCED))
         .isInstanceOf(LogFormatException.class);
     assertThat(disk.allContent()).isEqualTo(before);
   }
