@@ -96,7 +96,7 @@ final class Journal {
   private final Executor syncPool;
 
   /** Exists while the journal is complete, so that its loss is noticed. Has the format version. */
-  private final ChecksummedProperties marker;
+  private final JournalMarker marker;
 
   /** Exists while a retired journal is kept for a few unwritable segment files, and names them. */
   private final ChecksummedProperties pending;
@@ -128,7 +128,7 @@ final class Journal {
     this.disk = disk;
     this.dataDir = dataDir;
     this.path = DataLayout.journal(dataDir);
-    this.marker = new ChecksummedProperties(disk, DataLayout.journalMarker(dataDir));
+    this.marker = new JournalMarker(disk, dataDir);
     this.pending = new ChecksummedProperties(disk, dataDir.resolve("journal.pending"));
   }
 
@@ -177,7 +177,7 @@ final class Journal {
    * false if that cannot replace the copies: after a reboot, or after a failed write.
    */
   private boolean saveFromPageCache() throws IOException {
-    if (pending.exists() || !disk.bootId().equals(marker.load().values().get("boot"))) {
+    if (pending.exists() || marker.isFromEarlierBoot()) {
       return false;
     }
     for (Path replica : DataLayout.replicas(disk, dataDir)) {
@@ -484,7 +484,7 @@ final class Journal {
     try {
       JournalFile formatted = JournalFile.format(created, bytes);
       disk.syncDirectory(dataDir);
-      marker.write(Map.of("boot", disk.bootId()));
+      marker.write();
       synchronized (fileLock) {
         file = formatted;
         accepting = true;

@@ -1,6 +1,5 @@
 package io.millrace.tools.log;
 
-import io.millrace.broker.datadir.ChecksummedProperties;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
@@ -13,6 +12,7 @@ import io.millrace.broker.log.segment.LogFormatException;
 import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.broker.log.segment.SegmentTruncatedException;
 import io.millrace.broker.raft.storage.HardStateFile;
+import io.millrace.journal.JournalMarker;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.Subcommand;
@@ -91,8 +91,7 @@ final class DumpCommand extends Subcommand {
   /** After a power loss, the newest records may be only in the journal. */
   private void warnOfUnreplayedJournal(Path path) throws IOException {
     for (Path each = path.toAbsolutePath(); each != null; each = each.getParent()) {
-      var marker = new ChecksummedProperties(disk, DataLayout.journalMarker(each));
-      if (marker.exists() && !disk.bootId().equals(marker.load().values().get("boot"))) {
+      if (new JournalMarker(disk, each).isFromEarlierBoot()) {
         String message =
             "millrace: the newest records may be only in %s. Start the broker to restore them%n";
         context.terminal().err().printf(message, DataLayout.journal(each));
