@@ -51,7 +51,7 @@
   </build>
 
   <profiles>
-    <!-- -Dfuzz=frame, batch or kafka runs Jazzer. See docs/inside/fuzzing.md. -->
+    <!-- -Dfuzz=frame, batch or kafka runs Jazzer. See docs/inside/testing.md. -->
     <profile>
       <id>fuzz</id>
       <activation>

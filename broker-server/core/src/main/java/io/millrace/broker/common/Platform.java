@@ -20,7 +20,7 @@ import java.util.random.RandomGenerator;
  * Everything that a broker gets from its machine, apart from the disk: time, chance, threads,
  * sockets, and waiting for another thread. The broker uses no other source of these, so the
  * simulation can replace them all and replay a cluster from a seed. See {@code
- * docs/inside/simulation.md}.
+ * docs/inside/testing.md}.
  *
  * <p>A platform is injected through the threads that it creates, like their handler of uncaught
  * exceptions. Any other thread runs on the real machine. Implementations are thread-safe.
