@@ -4,6 +4,6 @@
  * leader epoch is a Raft term.
  *
  * <p>Start with {@link io.millrace.kafka.KafkaListener}, then read {@code ProduceApis} and {@code
- * FetchApi}. See docs/inside/kafka-listener.md.
+ * FetchApi}. See docs/inside/kafka.md.
  */
 package io.millrace.kafka;

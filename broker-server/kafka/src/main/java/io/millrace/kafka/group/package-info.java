@@ -6,6 +6,6 @@
  * <p>Start with {@code ClassicGroup}, the rebalance protocol as a pure state machine. {@code
  * ReplicatedGroup} makes it durable and orders its offset commits, and {@code KafkaCoordinator}
  * holds all groups. {@link io.millrace.kafka.group.KafkaGroups} connects them to the listener. See
- * docs/inside/kafka-groups.md.
+ * docs/inside/kafka.md.
  */
 package io.millrace.kafka.group;

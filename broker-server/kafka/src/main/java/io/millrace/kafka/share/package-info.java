@@ -5,6 +5,6 @@
  * <p>{@link io.millrace.kafka.share.ShareGroups} answers heartbeats on the coordinator and creates
  * missing queues. {@link io.millrace.kafka.share.ShareFetchApis} turns fetches and acknowledgements
  * into receives and settlements on the partition leaders. {@link
- * io.millrace.kafka.share.ShareOffsetApis} serves Kafka's tools. See docs/inside/share-groups.md.
+ * io.millrace.kafka.share.ShareOffsetApis} serves Kafka's tools. See docs/inside/kafka.md.
  */
 package io.millrace.kafka.share;

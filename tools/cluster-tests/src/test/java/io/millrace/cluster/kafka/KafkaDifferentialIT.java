@@ -46,7 +46,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 @Timeout(900)
 class KafkaDifferentialIT {
 
-  private static final Path PAGE = Path.of("../../docs/guides/kafka-compatibility.md");
+  private static final Path PAGE = Path.of("../../docs/guides/kafka.md");
   private static final int REQUESTS = 150;
 
   private static Process node;
