@@ -25,7 +25,7 @@ class TenantsGuideIT {
   void commandsDoWhatTheGuideSays() throws Exception {
     String script =
         Pattern.compile("(?s)```sh\n(.*?)```")
-            .matcher(Files.readString(ROOT.resolve("docs/guides/tenants.md")))
+            .matcher(Files.readString(ROOT.resolve("docs/guides/security.md")))
             .results()
             .map(block -> block.group(1))
             .collect(joining())
