@@ -1,9 +1,13 @@
 package io.millrace.cluster.docs;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.stream.Collectors.joining;
+import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import io.millrace.broker.datadir.DataLayout;
+import io.millrace.broker.log.segment.SegmentName;
 import io.millrace.broker.net.RawClient;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicSpec;
@@ -12,6 +16,7 @@ import io.millrace.client.serialization.Serdes;
 import io.millrace.cluster.groups.GroupWire;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.common.TopicPartition;
 import io.millrace.embedded.ClusterFixture;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchReader;
@@ -21,13 +26,18 @@ import io.millrace.protocol.message.ClaimPartition;
 import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.FetchRequest;
+import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.protocol.message.ProduceResult;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.StartPolicy;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -42,6 +52,7 @@ class TourIT {
 
   private static final String TOPIC = "orders";
   private static final String GROUP = "billing";
+  private static final String DELETE_DELAY = "segment.delete.delay.millis";
   private static final long PRODUCER = 7;
   private static final long NO_PRODUCER = -1;
 
@@ -54,7 +65,7 @@ class TourIT {
 
   @BeforeEach
   void start() throws IOException {
-    cluster = ClusterFixture.builder().brokers(3).start();
+    cluster = ClusterFixture.builder().brokers(3).setting(DELETE_DELAY, 500).start();
     client = cluster.connect();
     wire = new GroupWire(cluster);
     client.admin().createTopic(TopicSpec.of(TOPIC, 1, 3)).join();
@@ -145,7 +156,7 @@ class TourIT {
 
   @Test
   void transactionChapter() throws Exception {
-    var trace = new Trace("9-transaction");
+    var trace = new Trace("11-transaction");
     var producer = client.transactionalProducer("shop", Serdes.bytes(), Serdes.bytes());
     trace.heading("An open transaction holds readers back, until it commits:");
     producer.transact(
@@ -219,6 +230,86 @@ class TourIT {
     showLogs(trace, records, records, records);
     trace.step("read from offset 0", "%s", fetch(0, 100, 0, 0));
     trace.check();
+  }
+
+  @Test
+  void checkpointChapter() throws Exception {
+    var trace = new Trace("9-checkpoint");
+    trace.heading("The first segment gets two records, a claim and a commit:");
+    trace.step("send bread, sequence 0", "%s", produce(PRODUCER, 0, "bread"));
+    trace.step("send salt, sequence 1 (ack lost)", "%s", produce(PRODUCER, 1, "salt"));
+    trace.step("carl claims, epoch 1", "%s", claim("carl", 1));
+    trace.step("carl commits offset 2, epoch 1", "%s", commit("carl", 1, 2));
+    awaitLogs(2, 2, 2);
+
+    trace.heading("Every replica deletes that segment:");
+    UUID topicId = awaitTopicId(brokers.get(0), TOPIC);
+    List<Path> segments =
+        brokers.stream().map(id -> new SegmentName(0, 1).log(directory(id, topicId))).toList();
+    assertThat(segments).allMatch(Files::exists);
+    long logStart = client.admin().deleteRecords(new TopicPartition(TOPIC, 0), 2).join();
+    await().until(() -> segments.stream().noneMatch(Files::exists));
+    trace.step("delete the records before offset 2", "the log starts at offset %d", logStart);
+
+    trace.heading("All brokers crash, and restart from their checkpoints:");
+    brokers.forEach(cluster::kill);
+    for (int id : brokers) {
+      cluster.start(id);
+    }
+    for (int id : brokers) {
+      assertThat(awaitTopicId(id, TOPIC)).isEqualTo(topicId);
+    }
+    trace.step("send salt, sequence 1 again", "%s", produce(PRODUCER, 1, "salt"));
+    trace.step("send milk, sequence 2", "%s", produce(PRODUCER, 2, "milk"));
+    var committed = await().until(() -> wire.offsets(TOPIC, GROUP, 0), TourIT::succeeded);
+    trace.step("look up the committed offset", "offset %d", committed.getOffset());
+    trace.check();
+  }
+
+  @Test
+  void metadataChapter() throws Exception {
+    var trace = new Trace("10-metadata");
+    trace.heading("Broker C is down:");
+    // Stopping the metadata leader could leave the creation with an unknown outcome.
+    if (cluster.coordinator() == brokers.get(2)) {
+      Collections.swap(brokers, 1, 2);
+    }
+    cluster.stop(brokers.get(2));
+    MillraceClient shop = cluster.client();
+    shop.admin().createTopic(TopicSpec.of("invoices", 1, 3)).join();
+    UUID topicId = awaitTopicId(brokers.get(0), "invoices");
+    trace.step("create invoices, with 3 replicas", "directories on %s", holders(topicId));
+    var producer = shop.producer(Serdes.string(), Serdes.string());
+    long offset = producer.send(ProducerRecord.of("invoices", "anna", "bread")).join().offset();
+    trace.step("send bread", "ack, offset %d", offset);
+
+    trace.heading("It finds the topic in the metadata when it returns:");
+    cluster.start(brokers.get(2));
+    await().until(() -> Files.exists(directory(brokers.get(2), topicId)));
+    trace.step("start C", "directories on %s", holders(topicId));
+    trace.check();
+  }
+
+  private UUID awaitTopicId(int broker, String topic) {
+    var metadata = cluster.broker(broker).metadata();
+    return await().until(() -> metadata.state().topic(topic), entry -> entry != null).id();
+  }
+
+  private Path directory(int broker, UUID topicId) {
+    Path topics = DataLayout.topics(cluster.dataDirectory(broker));
+    return topics.resolve(DataLayout.replicaName(topicId, 0));
+  }
+
+  /** Names the brokers that have a directory for the topic. */
+  private String holders(UUID topicId) {
+    return brokers.stream()
+        .filter(id -> Files.exists(directory(id, topicId)))
+        .map(id -> String.valueOf("ABC".charAt(brokers.indexOf(id))))
+        .collect(joining(", "));
+  }
+
+  private static boolean succeeded(OffsetFetchResult result) {
+    return result != null && result.getError().getCode() == 0;
   }
 
   private static ProducerRecord<byte[], byte[]> record(String value) {
