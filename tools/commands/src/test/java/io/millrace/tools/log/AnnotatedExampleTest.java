@@ -20,6 +20,9 @@ class AnnotatedExampleTest {
   private static final Pattern EXAMPLE =
       Pattern.compile("```\n(\\S+\\.log  \\d+ bytes\n.*?)```", Pattern.DOTALL);
 
+  /** The page omits everything from the segment header up to entry 3. */
+  private static final String CONTROL_BATCHES = "(?s)\n +- +- .*?(?=\n +3 +1 )";
+
   @TempDir private Path home;
 
   @Test
@@ -30,7 +33,8 @@ class AnnotatedExampleTest {
         new TestTerminal(home.resolve("cluster"))
             .run("log", "dump", log.toString(), "--annotate")
             .out()
-            .replace(log + "/", "");
+            .replace(log + "/", "")
+            .replaceFirst(CONTROL_BATCHES, "\n     ...");
     Matcher example = EXAMPLE.matcher(Files.readString(PAGE));
     assertThat(example.find()).as("an example in " + PAGE).isTrue();
     if (Boolean.getBoolean("millrace.write.reference")) {
