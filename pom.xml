@@ -6,7 +6,7 @@
   <version>0.1.0-SNAPSHOT</version>
   <packaging>pom</packaging>
   <name>Millrace</name>
-  <description>A small, standalone, log-structured message broker.</description>
+  <description>A standalone, log-structured message broker.</description>
 
   <modules>
     <module>protocol</module>
@@ -37,6 +37,7 @@
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <notices.directory>${maven.multiModuleProjectDirectory}/docs/third-party</notices.directory>
+    <sbom.directory>${project.build.outputDirectory}/META-INF/sbom</sbom.directory>
     <test.limits.directory>${maven.multiModuleProjectDirectory}/.mvn/test-limits</test.limits.directory>
     <test.forks>1</test.forks>
     <!-- The default integration tests mostly wait. The others start processes, so fewer run at once. -->
@@ -57,7 +58,7 @@
     <test.jvm>-Xmx1g -XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=128m -XX:+UseSerialGC -Dcom.google.protobuf.use_unsafe_pre22_gencode=true</test.jvm>
     <!-- The modules of the core set this to ERROR. -->
     <nullaway.level>OFF</nullaway.level>
-    <netty.version>4.2.18.Final</netty.version>
+    <netty.version>4.2.21.Final</netty.version>
     <jraft.version>1.4.1</jraft.version>
     <!-- JRaft's generated code runs on 3.25.5 or on 4.32 and later; see ProtobufCompatTest. -->
     <protobuf.version>4.36.2</protobuf.version>
@@ -65,14 +66,14 @@
     <roaring.version>1.6.30</roaring.version>
     <micrometer.version>1.18.0</micrometer.version>
     <picocli.version>4.7.7</picocli.version>
-    <slf4j.version>2.0.17</slf4j.version>
-    <logback.version>1.5.21</logback.version>
+    <slf4j.version>2.0.20</slf4j.version>
+    <logback.version>1.5.38</logback.version>
     <scram.version>3.4</scram.version>
-    <lz4.version>1.10.1</lz4.version>
-    <zstd.version>1.5.7-20</zstd.version>
-    <snappy.version>1.1.10.8</snappy.version>
+    <lz4.version>1.14.1</lz4.version>
+    <zstd.version>1.5.7-28</zstd.version>
+    <snappy.version>1.1.10.12</snappy.version>
     <hdrhistogram.version>2.2.2</hdrhistogram.version>
-    <gson.version>2.13.2</gson.version>
+    <gson.version>2.15.0</gson.version>
     <jackson.version>2.22.3</jackson.version>
     <jackson3.version>3.3.0</jackson3.version>
     <postgresql.version>42.7.15</postgresql.version>
@@ -92,7 +93,7 @@
     <assertj.version>3.27.7</assertj.version>
     <awaitility.version>4.3.0</awaitility.version>
     <archunit.version>1.4.1</archunit.version>
-    <kafka.version>4.3.1</kafka.version>
+    <kafka.version>4.3.2</kafka.version>
     <google-java-format.version>1.28.0</google-java-format.version>
     <!-- Set by JaCoCo. -->
     <argLine/>
@@ -284,7 +285,7 @@
       <dependency>
         <groupId>org.ow2.asm</groupId>
         <artifactId>asm</artifactId>
-        <version>9.9.1</version>
+        <version>9.11.1</version>
       </dependency>
       <dependency>
         <groupId>com.github.luben</groupId>
@@ -530,6 +531,61 @@
               <goals>
                 <goal>shade</goal>
               </goals>
+            </execution>
+          </executions>
+        </plugin>
+        <!-- Lists a module's libraries for vulnerability scanners, which cannot see shaded ones. -->
+        <plugin>
+          <groupId>org.cyclonedx</groupId>
+          <artifactId>cyclonedx-maven-plugin</artifactId>
+          <version>2.9.3</version>
+          <configuration>
+            <skip>${skipReleaseArchive}</skip>
+            <includeProvidedScope>false</includeProvidedScope>
+            <outputFormat>json</outputFormat>
+            <outputName>${project.artifactId}.cdx</outputName>
+            <outputDirectory>${sbom.directory}</outputDirectory>
+          </configuration>
+          <executions>
+            <execution>
+              <phase>process-classes</phase>
+              <goals>
+                <goal>makeBom</goal>
+              </goals>
+            </execution>
+          </executions>
+        </plugin>
+        <plugin>
+          <groupId>org.apache.maven.plugins</groupId>
+          <artifactId>maven-antrun-plugin</artifactId>
+          <version>3.2.0</version>
+          <configuration>
+            <skip>${skipReleaseArchive}</skip>
+          </configuration>
+          <executions>
+            <!-- JRaft is unpacked into millrace-jraft, so it is not in the dependency graph. -->
+            <execution>
+              <id>jraft-in-sbom</id>
+              <phase>prepare-package</phase>
+              <goals>
+                <goal>run</goal>
+              </goals>
+              <configuration>
+                <target>
+                  <replace file="${sbom.directory}/${project.artifactId}.cdx.json" encoding="UTF-8" failOnNoReplacements="true">
+                    <replacetoken>"name" : "millrace-jraft",</replacetoken>
+                    <replacevalue>"name" : "millrace-jraft",
+                      "components" : [{
+                        "type" : "library",
+                        "group" : "com.alipay.sofa",
+                        "name" : "jraft-core",
+                        "version" : "${jraft.version}",
+                        "purl" : "pkg:maven/com.alipay.sofa/jraft-core@${jraft.version}",
+                        "licenses" : [{"license" : {"id" : "Apache-2.0"}}]
+                      }],</replacevalue>
+                  </replace>
+                </target>
+              </configuration>
             </execution>
           </executions>
         </plugin>

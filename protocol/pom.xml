@@ -7,6 +7,7 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
   <artifactId>millrace-protocol</artifactId>
+  <name>millrace-protocol</name>
   <description>Wire frames, messages, error codes and the record batch format.</description>
 
   <properties>

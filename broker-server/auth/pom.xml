@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-auth</artifactId>
+  <name>millrace-auth</name>
   <description>Logins and ACLs for clients.</description>
 
   <dependencies>

@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-backup</artifactId>
+  <name>millrace-backup</name>
   <description>Backup and restore: consistent copies of the replicas and the metadata.</description>
 
   <dependencies>

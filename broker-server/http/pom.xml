@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-http</artifactId>
+  <name>millrace-http</name>
   <description>Metrics, health checks and the web console.</description>
 
   <dependencies>
@@ -22,6 +23,16 @@
     <dependency>
       <groupId>io.millrace</groupId>
       <artifactId>millrace-inspect</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>io.netty</groupId>
+      <artifactId>netty-codec-http</artifactId>
+      <exclusions>
+        <exclusion>
+          <groupId>io.netty</groupId>
+          <artifactId>netty-codec-compression</artifactId>
+        </exclusion>
+      </exclusions>
     </dependency>
     <dependency>
       <groupId>io.micrometer</groupId>

@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-journal</artifactId>
+  <name>millrace-journal</name>
   <description>A shared journal: one fsync for the small appends of many partitions.</description>
 
   <dependencies>

@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-jraft</artifactId>
+  <name>millrace-jraft</name>
   <description>SOFAJRaft, repackaged to run all Raft groups on shared threads.</description>
   <!-- JRaft's own dependencies, without those of its stock transport and storage. -->
 
@@ -23,27 +24,28 @@
     <dependency>
       <groupId>com.lmax</groupId>
       <artifactId>disruptor</artifactId>
-      <version>3.3.7</version>
+      <!-- Later series make a method final that PooledDisruptor overrides. -->
+      <version>3.3.11</version>
     </dependency>
     <dependency>
       <groupId>org.jctools</groupId>
       <artifactId>jctools-core</artifactId>
-      <version>2.1.1</version>
+      <version>4.0.7</version>
     </dependency>
     <dependency>
       <groupId>io.dropwizard.metrics</groupId>
       <artifactId>metrics-core</artifactId>
-      <version>4.0.2</version>
+      <version>4.2.40</version>
     </dependency>
     <dependency>
       <groupId>commons-io</groupId>
       <artifactId>commons-io</artifactId>
-      <version>2.20.0</version>
+      <version>2.22.0</version>
     </dependency>
     <dependency>
       <groupId>org.apache.commons</groupId>
       <artifactId>commons-lang3</artifactId>
-      <version>3.18.0</version>
+      <version>3.22.0</version>
     </dependency>
     <dependency>
       <groupId>com.google.code.findbugs</groupId>

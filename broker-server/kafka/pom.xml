@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-kafka</artifactId>
+  <name>millrace-kafka</name>
   <description>The listener for Kafka clients.</description>
 
   <properties>

@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-queue</artifactId>
+  <name>millrace-queue</name>
   <description>Queue groups: leases, retries, delays and priorities over a topic.</description>
 
   <dependencies>

@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-test</artifactId>
+  <name>millrace-test</name>
   <description>An in-process cluster and a JUnit 5 extension, with its Java dependencies relocated.</description>
 
   <properties>
@@ -77,6 +78,14 @@
   <build>
     <plugins>
       <plugin>
+        <groupId>org.cyclonedx</groupId>
+        <artifactId>cyclonedx-maven-plugin</artifactId>
+      </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-antrun-plugin</artifactId>
+      </plugin>
+      <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-shade-plugin</artifactId>
         <configuration>
@@ -99,7 +108,6 @@
               <include>org.apache.commons:*</include>
               <include>org.slf4j:*</include>
               <include>io.netty:netty-codec-http</include>
-              <include>io.netty:netty-codec-compression</include>
               <include>com.google.code.gson:*</include>
               <include>io.micrometer:*</include>
               <include>io.prometheus:*</include>

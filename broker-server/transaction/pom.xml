@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-transaction</artifactId>
+  <name>millrace-transaction</name>
   <description>Transactions: atomic writes and offset commits across partitions.</description>
 
   <dependencies>

@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-client</artifactId>
+  <name>millrace-client</name>
   <description>The Java client for applications, with Netty and protobuf relocated.</description>
 
   <properties>
@@ -38,6 +39,10 @@
       </resource>
     </resources>
     <plugins>
+      <plugin>
+        <groupId>org.cyclonedx</groupId>
+        <artifactId>cyclonedx-maven-plugin</artifactId>
+      </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-shade-plugin</artifactId>

@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-client-core</artifactId>
+  <name>millrace-client-core</name>
   <description>The Java client before relocation. Applications depend on millrace-client.</description>
 
   <dependencies>

@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-inspect</artifactId>
+  <name>millrace-inspect</name>
   <description>Diagnosis of clusters and consumers, for the command line and the web console.</description>
 
   <dependencies>

@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-jdbc</artifactId>
+  <name>millrace-jdbc</name>
   <description>A transactional outbox, an idempotent handler and a version guard for PostgreSQL.</description>
 
   <!-- The tests need brokers, so they are in tools/cluster-tests. -->

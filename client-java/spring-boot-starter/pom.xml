@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-spring-boot-starter</artifactId>
+  <name>millrace-spring-boot-starter</name>
   <description>Configures the client and runs annotated listeners in Spring Boot 3 and 4.</description>
 
   <properties>

@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-patterns</artifactId>
+  <name>millrace-patterns</name>
   <description>The messaging patterns that `bin/millrace example` runs.</description>
 
   <properties>

@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-cluster-tests</artifactId>
+  <name>millrace-cluster-tests</name>
   <description>The tests that need a cluster, broker processes or all modules at once.</description>
 
   <properties>

@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-commands</artifactId>
+  <name>millrace-commands</name>
   <description>The everyday commands.</description>
 
   <dependencies>

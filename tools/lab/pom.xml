@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-lab</artifactId>
+  <name>millrace-lab</name>
   <description>The commands that load, break and measure a cluster.</description>
 
   <dependencies>

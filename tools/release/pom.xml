@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-cli</artifactId>
+  <name>millrace-cli</name>
   <description>The millrace command with every module, and its release archive.</description>
 
   <dependencies>
@@ -125,6 +126,35 @@
       </activation>
       <build>
         <plugins>
+          <plugin>
+            <groupId>org.cyclonedx</groupId>
+            <artifactId>cyclonedx-maven-plugin</artifactId>
+          </plugin>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-antrun-plugin</artifactId>
+            <executions>
+              <!-- The archive has no source tree, so its pages name those files without a link. -->
+              <execution>
+                <id>pages</id>
+                <phase>prepare-package</phase>
+                <goals>
+                  <goal>run</goal>
+                </goals>
+                <configuration>
+                  <target>
+                    <sync todir="target/pages" overwrite="true">
+                      <fileset dir="../.." includes="*.md docs/** examples/README.md examples/patterns/docs/**"/>
+                    </sync>
+                    <replaceregexp flags="g" encoding="UTF-8" replace="\1"
+                        match="\[([^\]\[]*)\]\((\.\./)*(examples/)?(broker-server|client-java|protocol|tools|docker|spring-boot|(patterns/)?src|\.ci|\.mvn|pom\.xml)(/[^)]*)?\)">
+                      <fileset dir="target/pages" includes="**/*.md"/>
+                    </replaceregexp>
+                  </target>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
           <plugin>
             <groupId>org.apache.maven.plugins</groupId>
             <artifactId>maven-assembly-plugin</artifactId>

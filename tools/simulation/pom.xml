@@ -8,6 +8,7 @@
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>millrace-simulation</artifactId>
+  <name>millrace-simulation</name>
   <description>A whole cluster in a seeded simulation.</description>
 
   <dependencies>

@@ -33,14 +33,12 @@
       <outputDirectory>conf/monitoring</outputDirectory>
     </fileSet>
     <fileSet>
-      <directory>../..</directory>
+      <directory>target/pages</directory>
       <outputDirectory/>
-      <includes>
-        <include>README.md</include>
-        <include>CHANGELOG.md</include>
-        <include>SECURITY.md</include>
-        <include>docs/**</include>
-      </includes>
+    </fileSet>
+    <fileSet>
+      <directory>${sbom.directory}</directory>
+      <outputDirectory/>
     </fileSet>
   </fileSets>
 </assembly>

@@ -123,7 +123,9 @@ class PublishedJarsIT {
       assertThat(jar.getManifest().getMainAttributes().getValue("Automatic-Module-Name"))
           .isEqualTo(module);
       assertThat(jar.stream().map(JarEntry::getName))
-          .filteredOn(name -> !name.matches(ownEntries + "|.*/|META-INF/millrace/LICENSE.*"))
+          .filteredOn(
+              name ->
+                  !name.matches(ownEntries + "|.*/|META-INF/(millrace/(LICENSE|NOTICE)-|sbom/).*"))
           .containsExactlyInAnyOrder(JarFile.MANIFEST_NAME, "META-INF/millrace/NOTICE.txt");
     }
   }
