@@ -44,9 +44,13 @@ public record AdminFile(Disk disk, Path dataDir) {
     return UserChanges.toCommand(change, reset ? AlterUser.Origin.RESET : AlterUser.Origin.FORMAT);
   }
 
+  public boolean exists() {
+    return disk.exists(path());
+  }
+
   /** Returns the command in the file, or null if there is no file. */
   AlterUser read() throws IOException {
-    if (!disk.exists(path())) {
+    if (!exists()) {
       return null;
     }
     var content = new ChecksummedProperties(disk, path()).load();

@@ -92,7 +92,7 @@ final class RestoredMetadata {
         RestorePlan.newBuilder()
             .setFingerprint(spec.getFingerprint())
             .setTimeShiftMillis(timeShift());
-    Placement.Load load = Placement.Load.of(cluster.topics());
+    Placement.Load load = Placement.Load.of(cluster);
     backup.getTopicsList().forEach(topic -> plan.addTopics(place(topic, isBrokerUp, load)));
     queues().forEach(queue -> plan.addQueueIds(queue.getId()));
     for (TransactionState state : transactions.getIdsList()) {

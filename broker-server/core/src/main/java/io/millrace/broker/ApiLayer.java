@@ -41,7 +41,6 @@ import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.BarrierProgressRequest;
 import io.millrace.protocol.message.RelayRequest;
 import io.netty.buffer.ByteBufAllocator;
-import java.net.InetAddress;
 import java.util.Map;
 import org.slf4j.LoggerFactory;
 
@@ -218,9 +217,7 @@ final class ApiLayer {
       return;
     }
     for (Map.Entry<String, HostPort> listener : config.listeners().entrySet()) {
-      // An unresolvable host is null here, and fails when it is bound.
-      InetAddress address = listener.getValue().resolve().getAddress();
-      if (address != null && !address.isLoopbackAddress()) {
+      if (listener.getValue().isExposed()) {
         throw new ConfigException(
             listener.getKey()
                 + " = "

@@ -4,6 +4,7 @@ import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.ClientAddresses;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
@@ -71,6 +72,7 @@ public final class Broker implements AutoCloseable {
   final Extensions extensions;
   final Map<ConfigKey<HostPort>, InetSocketAddress> listenerAddresses = new ConcurrentHashMap<>();
   volatile @Nullable HostPort kafkaAddress;
+  volatile @Nullable HostPort kafkaForwardedAddress;
 
   @SuppressWarnings("NullAway.Init") // Set by startLayers.
   private volatile InetSocketAddress advertised;
@@ -157,7 +159,7 @@ public final class Broker implements AutoCloseable {
     for (Extension extension : extensions.all()) {
       extension.start(services);
     }
-    cluster.registrar.register(
+    var self =
         new BrokerEntry(
             context.self.id(),
             context.self.incarnation(),
@@ -166,8 +168,13 @@ public final class Broker implements AutoCloseable {
             VERSION,
             MetadataState.MAX_FEATURE_LEVEL,
             false,
-            kafkaAddress(),
-            context.config.get(BrokerConfig.MAX_PARTITIONS)));
+            new ClientAddresses(
+                kafkaAddress,
+                context.config.get(BrokerConfig.FORWARDED_ADVERTISED),
+                kafkaForwardedAddress),
+            context.config.get(BrokerConfig.BROKER_RACK),
+            context.config.get(BrokerConfig.MAX_PARTITIONS));
+    raft.firstStart.whenDecided(() -> cluster.registrar.register(self));
     context.scheduler.schedule(RECOVERY_CHECK_MILLIS, this::checkRecovered);
     context.scheduler.schedule(DISK_CHECK_MILLIS, this::checkDisk);
     checkCertificate();

@@ -91,8 +91,9 @@ public final class BrokerServices {
     broker.listenerAddresses.put(setting, bound);
   }
 
-  /** Adds an address for Kafka clients to this broker's registration. Call it when starting. */
-  public void advertiseToKafkaClients(HostPort address) {
+  /** Adds the addresses for Kafka clients to this broker's registration. Call it when starting. */
+  public void advertiseToKafkaClients(HostPort address, @Nullable HostPort forwarded) {
+    broker.kafkaForwardedAddress = forwarded;
     broker.kafkaAddress = address;
   }
 

@@ -68,13 +68,15 @@ final class ClusterLayer {
                 rpc.send(to, led.toBuilder().setMetadataIdx(peers.metadataIdxOf(to)).build()),
             scheduler);
     raft.network.addConnectListener(announcer::peerConnected);
-    var voters = context.directory.bootstrapVoters();
+
     registrar =
         new BrokerRegistrar(
             metadata,
             scheduler,
             context.executors.fatalErrorHandler()::fatal,
-            entry -> MetadataCommands.registerBroker(entry, raft.isJoining(), voters),
+            entry ->
+                MetadataCommands.registerBroker(
+                    entry, raft.isJoining(), context.directory.bootstrapVoters()),
             raft.metadataReplica::registered);
     balancer = new LeaderBalancer(group, leaders, peers::isStable, group::isFresh, rpc, scheduler);
     var thread = new ThreadScheduler(context.executors, "coordinator");

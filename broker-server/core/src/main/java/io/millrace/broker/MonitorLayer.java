@@ -5,6 +5,7 @@ import io.millrace.broker.cluster.metadata.MetadataLimits;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.common.Meters;
 import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.monitor.CatchUp;
 import io.millrace.broker.monitor.ClusterEvents;
 import io.millrace.broker.monitor.GroupMetrics;
 import io.millrace.broker.monitor.Readiness;
@@ -32,9 +33,12 @@ final class MonitorLayer {
         () ->
             cluster.registrar.isCaughtUp(partitions.reconciler.lastReconciled())
                 && !raft.replicas.isAnyStarting();
+    var catchUp =
+        new CatchUp(context.self.id(), raft.replicas, cluster.leaders, raft.peers::isReachable);
     readiness =
         new Readiness(
             () -> replicasOpen.getAsBoolean() && context.clock.isSynchronized(),
+            () -> catchUp.isComplete(raft.metadataGroup.state()),
             cluster.metadata::hasLeaderContact,
             raft.replicas::isDiskHung,
             context.diskSpace);
@@ -76,6 +80,13 @@ final class MonitorLayer {
   private void registerHealth(RaftLayer raft, DiskSpace disk) {
     gauge(
         "millrace.ready", "1 if the broker is ready", () -> readiness.problems().isEmpty() ? 1 : 0);
+    Meters.gauge(
+        meters,
+        "millrace.version",
+        "Always 1, with the version of the broker",
+        () -> 1,
+        "version",
+        Broker.VERSION);
     gauge("millrace.peers.down", "Unreachable brokers", () -> raft.peers.notUp().size());
     gauge("millrace.replicas.offline", "Local replicas not running", raft.replicas::offlineCount);
     gauge("millrace.disk.free.bytes", "Free space for the data directory", disk::freeBytes);

@@ -20,6 +20,7 @@ import io.millrace.broker.raft.storage.HardStateLostException;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.transport.QuietFollowers;
 import io.millrace.broker.raft.transport.RaftTransport;
+import io.millrace.broker.replica.FirstStart;
 import io.millrace.broker.replica.MetadataReplica;
 import io.millrace.broker.replica.ReplicaManager;
 import io.millrace.broker.time.ClusterClock;
@@ -49,6 +50,7 @@ final class RaftLayer {
   final ReplicaManager replicas;
   final MetadataRaftGroup metadataGroup = new MetadataRaftGroup();
   final MetadataReplica metadataReplica;
+  final FirstStart firstStart;
   final ClusterPeers peers;
 
   private final BrokerContext context;
@@ -114,6 +116,13 @@ final class RaftLayer {
             context.meters);
     metadataReplica =
         new MetadataReplica(directory, context.disk, replicas, metadataGroup, context.diskPool);
+    firstStart =
+        new FirstStart(
+            self.id(),
+            directory.mayFound() && isJoining(),
+            configured.keySet(),
+            metadataReplica::found,
+            context.diskPool);
     peers =
         new ClusterPeers(
             directory, configured.keySet(), addresses, knownPeers, network, metadataGroup);
@@ -186,6 +195,7 @@ final class RaftLayer {
    */
   void authorizePeer(PeerHelloRequest hello) {
     knownPeers.learn(hello);
+    firstStart.peerConnected(hello.getBrokerId(), !hello.getKnowsNoCluster());
     String error = knownPeers.checkIncarnation(hello.getBrokerId(), hello.getIncarnation());
     if (error == null) {
       peers.updateAddress(hello.getBrokerId(), hello.getHost(), hello.getPort());

@@ -114,6 +114,12 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
     return broker.liveness().isReachable(id) && !broker.liveness().isSuspected(id);
   }
 
+  /** Returns null for a broker without a rack, as Kafka does. */
+  private String rackOf(int id) {
+    BrokerEntry entry = broker.metadata().state().broker(id);
+    return entry == null || entry.rack().isEmpty() ? null : entry.rack();
+  }
+
   /** Includes a broker that only this one cannot reach, because clients still need its leaders. */
   private Map<Integer, HostPort> liveBrokers(KafkaRequest<?> request) {
     Map<Integer, HostPort> addresses = new TreeMap<>();
@@ -143,6 +149,7 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
                 .add(
                     new MetadataResponseBroker()
                         .setNodeId(id)
+                        .setRack(rackOf(id))
                         .setHost(address.host())
                         .setPort(address.port())));
     if (request.data().includeClusterAuthorizedOperations()) {
@@ -273,6 +280,7 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
                     .add(
                         new DescribeClusterBroker()
                             .setBrokerId(id)
+                            .setRack(rackOf(id))
                             .setHost(address.host())
                             .setPort(address.port())));
     return CompletableFuture.completedFuture(response);

@@ -44,6 +44,14 @@ public final class KafkaListener implements Extension {
           config -> null,
           "Like forwarded.listen, for Kafka clients. Default: disabled.");
 
+  static final ConfigKey<HostPort> FORWARDED_ADVERTISED =
+      new ConfigKey<>(
+          "kafka.forwarded.advertised",
+          HostPort::parseConnectable,
+          config -> null,
+          "The host:port that is forwarded to kafka.forwarded.listen. Default: 127.0.0.1 and the"
+              + " port of kafka.advertised.");
+
   private KafkaGroups groups;
   private ExecutorService hashing;
 
@@ -60,7 +68,7 @@ public final class KafkaListener implements Extension {
   @Override
   public List<ConfigKey<?>> settings() {
     return Stream.<ConfigKey<?>>concat(
-            Stream.of(LISTEN, ADVERTISED, FORWARDED_LISTEN),
+            Stream.of(LISTEN, ADVERTISED, FORWARDED_LISTEN, FORWARDED_ADVERTISED),
             KafkaSettings.WITH_KAFKA_NAMES.stream())
         .toList();
   }
@@ -69,6 +77,9 @@ public final class KafkaListener implements Extension {
   public boolean isEnabled(BrokerConfig config) {
     if (!config.isSet(LISTEN) && (config.isSet(ADVERTISED) || config.isSet(FORWARDED_LISTEN))) {
       throw BrokerConfig.missing(LISTEN);
+    }
+    if (config.isSet(FORWARDED_ADVERTISED) && !config.isSet(FORWARDED_LISTEN)) {
+      throw BrokerConfig.missing(FORWARDED_LISTEN);
     }
     if (config.isSet(LISTEN) && config.get(ADVERTISED).isWildcard()) {
       throw config.invalid(ADVERTISED, "must be a host and port that Kafka clients can connect to");
@@ -135,7 +146,8 @@ public final class KafkaListener implements Extension {
     broker.listening(LISTEN, bound);
     HostPort advertised = broker.config().get(ADVERTISED);
     broker.advertiseToKafkaClients(
-        advertised.port() == 0 ? new HostPort(advertised.host(), bound.getPort()) : advertised);
+        advertised.port() == 0 ? new HostPort(advertised.host(), bound.getPort()) : advertised,
+        broker.config().get(FORWARDED_ADVERTISED));
   }
 
   private static int sizeOf(MetadataState cluster) {

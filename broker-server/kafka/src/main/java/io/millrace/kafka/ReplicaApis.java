@@ -167,8 +167,7 @@ record ReplicaApis(BrokerServices broker) {
     }
     List<Integer> current = partition.voterBrokers();
     List<Integer> brokers =
-        ReplicaAssignments.complete(
-            state, item.replicas(), current, Placement.Load.of(state.topics()));
+        ReplicaAssignments.complete(state, item.replicas(), current, Placement.Load.of(state));
     if (brokers.size() != current.size() && !request.allowReplicationFactorChange()) { // KIP-860
       throw Errors.INVALID_REPLICATION_FACTOR.exception(
           "The replication factor would change from %d to %d, which the request does not allow"

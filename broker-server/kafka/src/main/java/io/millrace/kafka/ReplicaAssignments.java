@@ -32,7 +32,7 @@ final class ReplicaAssignments {
    */
   static List<PartitionAssignment> resolve(
       MetadataState state, List<List<Integer>> requested, int replicas) {
-    Placement.Load load = Placement.Load.of(state.topics());
+    Placement.Load load = Placement.Load.of(state);
     List<PartitionAssignment> assignments = new ArrayList<>();
     for (List<Integer> named : requested) {
       if (named.isEmpty() || oddCount(named.size()) != replicas) {
@@ -65,6 +65,7 @@ final class ReplicaAssignments {
               .map(BrokerEntry::id)
               .min(
                   Comparator.<Integer, Boolean>comparing(id -> !current.contains(id))
+                      .thenComparing(load.byRack(named, oddCount(named.size())))
                       .thenComparingInt(load::replicas))
               .orElseThrow(
                   () ->

@@ -9,6 +9,7 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.message.PartitionAssignment;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.ClientAddresses;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataLimits;
 import io.millrace.broker.cluster.metadata.MetadataResults;
@@ -141,7 +142,17 @@ class QueuesTest {
   private void register(int id, int maxPartitions) {
     commit(
         MetadataCommands.registerBroker(
-            new BrokerEntry(id, new UUID(0, id), "host", 1, "1", 1, false, null, maxPartitions),
+            new BrokerEntry(
+                id,
+                new UUID(0, id),
+                "host",
+                1,
+                "1",
+                1,
+                false,
+                ClientAddresses.NONE,
+                "",
+                maxPartitions),
             false,
             List.of()));
   }

@@ -15,10 +15,12 @@ import io.millrace.protocol.message.PeerFaults;
 import io.millrace.protocol.message.PossibleLoss;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.TopicInfo;
+import io.millrace.protocol.topic.Racks;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -26,6 +28,7 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /** The state of a cluster, assembled from one round of responses. Immutable. */
@@ -169,6 +172,35 @@ public final class ClusterHealth {
 
   public List<TopicInfo> topics() {
     return metadata.getTopicsList();
+  }
+
+  /** Returns the groups that the loss of one rack would stop, with that rack. */
+  public Map<RaftGroupView, String> rackMajorities() {
+    var racks =
+        new Racks(
+            metadata.getBrokersList().stream()
+                .collect(Collectors.toMap(BrokerInfo::getId, BrokerInfo::getRack)));
+    Map<RaftGroupView, String> found = new LinkedHashMap<>();
+    for (RaftGroupView group : groups()) {
+      racks.withMajorityOf(group.voters()).ifPresent(rack -> found.put(group, rack));
+    }
+    return found;
+  }
+
+  /** Returns the version that a broker runs or has last run, or null if that is unknown. */
+  public String version(int broker) {
+    return status(broker)
+        .map(BrokerStatusResponse::getVersion)
+        .or(() -> registration(broker).map(BrokerInfo::getVersion))
+        .orElse(null);
+  }
+
+  /** Returns a broker's rack, or null. */
+  public String rack(int broker) {
+    return registration(broker)
+        .map(BrokerInfo::getRack)
+        .filter(rack -> !rack.isEmpty())
+        .orElse(null);
   }
 
   public List<PossibleLoss> acceptedLosses() {

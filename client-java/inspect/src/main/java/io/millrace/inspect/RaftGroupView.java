@@ -81,6 +81,14 @@ public final class RaftGroupView {
     return replicas.values().stream().mapToLong(ReplicaStatus::getTerm).max().orElse(0);
   }
 
+  /** Returns the brokers that are assigned a vote. */
+  List<Integer> voters() {
+    return assignment.stream()
+        .filter(info -> info.getPlace() == ReplicaMembership.REPLICA_VOTER)
+        .map(ReplicaInfo::getBroker)
+        .toList();
+  }
+
   /** Returns the brokers that have a replica or should have one, in ascending order. */
   public List<Integer> brokers() {
     var brokers = new TreeSet<>(replicas.keySet());

@@ -110,19 +110,16 @@ class DeploymentIT {
   void containersSurviveARestartAndALostVolume() throws Exception {
     run(
         """
-        mkdir -p shared {1,2,3}/data
-        for n in 1 2 3; do ln -s ../shared $n; done
-        sed -E '/forwarded/s/0.0.0.0:(....)0/127.0.0.1:\\1${BROKER_ID}/
-          s/0\\.0\\.0\\.0/broker-${BROKER_ID}/; s/broker-/127.0.1./g' "$ROOT"/docker/broker.properties |
-          sed '%s' >broker.properties
+        mkdir -p {1,2,3}/data
+        sed '%s' "$ROOT"/docker/broker.properties | sed 's/0.0.0.0/${BROKER_HOST}/' >broker.properties
         """
             .formatted(changePorts));
     List<Process> containers = List.of(container(1), container(2), container(3));
     awaitHealthy();
     cli("127.0.0.1", 1, "topic create orders --partitions 3 --replicas 3");
-    cli("127.0.1.2", 2, "produce orders <<<hello");
+    cli("127.0.1.2", 0, "produce orders <<<hello");
     assertThat(cli("127.0.0.1", 1, "cluster status")).doesNotContain("127.0.1.");
-    assertThat(cli("127.0.1.1", 1, "cluster status")).doesNotContain("127.0.0.1");
+    assertThat(cli("127.0.1.1", 0, "cluster status")).doesNotContain("127.0.0.1");
 
     for (Process container : containers) {
       container.destroy();
@@ -145,11 +142,19 @@ class DeploymentIT {
   }
 
   private Process container(int id) throws IOException {
-    return start("cd %d; BROKER_ID=%<d exec start-broker ../broker.properties".formatted(id));
+    return start(
+        """
+        cd %1$d
+        export TMPDIR=$PWD BROKER_ID=%1$d BROKER_HOST=127.0.1.%1$d MILLRACE_CFG_CLUSTER_ID=mill
+        export MILLRACE_CFG_CLUSTER_BROKERS=1@127.0.1.1:%2$d0,2@127.0.1.2:%2$d0,3@127.0.1.3:%2$d0
+        export MILLRACE_CFG_FORWARDED_{LISTEN,ADVERTISED}=127.0.0.1:%2$d%1$d
+        exec start-broker ../broker.properties
+        """
+            .formatted(id, prefix));
   }
 
   private boolean isReady(int id) throws IOException, InterruptedException {
-    return start("check-health 127.0.1.%d %d%d".formatted(id, prefix + 10, id)).waitFor() == 0;
+    return start("check-health 127.0.1.%d %d1".formatted(id, prefix + 10)).waitFor() == 0;
   }
 
   private void awaitHealthy() {

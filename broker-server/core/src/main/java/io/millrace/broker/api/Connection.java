@@ -2,6 +2,7 @@ package io.millrace.broker.api;
 
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.PeerTranscript;
 import java.net.InetAddress;
 import java.util.Set;
@@ -31,6 +32,11 @@ public interface Connection {
 
   /** Returns whether the connection arrived at an address for port forwards. */
   boolean isForwarded();
+
+  /** Returns the address that the client says it has connected to, or null. */
+  @Nullable HostPort dialedAddress();
+
+  void setDialedAddress(HostPort address);
 
   Role role();
 

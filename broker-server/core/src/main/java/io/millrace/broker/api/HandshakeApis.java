@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.PeerCredentials;
 import io.millrace.broker.credentials.PeerTls;
@@ -64,6 +65,9 @@ public record HandshakeApis(
       rejectCluster(responder, hello.getClusterId(), self.clusterId());
       return;
     }
+    if (!hello.getDialedHost().isEmpty()) {
+      request.connection().setDialedAddress(dialedAddress(hello));
+    }
     if (!loginRequired) {
       try {
         request.connection().acceptClient();
@@ -83,6 +87,15 @@ public record HandshakeApis(
             .setBrokerVersion(version)
             .setLoginRequired(loginRequired)
             .build());
+  }
+
+  private static HostPort dialedAddress(HelloRequest hello) {
+    try {
+      return new HostPort(hello.getDialedHost(), hello.getDialedPort());
+    } catch (IllegalArgumentException e) {
+      throw RequestLimits.malformed(
+          "Invalid dialed address: %s:%d", hello.getDialedHost(), hello.getDialedPort());
+    }
   }
 
   private static boolean conflict(String expected, String actual) {

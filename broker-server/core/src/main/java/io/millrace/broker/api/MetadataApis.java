@@ -2,12 +2,16 @@ package io.millrace.broker.api;
 
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.ProducerIds;
+import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.ClientAddresses;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.config.HostPort;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.AlterTopicRequest;
+import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.CreateTopicRequest;
 import io.millrace.protocol.message.CreateTopicResponse;
 import io.millrace.protocol.message.DeleteTopicRequest;
@@ -16,6 +20,7 @@ import io.millrace.protocol.message.InitProducerIdResponse;
 import io.millrace.protocol.message.MetadataRequest;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Handles client requests that read or change cluster metadata. Any broker accepts a change and
@@ -51,9 +56,20 @@ public record MetadataApis(
     }
     var response = metadata.describe(header).toBuilder();
     if (request.connection().isForwarded()) {
-      response.getBrokersBuilderList().forEach(broker -> broker.setHost("127.0.0.1"));
+      HostPort dialed =
+          response.getBrokersCount() == 1 ? request.connection().dialedAddress() : null;
+      response.getBrokersBuilderList().forEach(broker -> useForwardedAddress(broker, dialed));
     }
     responder.respond(response.build());
+  }
+
+  /** A configured address comes before {@code dialed}, the one that the client has just used. */
+  private void useForwardedAddress(BrokerInfo.Builder broker, @Nullable HostPort dialed) {
+    BrokerEntry entry = metadata.state().broker(broker.getId());
+    HostPort configured = entry == null ? null : entry.addresses().forwarded();
+    HostPort address =
+        ClientAddresses.orLoopback(configured == null ? dialed : configured, broker.getPort());
+    broker.setHost(address.host()).setPort(address.port());
   }
 
   private void initProducerId(RequestContext request, Responder responder) {

@@ -102,6 +102,10 @@ final class CommandPreparer {
   private void checkRegister(RegisterBroker register) {
     MetadataState state = group.state();
     int id = register.getId();
+    if (register.getJoins() && state.metadataGroup() == null) {
+      // It would get no metadata replica, because the first initial voter creates their list.
+      throw new RejectedException(ErrorCode.NOT_READY, "no initial voter has registered yet");
+    }
     boolean replaces =
         state.broker(id) != null && !state.isRegistered(id, register.getIncarnation());
     if (replaces && register.getJoins() && liveness.isReachable(id)) {
@@ -179,7 +183,7 @@ final class CommandPreparer {
 
   private synchronized List<List<Integer>> place(
       MetadataState state, UUID id, TopicSettings settings, List<Integer> up, List<Integer> down) {
-    Placement.Load load = Placement.Load.of(state.topics());
+    Placement.Load load = Placement.Load.of(state);
     for (var other : inFlight.entrySet()) {
       if (!other.getKey().equals(id) && state.topic(other.getKey()) == null) {
         other.getValue().forEach(load::add);
@@ -227,7 +231,7 @@ final class CommandPreparer {
           brokers.size(),
           up.size());
     }
-    Placement.Load load = Placement.Load.of(state.topics());
+    Placement.Load load = Placement.Load.of(state);
     Map<RaftGroupId, List<Integer>> plan = new TreeMap<>();
     for (int p = 0; p < topic.partitions().size(); p++) {
       List<Integer> current = topic.existingPartition(p).voterBrokers();

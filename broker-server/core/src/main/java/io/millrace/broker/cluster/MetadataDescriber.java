@@ -103,6 +103,8 @@ record MetadataDescriber(
         .setDraining(broker.draining())
         .setReplicas(replicas)
         .setMetadataVoter(voter)
+        .setRack(broker.rack())
+        .setVersion(broker.version())
         .build();
   }
 

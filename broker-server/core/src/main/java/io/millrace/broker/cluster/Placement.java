@@ -1,7 +1,9 @@
 package io.millrace.broker.cluster;
 
+import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.protocol.topic.Racks;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -9,6 +11,7 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Stream;
 
 /**
  * Deterministically chooses brokers for new replicas.
@@ -17,19 +20,27 @@ import java.util.Map;
  * brokers with the fewest replicas. Ties go to brokers with more leaders, since the others will be
  * chosen as leaders next. Both counts differ by at most 1 between brokers, or by 3 with mixed
  * replication factors.
+ *
+ * <p>{@link Racks} come before the counts, so the brokers of a small rack get more replicas.
  */
 public final class Placement {
 
   private Placement() {}
 
-  /** Mutable counts of replicas and preferred leaders per broker. */
+  /** Mutable counts of replicas and preferred leaders per broker, and the brokers' racks. */
   public static final class Load {
     private final Map<Integer, Integer> replicas = new HashMap<>();
     private final Map<Integer, Integer> leaders = new HashMap<>();
 
-    public static Load of(Collection<TopicEntry> topics) {
-      Load load = new Load();
-      for (TopicEntry topic : topics) {
+    private final Racks racks;
+
+    public Load(Racks racks) {
+      this.racks = racks;
+    }
+
+    public static Load of(MetadataState state) {
+      Load load = new Load(state.racks());
+      for (TopicEntry topic : state.topics()) {
         for (PartitionEntry partition : topic.partitions()) {
           load.add(partition.voterBrokers());
         }
@@ -41,6 +52,11 @@ public final class Placement {
     public void add(List<Integer> brokers) {
       brokers.forEach(broker -> replicas.merge(broker, 1, Integer::sum));
       leaders.merge(brokers.get(0), 1, Integer::sum);
+    }
+
+    /** Orders the candidates for a partition by how well their racks suit its other brokers. */
+    public Comparator<Integer> byRack(Collection<Integer> others, int voters) {
+      return Comparator.comparingInt(broker -> racks.excess(broker, others, voters));
     }
 
     public int replicas(int broker) {
@@ -56,7 +72,8 @@ public final class Placement {
    * Places new partitions and adds them to {@code load}.
    *
    * @param brokers available brokers
-   * @param down unavailable brokers, used as followers only if too few are available
+   * @param down unavailable brokers, used as followers if too few are available or their rack is
+   *     needed
    * @return the brokers of each partition, preferred leader first
    * @throws IllegalArgumentException if there are fewer brokers than replicas
    */
@@ -71,14 +88,10 @@ public final class Placement {
           "cannot place %s replicas on %s available and %s unavailable brokers"
               .formatted(replicas, brokers.size(), down.size()));
     }
-    int available = Math.min(replicas, brokers.size());
+
     List<List<Integer>> placed = new ArrayList<>(partitions);
     for (int p = 0; p < partitions; p++) {
-      List<Integer> chosen = placeOne(available, brokers, load);
-      down.stream()
-          .sorted(Comparator.<Integer>comparingInt(load::replicas).thenComparing(b -> b))
-          .limit(replicas - available)
-          .forEach(chosen::add);
+      List<Integer> chosen = placeOne(replicas, brokers, down, load);
       load.add(chosen);
       placed.add(chosen);
     }
@@ -104,7 +117,7 @@ public final class Placement {
       Integer added =
           available.stream()
               .filter(broker -> !brokers.contains(broker))
-              .min(Comparator.comparingInt(load::replicas))
+              .min(load.byRack(brokers, replicas).thenComparingInt(load::replicas))
               .orElseThrow();
       brokers.add(added);
       load.replicas.merge(added, 1, Integer::sum);
@@ -112,6 +125,7 @@ public final class Placement {
     Comparator<Integer> worthKeeping =
         Comparator.<Integer, Boolean>comparing(broker -> broker == leader)
             .thenComparing(available::contains)
+            .thenComparing(load.byRack(brokers, replicas).reversed())
             .thenComparing(current.get(0)::equals)
             .thenComparingInt(broker -> -load.replicas(broker));
     while (brokers.size() > replicas) {
@@ -122,7 +136,8 @@ public final class Placement {
     return brokers;
   }
 
-  private static List<Integer> placeOne(int replicas, Collection<Integer> brokers, Load load) {
+  private static List<Integer> placeOne(
+      int replicas, Collection<Integer> brokers, Collection<Integer> down, Load load) {
     Comparator<Integer> byLeaders =
         replicas == 1
             // Without followers, this choice has to balance both counts.
@@ -132,14 +147,19 @@ public final class Placement {
     int leader = brokers.stream().min(byLeaders.thenComparing(b -> b)).orElseThrow();
     List<Integer> chosen = new ArrayList<>(replicas);
     chosen.add(leader);
-    brokers.stream()
-        .filter(b -> b != leader)
-        .sorted(
-            Comparator.<Integer>comparingInt(load::replicas)
-                .thenComparingInt(b -> -load.leaders(b))
-                .thenComparing(b -> b))
-        .limit(replicas - 1L)
-        .forEach(chosen::add);
+    Comparator<Integer> byPreference =
+        load.byRack(chosen, replicas)
+            .thenComparing(down::contains)
+            .thenComparingInt(load::replicas)
+            .thenComparingInt(b -> -load.leaders(b))
+            .thenComparing(b -> b);
+    while (chosen.size() < replicas) {
+      // The partition must be usable at once, so its first majority comes from available brokers.
+      boolean needsAvailable = chosen.size() <= replicas / 2 && chosen.size() < brokers.size();
+      Stream<Integer> candidates =
+          needsAvailable ? brokers.stream() : Stream.concat(brokers.stream(), down.stream());
+      chosen.add(candidates.filter(b -> !chosen.contains(b)).min(byPreference).orElseThrow());
+    }
     return chosen;
   }
 }

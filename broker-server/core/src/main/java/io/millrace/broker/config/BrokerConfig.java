@@ -52,6 +52,12 @@ public final class BrokerConfig {
           required("broker.id", integer(1, MAX_BROKER_ID)),
           "Unique id of this broker in its cluster, 1 to 65535.");
 
+  public static final ConfigKey<String> BROKER_RACK =
+      define(
+          withDefault("broker.rack", BrokerConfig::parseRack, ""),
+          "The rack or zone of this broker. Replicas are placed so that no rack has a majority of a"
+              + " partition, which takes at least three racks. Default: none.");
+
   public static final ConfigKey<String> CLUSTER_ID =
       define(
           withDefault("cluster.id", text -> text, ""),
@@ -77,7 +83,13 @@ public final class BrokerConfig {
       define(
           optional("forwarded.listen", HostPort::parse),
           "A second host:port, for clients behind a port forward such as Docker's. They are told"
-              + " to reach each broker at 127.0.0.1 and its advertised port. Default: disabled.");
+              + " to reach each broker at its forwarded.advertised. Default: disabled.");
+
+  public static final ConfigKey<@Nullable HostPort> FORWARDED_ADVERTISED =
+      define(
+          optional("forwarded.advertised", HostPort::parseConnectable),
+          "The host:port that is forwarded to forwarded.listen. Default: with a single broker, the"
+              + " address that the client has used; otherwise 127.0.0.1 and the advertised port.");
 
   public static final ConfigKey<Boolean> AUTH_ENABLED =
       define(
@@ -542,6 +554,13 @@ public final class BrokerConfig {
     return config -> Math.max(config.maxHeapBytes / divisor, minBytes);
   }
 
+  private static String parseRack(String text) {
+    if (!text.matches("\\P{Cntrl}{1,255}")) {
+      throw new IllegalArgumentException("expected at most 255 printable characters");
+    }
+    return text;
+  }
+
   private long defaultFrameBudget() {
     return Math.max(maxHeapBytes / 8, 2L * get(MAX_FRAME_BYTES));
   }
@@ -575,6 +594,9 @@ public final class BrokerConfig {
     boolean fixedPort = get(LISTEN).port() != 0;
     if (advertised.isWildcard() || (fixedPort && advertised.port() == 0)) {
       throw invalid(ADVERTISED, "must be a host and port that clients and brokers can connect to");
+    }
+    if (isSet(FORWARDED_ADVERTISED) && !isSet(FORWARDED_LISTEN)) {
+      throw missing(FORWARDED_LISTEN);
     }
     if (fixedPort && get(CLUSTER_BROKERS).isEmpty()) {
       throw missing(CLUSTER_BROKERS);

@@ -1,8 +1,11 @@
 package io.millrace.broker.config;
 
+import java.util.Arrays;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
 import java.util.stream.IntStream;
 
 /** Finds the name that a user probably meant to type. */
@@ -13,6 +16,27 @@ public final class EditDistance {
   /** Returns the candidate with the smallest distance to the name. There must be at least one. */
   public static String closest(String name, Collection<String> candidates) {
     return Collections.min(candidates, Comparator.comparingInt(other -> between(name, other)));
+  }
+
+  /**
+   * Returns the closest candidate that the name is a typo or the beginning of. A typo is one edit,
+   * or two in a long name, or two swapped letters.
+   */
+  public static Optional<String> likelyMeant(String name, Collection<String> candidates) {
+    int letters = name.replace("-", "").length();
+    List<String> close =
+        candidates.stream()
+            .filter(other -> letters >= 2 && !other.equals(name))
+            .filter(
+                other ->
+                    other.startsWith(name)
+                        || between(name, other) <= (letters >= 8 || isAnagram(name, other) ? 2 : 1))
+            .toList();
+    return close.isEmpty() ? Optional.empty() : Optional.of(closest(name, close));
+  }
+
+  private static boolean isAnagram(String one, String other) {
+    return Arrays.equals(one.chars().sorted().toArray(), other.chars().sorted().toArray());
   }
 
   /** Returns the Levenshtein distance, ignoring case. */

@@ -1,5 +1,6 @@
 package io.millrace.broker.config;
 
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 
 /** An unresolved {@code host:port} address. IPv6 hosts are written in square brackets. */
@@ -37,6 +38,21 @@ public record HostPort(String host, int port) {
           "\"" + text + "\" has the non-numeric port \"" + portText + "\"", notANumber);
     }
     return new HostPort(host, port);
+  }
+
+  /** Like {@link #parse}, but rejects an address that can only be bound. */
+  public static HostPort parseConnectable(String text) {
+    HostPort address = parse(text);
+    if (address.isWildcard() || address.port == 0) {
+      throw new IllegalArgumentException("must be a host and port that clients can connect to");
+    }
+    return address;
+  }
+
+  /** Returns whether other machines could reach this address. It may wait for a name lookup. */
+  public boolean isExposed() {
+    InetAddress address = resolve().getAddress();
+    return address != null && !address.isLoopbackAddress(); // An unknown host cannot be bound.
   }
 
   /** Returns whether the host stands for all interfaces. */

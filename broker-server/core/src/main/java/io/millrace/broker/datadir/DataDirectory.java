@@ -41,15 +41,19 @@ public final class DataDirectory implements AutoCloseable {
     void create(Disk disk, Path raftDirectory) throws IOException;
   }
 
-  private record Id(LocalBroker identity, List<Integer> voters) {}
+  private record Id(LocalBroker identity, List<Integer> voters, boolean mayFound) {}
 
+  private static final String MAY_FOUND = "may-found";
+
+  private final Disk disk;
   private final Path path;
-  private final Id id;
+  private volatile Id id;
   private final @Nullable DirectoryLock lock;
   private final LastRunFile lastRun;
 
   private DataDirectory(Disk disk, Path path, Id id, @Nullable DirectoryLock lock)
       throws IOException {
+    this.disk = disk;
     this.path = path;
     this.id = id;
     this.lock = lock;
@@ -66,6 +70,7 @@ public final class DataDirectory implements AutoCloseable {
    *
    * @param voters the initial voters of the metadata group, identical on all of them; empty for a
    *     broker that joins an existing cluster
+   * @param mayFound whether a directory without voters may get them later; see {@link #found}
    */
   public static LocalBroker format(
       Disk disk,
@@ -73,6 +78,7 @@ public final class DataDirectory implements AutoCloseable {
       String clusterId,
       int brokerId,
       List<Integer> voters,
+      boolean mayFound,
       RaftInitializer initializer) {
     checkFormatArguments(clusterId, brokerId, voters);
     try {
@@ -92,18 +98,25 @@ public final class DataDirectory implements AutoCloseable {
         initializer.create(disk, DataLayout.raft(dataDir));
         LocalBroker identity =
             new LocalBroker(clusterId, brokerId, Platform.current().randomUuid());
-        Map<String, String> values = new LinkedHashMap<>();
-        values.put("cluster", clusterId);
-        values.put("broker", Integer.toString(brokerId));
-        values.put("incarnation", identity.incarnation().toString());
-        values.put(
-            "voters", String.join(",", voters.stream().sorted().map(String::valueOf).toList()));
-        idFile(disk, dataDir).write(values);
+        writeId(disk, dataDir, new Id(identity, voters, mayFound));
         return identity;
       }
     } catch (IOException e) {
       throw new DataDirectoryException("format", dataDir, e);
     }
+  }
+
+  private static void writeId(Disk disk, Path dataDir, Id id) throws IOException {
+    Map<String, String> values = new LinkedHashMap<>();
+    values.put("cluster", id.identity.clusterId());
+    values.put("broker", Integer.toString(id.identity.id()));
+    values.put("incarnation", id.identity.incarnation().toString());
+    values.put(
+        "voters", String.join(",", id.voters.stream().sorted().map(String::valueOf).toList()));
+    if (id.mayFound) {
+      values.put(MAY_FOUND, "true");
+    }
+    idFile(disk, dataDir).write(values);
   }
 
   /** Returns whether the directory has an identity file, valid or not. */
@@ -169,6 +182,24 @@ public final class DataDirectory implements AutoCloseable {
   /** Returns whether the directory was formatted to join an existing cluster. */
   public boolean joins() {
     return id.voters().isEmpty();
+  }
+
+  /** Returns whether the directory was formatted to found a cluster if there is none to join. */
+  public boolean mayFound() {
+    return id.mayFound();
+  }
+
+  /**
+   * Durably makes this the directory of an initial voter. The voters must be in ascending order.
+   */
+  public void found(List<Integer> voters) {
+    Id founder = new Id(identity(), voters, false);
+    try {
+      writeId(disk, path, founder);
+    } catch (IOException e) {
+      throw new DataDirectoryException("write to", path, e);
+    }
+    id = founder;
   }
 
   /** Returns the machine's boot id during the last run, if known. */
@@ -276,7 +307,8 @@ public final class DataDirectory implements AutoCloseable {
           new LocalBroker(requireNonNull(values.get("cluster")), brokerId, incarnation),
           voters.isEmpty()
               ? List.of()
-              : Stream.of(voters.split(",")).map(Integer::valueOf).toList());
+              : Stream.of(voters.split(",")).map(Integer::valueOf).toList(),
+          values.containsKey(MAY_FOUND));
     } catch (IllegalArgumentException e) {
       throw rejected("%s is invalid: %s", dataDir.resolve(DataLayout.BROKER_ID), values);
     }

@@ -9,6 +9,7 @@ import java.util.function.BooleanSupplier;
 public final class Readiness {
 
   private final BooleanSupplier replicasOpen;
+  private final BooleanSupplier caughtUp;
   private final BooleanSupplier hasMetadataLeader;
   private final BooleanSupplier diskHangs;
   private final DiskSpace diskSpace;
@@ -20,13 +21,16 @@ public final class Readiness {
    *
    * @param replicasOpen whether the broker knows the time, has loaded the metadata and opened its
    *     replicas
+   * @param caughtUp see {@link CatchUp}
    */
   public Readiness(
       BooleanSupplier replicasOpen,
+      BooleanSupplier caughtUp,
       BooleanSupplier hasMetadataLeader,
       BooleanSupplier diskHangs,
       DiskSpace diskSpace) {
     this.replicasOpen = replicasOpen;
+    this.caughtUp = caughtUp;
     this.hasMetadataLeader = hasMetadataLeader;
     this.diskHangs = diskHangs;
     this.diskSpace = diskSpace;
@@ -39,10 +43,14 @@ public final class Readiness {
   public List<String> problems() {
     List<String> problems = new ArrayList<>();
     // Checked only until it first holds, so that creating a topic does not make a broker unready.
-    if (started || replicasOpen.getAsBoolean()) {
-      started = true;
-    } else {
-      problems.add("the broker is starting");
+    if (!started) {
+      if (!replicasOpen.getAsBoolean()) {
+        problems.add("the broker is starting");
+      } else if (!caughtUp.getAsBoolean()) {
+        problems.add("replicas are catching up (see cluster status)");
+      } else {
+        started = true;
+      }
     }
     if (shuttingDown) {
       problems.add("the broker is shutting down");

@@ -7,6 +7,7 @@ import io.millrace.broker.common.Account;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.PeerTls;
 import io.millrace.broker.credentials.PeerTranscript;
 import io.millrace.broker.credentials.ServerTls;
@@ -69,6 +70,7 @@ final class NettyConnection implements Connection {
   private final long openedNanos = Platform.current().nanoTime();
 
   private volatile Role role = Role.NEW;
+  private @Nullable HostPort dialedAddress;
   private volatile Account account = Account.NEW_CONNECTIONS;
   private volatile boolean overLimit;
   private volatile int peerBrokerId;
@@ -135,6 +137,16 @@ final class NettyConnection implements Connection {
   @Override
   public boolean isForwarded() {
     return Boolean.TRUE.equals(channel.attr(NettyServer.FORWARDED).get());
+  }
+
+  @Override
+  public @Nullable HostPort dialedAddress() {
+    return dialedAddress;
+  }
+
+  @Override
+  public void setDialedAddress(HostPort address) {
+    dialedAddress = address;
   }
 
   @Override

@@ -65,6 +65,11 @@ public final class KnownPeers implements PeerNetwork.PeerCheck {
   }
 
   @Override
+  public boolean knowsCluster() {
+    return !registrations.isEmpty();
+  }
+
+  @Override
   public @Nullable String checkIncarnation(int brokerId, String incarnation) {
     Registration known = registrations.get(brokerId);
     if (known == null || known.incarnation().equals(incarnation)) {

@@ -64,6 +64,7 @@ final class OutgoingHandshake {
             .setMinVersion(PROTOCOL_VERSION)
             .setMaxVersion(PROTOCOL_VERSION)
             .setNonce(ByteString.copyFrom(ClusterSecret.nonce()))
+            .setKnowsNoCluster(!check.knowsCluster())
             .setJoins(identity.joins().getAsBoolean())
             .setRegistrationIndex(identity.registrationIndex().getAsLong())
             .build();

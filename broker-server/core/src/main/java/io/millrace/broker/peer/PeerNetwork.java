@@ -69,6 +69,11 @@ public final class PeerNetwork implements AutoCloseable {
   public interface PeerCheck {
     /** Returns the reason for rejecting the peer, or null. */
     @Nullable String checkIncarnation(int brokerId, String incarnation);
+
+    /** Returns whether the registration of any broker is known. */
+    default boolean knowsCluster() {
+      return true;
+    }
   }
 
   /**

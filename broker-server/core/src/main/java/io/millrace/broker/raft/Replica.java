@@ -68,6 +68,7 @@ public final class Replica implements RaftGroup {
   private volatile int leader;
   private volatile long leaderTerm;
   private volatile boolean hasLed;
+  private volatile boolean caughtUp;
   private volatile boolean stopping;
 
   Replica(
@@ -211,6 +212,20 @@ public final class Replica implements RaftGroup {
     hasLed = true;
     leaderTerm = failure.hasOccurred() ? 0 : term;
     return leaderTerm != 0;
+  }
+
+  void onCaughtUp() {
+    caughtUp = true;
+  }
+
+  /**
+   * Returns whether this replica is a full member that has had all committed entries since it
+   * started.
+   */
+  public boolean hasCaughtUp() {
+    return (caughtUp || hasLed)
+        && (members.isVoter() || members.isLearner())
+        && !configurations.isJoint();
   }
 
   /** Returns the term in which this replica has led. */

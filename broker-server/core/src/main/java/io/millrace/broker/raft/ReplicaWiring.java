@@ -128,7 +128,8 @@ public final class ReplicaWiring {
             context.diskSpace(),
             this::preVoteRequested,
             (request, response) -> elections.voteAnswered(replica, request, response),
-            log::requireFsyncUpTo);
+            log::requireFsyncUpTo,
+            replica::onCaughtUp);
     context.requests().add(spec.groupId(), messages);
     LOG.info(
         "{}: replica {} started at entry {}, {}",

@@ -41,7 +41,16 @@ public final class BrokerStorage {
   /** Formats a directory with empty Raft hard state; see {@link DataDirectory#format}. */
   public static LocalBroker format(
       Disk disk, Path dataDir, String clusterId, int brokerId, List<Integer> voters) {
-    return DataDirectory.format(disk, dataDir, clusterId, brokerId, voters, HardStateStore::create);
+    return DataDirectory.format(
+        disk, dataDir, clusterId, brokerId, voters, false, HardStateStore::create);
+  }
+
+  /**
+   * Formats a directory that leaves the choice between founding and joining to {@link FirstStart}.
+   */
+  public static void formatUndecided(Disk disk, Path dataDir, String clusterId, int brokerId) {
+    DataDirectory.format(
+        disk, dataDir, clusterId, brokerId, List.of(), true, HardStateStore::create);
   }
 
   /**

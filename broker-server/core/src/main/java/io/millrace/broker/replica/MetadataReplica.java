@@ -15,6 +15,7 @@ import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.ReplicaStateMachine;
 import io.millrace.broker.raft.transport.PeerIds;
 import java.io.IOException;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Executor;
 import org.slf4j.Logger;
@@ -74,6 +75,13 @@ public final class MetadataReplica {
   /** Returns whether the given idx supersedes the local one, or one that could not be created. */
   public boolean isReplacedBy(int laterIdx) {
     return (idx >= 0 || creationFailed) && laterIdx > idx;
+  }
+
+  /** Starts as an initial voter instead of joining; see {@link FirstStart}. Writes to the disk. */
+  public synchronized void found(List<Integer> voters) {
+    directory.found(voters);
+    idx = 0;
+    start();
   }
 
   /** Starts the replica if its idx has been assigned. */

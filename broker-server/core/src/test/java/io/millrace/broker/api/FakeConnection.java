@@ -1,6 +1,7 @@
 package io.millrace.broker.api;
 
 import io.millrace.broker.common.Account;
+import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.PeerTranscript;
 import java.net.InetAddress;
 import java.util.ArrayList;
@@ -13,6 +14,7 @@ public final class FakeConnection implements Connection {
 
   final List<Runnable> closeActions = new ArrayList<>();
   Role role = Role.NEW;
+  private HostPort dialedAddress;
   int peerBrokerId;
   Set<String> certificateNames;
   PeerTranscript challenge;
@@ -46,6 +48,16 @@ public final class FakeConnection implements Connection {
   @Override
   public boolean isForwarded() {
     return false;
+  }
+
+  @Override
+  public HostPort dialedAddress() {
+    return dialedAddress;
+  }
+
+  @Override
+  public void setDialedAddress(HostPort address) {
+    dialedAddress = address;
   }
 
   @Override

@@ -4,6 +4,7 @@ import io.millrace.broker.cluster.message.AssignedReplica;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.PartitionAssignment;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.ClientAddresses;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
@@ -86,7 +87,16 @@ public final class Commands {
       int id, UUID incarnation, String host, int port, String version, int maxFeatureLevel) {
     int limit = BrokerEntry.UNKNOWN_LIMIT;
     return new BrokerEntry(
-        id, incarnation, host, port, version, maxFeatureLevel, false, null, limit);
+        id,
+        incarnation,
+        host,
+        port,
+        version,
+        maxFeatureLevel,
+        false,
+        ClientAddresses.NONE,
+        "",
+        limit);
   }
 
   /** The report of a leader whose Raft configuration matches the target. */

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.ClientAddresses;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
@@ -124,7 +125,17 @@ class MetadataLimitsTest {
     int level = MetadataState.MAX_FEATURE_LEVEL;
     commit(
         Commands.register(
-            new BrokerEntry(id, incarnation, "host", 9000, "1", level, false, null, partitions)));
+            new BrokerEntry(
+                id,
+                incarnation,
+                "host",
+                9000,
+                "1",
+                level,
+                false,
+                ClientAddresses.NONE,
+                "",
+                partitions)));
   }
 
   private static MetadataCommand create(String name, int partitions, int replicas) {

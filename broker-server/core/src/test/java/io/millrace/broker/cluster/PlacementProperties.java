@@ -3,8 +3,10 @@ package io.millrace.broker.cluster;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.millrace.protocol.topic.Racks;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.function.IntUnaryOperator;
 import java.util.stream.IntStream;
 import net.jqwik.api.Arbitraries;
@@ -41,7 +43,7 @@ class PlacementProperties {
       @ForAll @Size(max = 20) List<@IntRange(min = 1, max = 30) Integer> topics) {
     Assume.that(replicas <= brokerCount);
     List<Integer> brokers = brokers(brokerCount);
-    Placement.Load load = new Placement.Load();
+    Placement.Load load = new Placement.Load(Racks.NONE);
     for (int partitions : topics) {
       for (List<Integer> placed : Placement.place(partitions, replicas, brokers, List.of(), load)) {
         assertThat(placed).hasSize(replicas);
@@ -58,7 +60,7 @@ class PlacementProperties {
       @ForAll @IntRange(min = 5, max = 12) int brokerCount,
       @ForAll @Size(max = 60) List<@From("replicas") Integer> partitions) {
     List<Integer> brokers = brokers(brokerCount);
-    Placement.Load load = new Placement.Load();
+    Placement.Load load = new Placement.Load(Racks.NONE);
     for (int replicas : partitions) {
       Placement.place(1, replicas, brokers, List.of(), load);
       assertThat(spread(brokers, load::replicas)).isLessThanOrEqualTo(3);
@@ -70,8 +72,8 @@ class PlacementProperties {
   void theSameLoadGivesTheSamePlacement(
       @ForAll @IntRange(min = 5, max = 9) int brokerCount,
       @ForAll @Size(max = 10) List<@From("replicas") Integer> before) {
-    Placement.Load one = new Placement.Load();
-    Placement.Load two = new Placement.Load();
+    Placement.Load one = new Placement.Load(Racks.NONE);
+    Placement.Load two = new Placement.Load(Racks.NONE);
     before.forEach(replicas -> Placement.place(2, replicas, brokers(brokerCount), List.of(), one));
     before.forEach(replicas -> Placement.place(2, replicas, brokers(brokerCount), List.of(), two));
     assertThat(Placement.place(7, 3, brokers(brokerCount), List.of(), one))
@@ -80,7 +82,7 @@ class PlacementProperties {
 
   @Example
   void twelvePartitionsOnThreeBrokersHaveFourLeadersEach() {
-    Placement.Load load = new Placement.Load();
+    Placement.Load load = new Placement.Load(Racks.NONE);
     Placement.place(12, 3, brokers(3), List.of(), load);
     assertThat(brokers(3)).allSatisfy(b -> assertThat(load.leaders(b)).isEqualTo(4));
     assertThat(brokers(3)).allSatisfy(b -> assertThat(load.replicas(b)).isEqualTo(12));
@@ -88,7 +90,7 @@ class PlacementProperties {
 
   @Example
   void aNewBrokerGetsTheNextPartitions() {
-    Placement.Load load = new Placement.Load();
+    Placement.Load load = new Placement.Load(Racks.NONE);
     Placement.place(30, 3, brokers(3), List.of(), load);
     List<List<Integer>> placed = Placement.place(10, 3, brokers(4), List.of(), load);
     assertThat(placed).allSatisfy(replicas -> assertThat(replicas.get(0)).isEqualTo(4));
@@ -96,7 +98,8 @@ class PlacementProperties {
 
   @Example
   void rejectsTooFewBrokers() {
-    assertThatThrownBy(() -> Placement.place(1, 3, brokers(2), List.of(), new Placement.Load()))
+    assertThatThrownBy(
+            () -> Placement.place(1, 3, brokers(2), List.of(), new Placement.Load(Racks.NONE)))
         .isInstanceOf(IllegalArgumentException.class)
         .hasMessage("cannot place 3 replicas on 2 available and 0 unavailable brokers");
   }
@@ -108,7 +111,7 @@ class PlacementProperties {
       @ForAll @IntRange(max = 2) int from,
       @ForAll @IntRange(max = 2) int to) {
     List<Integer> ids = IntStream.rangeClosed(1, brokers).boxed().toList();
-    Placement.Load load = new Placement.Load();
+    Placement.Load load = new Placement.Load(Racks.NONE);
     for (List<Integer> before : Placement.place(partitions, 2 * from + 1, ids, List.of(), load)) {
       List<Integer> after = Placement.resize(before, before.get(0), 2 * to + 1, ids, load);
 
@@ -122,8 +125,19 @@ class PlacementProperties {
   void shrinkingKeepsTheLeaderAndDropsUnavailableBrokersFirst() {
     List<Integer> five = List.of(1, 2, 3, 4, 5);
     // The preferred leader may be running with an empty disk.
-    assertThat(Placement.resize(five, 4, 1, five, new Placement.Load())).containsExactly(4);
-    assertThat(Placement.resize(five, 4, 3, List.of(2, 4, 5), new Placement.Load()))
+    assertThat(Placement.resize(five, 4, 1, five, new Placement.Load(Racks.NONE)))
+        .containsExactly(4);
+    assertThat(Placement.resize(five, 4, 3, List.of(2, 4, 5), new Placement.Load(Racks.NONE)))
         .containsExactly(2, 4, 5);
+  }
+
+  @Example
+  void resizeSpreadsOverRacks() {
+    var racks = new Racks(Map.of(1, "a", 2, "a", 3, "b", 4, "b", 5, "c"));
+    List<Integer> all = List.of(1, 2, 3, 4, 5);
+    assertThat(Placement.resize(List.of(1), 1, 3, all, new Placement.Load(racks)))
+        .containsExactly(1, 3, 5);
+    assertThat(Placement.resize(List.of(1, 5, 2, 3, 4), 1, 3, all, new Placement.Load(racks)))
+        .containsExactly(1, 5, 4);
   }
 }

@@ -2,6 +2,7 @@ package io.millrace.kafka.protocol;
 
 import io.millrace.broker.api.Connection;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
+import io.millrace.broker.cluster.metadata.ClientAddresses;
 import io.millrace.broker.config.HostPort;
 import org.apache.kafka.common.protocol.ApiMessage;
 
@@ -20,7 +21,7 @@ public record KafkaRequest<T extends ApiMessage>(
   public HostPort addressOf(BrokerEntry broker) {
     HostPort address = broker.kafkaAddress();
     return address != null && connection.isForwarded()
-        ? new HostPort("127.0.0.1", address.port())
+        ? ClientAddresses.orLoopback(broker.addresses().kafkaForwarded(), address.port())
         : address;
   }
 }

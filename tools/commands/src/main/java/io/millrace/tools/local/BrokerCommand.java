@@ -100,6 +100,13 @@ public final class BrokerCommand extends BaseCommand {
     private boolean join;
 
     @Option(
+        names = "--auto",
+        description =
+            "For start scripts: keep a formatted directory. A new one joins the cluster, or founds it"
+                + " once all of cluster.brokers are running and new.")
+    private boolean auto;
+
+    @Option(
         names = "--admin",
         paramLabel = "USER",
         description =
@@ -113,15 +120,33 @@ public final class BrokerCommand extends BaseCommand {
       if (clusterId == null && !config.get(BrokerConfig.CLUSTER_ID).isEmpty()) {
         clusterId = config.get(BrokerConfig.CLUSTER_ID);
       }
+      if (auto && join) {
+        throw new UsageException("--auto decides whether to join; omit --join");
+      }
+      Path data = config.get(BrokerConfig.DATA_DIR);
+      int brokerId = config.get(BrokerConfig.BROKER_ID);
+      var disk = new LocalDisk();
+      if (auto && DataDirectory.isFormatted(disk, data)) {
+        var adminFile = new AdminFile(disk, data);
+        if (admin != null && !adminFile.exists()) {
+          // Completes an interrupted format. A cluster that has had a user ignores the file.
+          adminFile.write(admin, readAdminPassword(), false);
+        }
+        progress().step("%s is already formatted", data);
+        return;
+      }
       if (join && clusterId == null) {
         throw new UsageException("--join requires the --cluster-id of the existing cluster");
+      }
+      if (auto && mayJoin(config) && clusterId == null) {
+        throw new UsageException(
+            "--auto requires the same cluster.id or --cluster-id on all brokers");
       }
       String id = clusterId == null ? UUID.randomUUID().toString() : clusterId;
       if (!id.matches("[A-Za-z0-9._-]{1,64}")) {
         throw new UsageException(
             "invalid --cluster-id '%s'; use 1 to 64 letters, digits, '.', '_' or '-'", id);
       }
-      var disk = new LocalDisk();
       validate(config, disk);
       char[] password = admin == null ? null : readAdminPassword();
 
@@ -129,16 +154,19 @@ public final class BrokerCommand extends BaseCommand {
       boolean secretCreated = secret != null && ClusterSecretFile.createIfMissing(secret);
       List<Integer> voters =
           join ? List.of() : List.copyOf(config.get(BrokerConfig.CLUSTER_BROKERS).keySet());
-      BrokerStorage.format(
-          disk, config.get(BrokerConfig.DATA_DIR), id, config.get(BrokerConfig.BROKER_ID), voters);
+      if (auto) {
+        BrokerStorage.formatUndecided(disk, data, id, brokerId);
+      } else {
+        BrokerStorage.format(disk, data, id, brokerId, voters);
+      }
       if (admin != null) {
-        new AdminFile(disk, config.get(BrokerConfig.DATA_DIR)).write(admin, password, false);
+        new AdminFile(disk, data).write(admin, password, false);
       }
 
       var fields = new LinkedHashMap<String, Object>();
       fields.put("clusterId", id);
-      fields.put("brokerId", config.get(BrokerConfig.BROKER_ID));
-      fields.put("dataDirectory", config.get(BrokerConfig.DATA_DIR).toString());
+      fields.put("brokerId", brokerId);
+      fields.put("dataDirectory", data.toString());
       if (secret != null) {
         fields.put("secretFile", secret.toAbsolutePath().toString());
         fields.put("secret", secretCreated ? "new" : "existing");
@@ -147,6 +175,10 @@ public final class BrokerCommand extends BaseCommand {
       if (secretCreated && voters.size() > 1) {
         progress().step("copy %s to the other brokers (mode 600) before formatting them", secret);
       }
+    }
+
+    private boolean mayJoin(BrokerConfig config) {
+      return join || (auto && config.get(BrokerConfig.CLUSTER_BROKERS).size() > 1);
     }
 
     private char[] readAdminPassword() throws IOException {
@@ -179,9 +211,10 @@ public final class BrokerCommand extends BaseCommand {
         throw new CommandException(
             "%s: cluster.secret.file is required for more than one broker", file.path);
       }
-      if (join && (secret == null || !Files.exists(secret))) {
+      if (mayJoin(config) && (secret == null || !Files.exists(secret))) {
         throw new CommandException(
-            "--join requires the cluster's secret; copy cluster.secret.file from another broker");
+            "%s requires the cluster's secret; give all brokers the same cluster.secret.file",
+            join ? "--join" : "--auto");
       }
     }
   }

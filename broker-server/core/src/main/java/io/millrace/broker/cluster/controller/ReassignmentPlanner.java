@@ -5,6 +5,7 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.PartitionEntry;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.protocol.topic.Racks;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
@@ -16,18 +17,21 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.IntPredicate;
+import java.util.stream.Stream;
 
 /**
  * Deterministically plans the reassignment of existing partitions.
  *
- * <p>A plan first moves replicas off draining brokers. It then moves replicas from the most loaded
- * broker to the least loaded one until their counts differ by at most one or no move helps. Each
- * move lowers the sum of squared counts, so planning terminates.
+ * <p>A plan first moves replicas off draining brokers, and out of a rack that has a majority of
+ * their partition. Without undoing that, it then moves replicas from the most loaded broker to the
+ * least loaded one until their counts differ by at most one or no move helps. Each move lowers the
+ * sum of squared counts, so planning terminates.
  */
 public final class ReassignmentPlanner {
 
   private final MetadataState state;
   private final IntPredicate up;
+  private final Racks racks;
   private final TreeSet<Integer> destinations = new TreeSet<>();
   private final Map<Integer, Integer> replicas = new HashMap<>();
   private final Map<Integer, Integer> leaders = new HashMap<>();
@@ -36,6 +40,7 @@ public final class ReassignmentPlanner {
   private ReassignmentPlanner(MetadataState state, Collection<String> topics, IntPredicate up) {
     this.state = state;
     this.up = up;
+    this.racks = state.racks();
     state.brokers().stream().filter(b -> !b.draining()).forEach(b -> destinations.add(b.id()));
     for (TopicEntry topic : state.topics()) {
       for (int p = 0; p < topic.partitions().size(); p++) {
@@ -68,6 +73,7 @@ public final class ReassignmentPlanner {
       MetadataState state, Collection<String> topics) {
     ReassignmentPlanner planner = new ReassignmentPlanner(state, topics, broker -> true);
     planner.moveOffDrainingBrokers(Long.MAX_VALUE);
+    planner.spreadOverRacks();
     while (planner.moveOne()) {
       // Repeat until no move helps.
     }
@@ -76,7 +82,7 @@ public final class ReassignmentPlanner {
 
   /**
    * Returns new voters for the metadata group, or empty if no change is needed. Draining voters are
-   * replaced if possible and dropped otherwise.
+   * replaced if possible and dropped otherwise. A rack with a majority gives up one vote at a time.
    *
    * @param up brokers to prefer as voters
    */
@@ -108,7 +114,44 @@ public final class ReassignmentPlanner {
               .findFirst()
               .orElse(voters.get(voters.size() - 1)));
     }
+    if (voters.equals(present)
+        && voters.stream().allMatch(id -> state.broker(id) != null && up.test(id))) {
+      List<Integer> candidates =
+          state.brokers().stream()
+              .filter(b -> !b.draining() && up.test(b.id()))
+              .map(BrokerEntry::id)
+              .toList();
+      rackMoves(state.racks(), present, candidates)
+          .findFirst()
+          .ifPresent(move -> voters.set(voters.indexOf(move.from), move.to));
+    }
     return Set.copyOf(voters).equals(Set.copyOf(present)) ? Optional.empty() : Optional.of(voters);
+  }
+
+  private record Move(int from, int to) {}
+
+  /** Returns the moves that take a voter out of a rack that has too many. */
+  private static Stream<Move> rackMoves(
+      Racks racks, List<Integer> brokers, Collection<Integer> candidates) {
+    return candidates.stream()
+        .filter(to -> !brokers.contains(to))
+        .flatMap(to -> brokers.stream().map(from -> new Move(from, to)))
+        .filter(move -> racks.costOfMove(brokers, move.from, move.to) < 0);
+  }
+
+  private void spreadOverRacks() {
+    Comparator<Move> byBalance =
+        Comparator.comparingInt(move -> count(replicas, move.to) - count(replicas, move.from));
+    for (Map.Entry<RaftGroupId, List<Integer>> target : targets.entrySet()) {
+      if (state.existingRaftGroup(target.getKey()).isChanging()) {
+        continue;
+      }
+      List<Integer> brokers = target.getValue();
+      Optional<Move> best;
+      while ((best = rackMoves(racks, brokers, destinations).min(byBalance)).isPresent()) {
+        replace(brokers, brokers.indexOf(best.get().from), best.get().to);
+      }
+    }
   }
 
   private void moveOffDrainingBrokers(long maxNewMoves) {
@@ -128,7 +171,7 @@ public final class ReassignmentPlanner {
     boolean moves = false;
     for (int broker : List.copyOf(brokers)) {
       Optional<Integer> to =
-          destinations.contains(broker) ? Optional.empty() : leastLoaded(brokers);
+          destinations.contains(broker) ? Optional.empty() : successorOf(broker, brokers);
       if (to.isPresent()) {
         replace(brokers, brokers.indexOf(broker), to.get());
         moves = true;
@@ -137,12 +180,13 @@ public final class ReassignmentPlanner {
     return moves;
   }
 
-  /** Returns the least loaded broker outside {@code brokers}, preferring those that are up. */
-  private Optional<Integer> leastLoaded(List<Integer> brokers) {
+  /** Prefers a broker that is up, then one in a suitable rack, then the least loaded one. */
+  private Optional<Integer> successorOf(int leaving, List<Integer> brokers) {
     return destinations.stream()
         .filter(b -> !brokers.contains(b))
         .min(
             Comparator.<Integer, Boolean>comparing(b -> !up.test(b))
+                .thenComparing(b -> racks.costOfMove(brokers, leaving, b))
                 .thenComparing(b -> count(replicas, b))
                 .thenComparing(b -> b));
   }
@@ -167,6 +211,7 @@ public final class ReassignmentPlanner {
           // Skip partitions that are already being reassigned.
           if (position >= 0
               && !brokers.contains(to)
+              && racks.costOfMove(brokers, from, to) <= 0
               && !state.existingRaftGroup(target.getKey()).isChanging()) {
             replace(brokers, position, to);
             return true;

@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
  * @param incarnation id of its data directory, which changes when the disk is replaced
  * @param maxFeatureLevel highest feature level that its software supports
  * @param draining whether it is being decommissioned
- * @param kafkaAddress the address for Kafka clients, or null without a Kafka listener
+ * @param rack its {@code broker.rack}, or empty
  * @param maxPartitions the number of replicas that it can host, or {@link #UNKNOWN_LIMIT}
  */
 public record BrokerEntry(
@@ -21,7 +21,8 @@ public record BrokerEntry(
     String version,
     int maxFeatureLevel,
     boolean draining,
-    @Nullable HostPort kafkaAddress,
+    ClientAddresses addresses,
+    String rack,
     int maxPartitions) {
 
   /** The broker was registered before it had a limit, and has not started since. */
@@ -29,11 +30,20 @@ public record BrokerEntry(
 
   BrokerEntry draining(boolean drains) {
     return new BrokerEntry(
-        id, incarnation, host, port, version, maxFeatureLevel, drains, kafkaAddress, maxPartitions);
+        id,
+        incarnation,
+        host,
+        port,
+        version,
+        maxFeatureLevel,
+        drains,
+        addresses,
+        rack,
+        maxPartitions);
   }
 
-  /** Parses a stored address, which is empty if there is none. */
-  static @Nullable HostPort parseAddress(String text) {
-    return text.isEmpty() ? null : HostPort.parse(text);
+  /** Returns the address for Kafka clients, or null without a Kafka listener. */
+  public @Nullable HostPort kafkaAddress() {
+    return addresses.kafka();
   }
 }

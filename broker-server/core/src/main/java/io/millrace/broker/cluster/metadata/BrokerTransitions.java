@@ -64,7 +64,11 @@ final class BrokerTransitions {
             command.getVersion(),
             command.getMaxFeatureLevel(),
             previous != null && previous.draining(),
-            BrokerEntry.parseAddress(command.getKafkaAddress()),
+            ClientAddresses.parse(
+                command.getKafkaAddress(),
+                command.getForwardedAddress(),
+                command.getKafkaForwardedAddress()),
+            command.getRack(),
             command.getMaxPartitions());
     requireFeatureLevel(broker, state.featureLevel(), ErrorCode.UNSUPPORTED_VERSION);
     if (replaced != null) {

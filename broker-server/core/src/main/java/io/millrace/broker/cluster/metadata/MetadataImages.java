@@ -78,6 +78,9 @@ final class MetadataImages {
         .setHost(broker.host())
         .setPort(broker.port())
         .setKafkaAddress(Objects.toString(broker.kafkaAddress(), ""))
+        .setForwardedAddress(Objects.toString(broker.addresses().forwarded(), ""))
+        .setKafkaForwardedAddress(Objects.toString(broker.addresses().kafkaForwarded(), ""))
+        .setRack(broker.rack())
         .setVersion(broker.version())
         .setMaxFeatureLevel(broker.maxFeatureLevel())
         .setDraining(broker.draining())
@@ -94,7 +97,9 @@ final class MetadataImages {
         image.getVersion(),
         image.getMaxFeatureLevel(),
         image.getDraining(),
-        BrokerEntry.parseAddress(image.getKafkaAddress()),
+        ClientAddresses.parse(
+            image.getKafkaAddress(), image.getForwardedAddress(), image.getKafkaForwardedAddress()),
+        image.getRack(),
         image.getMaxPartitions());
   }
 

@@ -10,6 +10,7 @@ import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.topic.Racks;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -20,6 +21,7 @@ import java.util.NavigableMap;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -195,6 +197,11 @@ public record MetadataState(
   /** Returns the registered brokers, sorted by id. */
   public Collection<BrokerEntry> brokers() {
     return brokersById.values();
+  }
+
+  public Racks racks() {
+    return new Racks(
+        brokers().stream().collect(Collectors.toMap(BrokerEntry::id, BrokerEntry::rack)));
   }
 
   /** Returns the broker, or null if it is not registered. */

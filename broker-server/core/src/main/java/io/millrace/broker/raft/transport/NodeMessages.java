@@ -37,7 +37,8 @@ public record NodeMessages(
     DiskSpace diskSpace,
     PreVoteListener preVotes,
     BiConsumer<RequestVoteRequest, RequestVoteResponse> answeredVotes,
-    LongConsumer fsyncUpTo)
+    LongConsumer fsyncUpTo,
+    Runnable onCaughtUp)
     implements RaftMessageHandler {
 
   /** Observes a pre-vote request before the node handles it. */
@@ -49,7 +50,7 @@ public record NodeMessages(
   public void handle(int sender, Message request, Consumer<Message> responder) {
     if (request instanceof AppendEntriesRequest append) {
       if (accepts(sender, append.getServerId(), append.getPeerId(), responder)) {
-        append(append, responder);
+        append(append, reportingCatchUp(append, responder));
       }
     } else if (request instanceof RequestVoteRequest vote) {
       if (accepts(sender, vote.getServerId(), vote.getPeerId(), responder)) {
@@ -85,6 +86,20 @@ public record NodeMessages(
   @Override
   public void requireFsyncUpTo(long index) {
     fsyncUpTo.accept(index);
+  }
+
+  /** A follower has caught up when it accepts a request that reaches the leader's commit index. */
+  private Consumer<Message> reportingCatchUp(
+      AppendEntriesRequest request, Consumer<Message> responder) {
+    if (request.getPrevLogIndex() + request.getEntriesCount() < request.getCommittedIndex()) {
+      return responder;
+    }
+    return response -> {
+      if (response instanceof AppendEntriesResponse result && result.getSuccess()) {
+        onCaughtUp.run();
+      }
+      responder.accept(response);
+    };
   }
 
   private void append(AppendEntriesRequest request, Consumer<Message> responder) {

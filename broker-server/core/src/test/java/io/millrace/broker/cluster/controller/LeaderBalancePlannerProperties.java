@@ -6,6 +6,7 @@ import io.millrace.broker.cluster.Placement;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner.Candidate;
 import io.millrace.broker.cluster.controller.LeaderBalancePlanner.Move;
 import io.millrace.broker.cluster.metadata.RaftGroupId;
+import io.millrace.protocol.topic.Racks;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -51,7 +52,7 @@ class LeaderBalancePlannerProperties {
             replicas,
             IntStream.rangeClosed(1, brokers).boxed().toList(),
             List.of(),
-            new Placement.Load());
+            new Placement.Load(Racks.NONE));
     List<Candidate> led = new ArrayList<>();
     for (int p = 0; p < partitions; p++) {
       List<Integer> brokersOf = placed.get(p);

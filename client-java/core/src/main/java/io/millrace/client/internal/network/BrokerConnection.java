@@ -202,7 +202,7 @@ final class BrokerConnection {
       channel = connecting.getNow();
       state = State.HANDSHAKING;
       liveness.bytesRead();
-      sendHandshake(Api.HELLO, handshake.request(config), this::onHello);
+      sendHandshake(Api.HELLO, handshake.request(config, address), this::onHello);
     }
   }
 

@@ -16,13 +16,15 @@ final class Handshake {
 
   private String clusterId = "";
 
-  HelloRequest request(ClientSettings config) {
+  HelloRequest request(ClientSettings config, BrokerAddress address) {
     return HelloRequest.newBuilder()
         .setContext(
             RequestContext.newBuilder()
                 .setClientId(config.clientId())
                 .setDeadlineMillis(config.connectTimeoutMillis()))
         .setClientName(CLIENT_NAME)
+        .setDialedHost(address.host())
+        .setDialedPort(address.port())
         .setMinVersion(VERSION)
         .setMaxVersion(VERSION)
         .setClusterId(clusterId.isEmpty() ? config.clusterId() : clusterId)
