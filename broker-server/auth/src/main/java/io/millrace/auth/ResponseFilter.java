@@ -140,7 +140,12 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
   }
 
   private Message filterQueue(QueueDescribeResponse queue) {
-    return caller.canReadQueue() ? queue : queue.toBuilder().clearDead().build();
+    if (caller.canReadQueue()) {
+      return queue;
+    }
+    var filtered = queue.toBuilder().clearDead();
+    filtered.getWaitingBuilderList().forEach(record -> record.clearKey().clearReason());
+    return filtered.build();
   }
 
   private Message filterRecord(QueueWhereResponse where) {

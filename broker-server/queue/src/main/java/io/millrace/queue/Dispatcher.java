@@ -60,7 +60,8 @@ final class Dispatcher implements PartitionChooser.Candidate {
   private static final int MAX_RESPONSE_BYTES = 4 << 20;
   private static final int SCAN_BYTES = 512 << 10;
   private static final int MAX_KEY_BYTES = 256;
-  private static final int MAX_DESCRIBED_RECORDS = 100;
+  static final int MAX_DESCRIBED_RECORDS = 100;
+  private static final int MAX_DESCRIBED_CONSUMERS = 100;
   private static final long TICK_MILLIS = 1000;
 
   /** A new leader indexes this many records in about 30 ms, so a shorter skip is not recorded. */
@@ -304,8 +305,8 @@ final class Dispatcher implements PartitionChooser.Candidate {
    */
   private void scan() {
     int passes = Math.max(1, QueueDefinitions.patternCount(queue.getSettings()));
-    long stableEnd = Math.min(partition.lastStableOffset(), partition.readableEnd());
-    for (Span span : engine.unindexed(stableEnd)) {
+
+    for (Span span : engine.unindexed(stableEnd())) {
       long from = Math.max(span.from(), partition.logStartOffset());
       long end = Math.min(span.end(), from + QueueEngine.STEP_RECORDS / passes);
       if (from < end && !indexFull) {
@@ -314,6 +315,10 @@ final class Dispatcher implements PartitionChooser.Candidate {
       }
     }
     engine.saveResumeOffset(RESUME_DISTANCE);
+  }
+
+  private long stableEnd() {
+    return Math.min(partition.lastStableOffset(), partition.readableEnd());
   }
 
   // Delivery
@@ -562,9 +567,19 @@ final class Dispatcher implements PartitionChooser.Candidate {
     return QueueResolveResponse.getDefaultInstance();
   }
 
-  QueueDescribeResponse describe() {
+  QueueDescribeResponse describe(int maxWaiting) {
     var response = QueueDescribeResponse.newBuilder().setStats(stats());
     engine.failed(MAX_DESCRIBED_RECORDS).forEach(offset -> response.addDead(where(offset)));
+    engine.awaitingDelivery(maxWaiting, stableEnd()).stream()
+        .map(this::where)
+        .filter(info -> info.getState() != QueueRecordState.RECORD_ABSENT)
+        .filter(info -> info.getState() != QueueRecordState.RECORD_DEAD)
+        .forEach(response::addWaiting);
+    Map<String, Long> consumers = engine.leasedByConsumer();
+    allPolls().forEach(poll -> consumers.putIfAbsent(poll.request.getConsumer(), 0L));
+    consumers.entrySet().stream()
+        .limit(MAX_DESCRIBED_CONSUMERS)
+        .forEach(each -> response.putConsumers(each.getKey(), each.getValue()));
     return response.build();
   }
 
@@ -577,6 +592,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
     info.setUntilMillis(service.clock.toWallMillis(info.getUntilMillis()));
     if (!state.isFinished(offset) && offset < partition.readableEnd()) {
       QueueRecord record = log.scan(offset, offset + 1, 1).get(0);
+      info.setTimestampMillis(record.view().timestamp());
       ByteBuffer key = record.view().key();
       if (key != null) {
         info.setKey(ByteString.copyFrom(key, Math.min(key.remaining(), MAX_KEY_BYTES)));

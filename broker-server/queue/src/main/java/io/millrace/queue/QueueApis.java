@@ -455,7 +455,9 @@ public record QueueApis(
   /** Describes a queue in a partition that this broker leads. */
   public CompletableFuture<QueueDescribeResponse> describe(QueueDescribeRequest header) {
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
-    return call(queue, header.getPartition(), Dispatcher::describe);
+    checkRange("max_waiting", header.getMaxWaiting(), 0, Dispatcher.MAX_DESCRIBED_RECORDS);
+    return call(
+        queue, header.getPartition(), dispatcher -> dispatcher.describe(header.getMaxWaiting()));
   }
 
   private void where(RequestContext request, Responder responder) {

@@ -26,12 +26,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableSet;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.LongUnaryOperator;
 import java.util.random.RandomGenerator;
 import java.util.stream.Collectors;
+import java.util.stream.LongStream;
 import java.util.stream.Stream;
 
 /**
@@ -621,6 +623,30 @@ final class QueueEngine implements AutoCloseable {
         .sorted()
         .limit(maxCount)
         .toList();
+  }
+
+  /** Returns the first records below an offset that are ready, delayed or blocked. */
+  List<Long> awaitingDelivery(int maxCount, long end) {
+    return LongStream.iterate(
+            state.nextUnfinished(0),
+            offset -> offset < end,
+            offset -> state.nextUnfinished(offset + 1))
+        .filter(
+            offset ->
+                state.delivery(offset) == null
+                    || state.delivery(offset).getPhase() == Phase.WAITING)
+        .limit(maxCount)
+        .boxed()
+        .toList();
+  }
+
+  /** Returns a new map with the number of leased records of each consumer, sorted by name. */
+  Map<String, Long> leasedByConsumer() {
+    Map<String, Long> counts = new TreeMap<>();
+    for (OffsetSet held : leases.values()) {
+      counts.merge(state.delivery(held.first(1).get(0)).getConsumer(), held.size(), Long::sum);
+    }
+    return counts;
   }
 
   /** Describes a record below the high watermark. */

@@ -3,6 +3,7 @@ package io.millrace.client.admin;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 
@@ -20,6 +21,9 @@ import java.util.concurrent.CompletableFuture;
  * not retried once it may have taken effect.
  */
 public interface QueueAdmin {
+
+  /** The most records that {@link #peek} lists. */
+  int MAX_PEEK = 100;
 
   /**
    * Creates a queue on an existing topic, and its dead-letter topic. Fails with {@link
@@ -41,6 +45,14 @@ public interface QueueAdmin {
 
   /** Returns a queue's settings and the counts of each partition. */
   CompletableFuture<Description> describe(String queue);
+
+  /**
+   * Like {@link #describe}, and also lists the oldest records that wait for delivery. It leases
+   * none.
+   *
+   * @param count how many to list, from 1 to {@link #MAX_PEEK}
+   */
+  CompletableFuture<Description> peek(String queue, int count);
 
   /** Returns the state of one record. */
   CompletableFuture<RecordStatus> where(String queue, int partition, long offset);
@@ -73,10 +85,21 @@ public interface QueueAdmin {
    * The result of {@link #describe}.
    *
    * @param counts the sum over {@code partitions}
+   * @param consumers the consumers that hold a lease or wait for one, with their number of leased
+   *     records. Each partition reports at most 100.
+   * @param waiting the records that {@link #peek} has found, oldest first; otherwise empty
    * @param errors one message for each partition that could not be read and is missing
    */
   record Description(
-      QueueSpec spec, Counts counts, List<PartitionStatus> partitions, List<String> errors) {}
+      QueueSpec spec,
+      Counts counts,
+      List<PartitionStatus> partitions,
+      Map<String, Long> consumers,
+      List<WaitingRecord> waiting,
+      List<String> errors) {}
+
+  /** A record that is ready, delayed or blocked. */
+  record WaitingRecord(int partition, long timestampMillis, RecordStatus status) {}
 
   /**
    * The state of a queue in one partition.

@@ -117,12 +117,24 @@ final class QueueAdminImpl implements QueueAdmin {
     return withQueue(queue, this::describe);
   }
 
+  @Override
+  public CompletableFuture<Description> peek(String queue, int count) {
+    Checks.between("count", count, 1, MAX_PEEK);
+    return withQueue(queue, (info, deadline) -> describe(info, count, deadline));
+  }
+
   private CompletableFuture<Description> describe(QueueInfo queue, Deadline deadline) {
-    var request = QueueDescribeRequest.newBuilder().setQueue(queue.getName());
+    return describe(queue, 0, deadline);
+  }
+
+  private CompletableFuture<Description> describe(
+      QueueInfo queue, int maxWaiting, Deadline deadline) {
+    var request =
+        QueueDescribeRequest.newBuilder().setMaxWaiting(maxWaiting).setQueue(queue.getName());
     PartitionRequest each = (ctx, p) -> request.setContext(ctx).setPartition(p).build();
     return toAllLeaders(Api.QUEUE_DESCRIBE, queue, deadline, each)
         .thenCompose(calls -> Futures.all(calls).handle((all, failure) -> calls))
-        .thenApply(calls -> QueueConversions.description(queue, calls));
+        .thenApply(calls -> QueueConversions.description(queue, calls, maxWaiting));
   }
 
   @Override

@@ -5,6 +5,7 @@ import io.millrace.client.admin.QueueAdmin.Description;
 import io.millrace.client.admin.QueueAdmin.PartitionStatus;
 import io.millrace.client.admin.QueueAdmin.RecordState;
 import io.millrace.client.admin.QueueAdmin.RecordStatus;
+import io.millrace.client.admin.QueueAdmin.WaitingRecord;
 import io.millrace.client.admin.QueueChange;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.internal.util.Checks;
@@ -19,9 +20,11 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.ToLongFunction;
@@ -90,7 +93,9 @@ final class QueueConversions {
 
   /** Combines the completed requests for all partitions. */
   static Description description(
-      QueueInfo queue, Map<Integer, CompletableFuture<QueueDescribeResponse>> calls) {
+      QueueInfo queue,
+      Map<Integer, CompletableFuture<QueueDescribeResponse>> calls,
+      int maxWaiting) {
     List<QueueDescribeResponse> responses = new ArrayList<>();
     List<String> errors = new ArrayList<>();
     for (var call : calls.entrySet()) {
@@ -100,10 +105,27 @@ final class QueueConversions {
         errors.add("partition " + call.getKey() + ": " + e.getCause().getMessage());
       }
     }
+    Map<String, Long> consumers = new TreeMap<>();
+    List<WaitingRecord> waiting = new ArrayList<>();
+    for (QueueDescribeResponse response : responses) {
+      response
+          .getConsumersMap()
+          .forEach((name, leased) -> consumers.merge(name, leased, Long::sum));
+      for (QueueRecordInfo record : response.getWaitingList()) {
+        waiting.add(
+            new WaitingRecord(
+                response.getStats().getPartition(), record.getTimestampMillis(), status(record)));
+      }
+    }
     return new Description(
         spec(queue),
         counts(responses.stream().map(QueueDescribeResponse::getStats).toList()),
         responses.stream().map(QueueConversions::partition).toList(),
+        consumers,
+        waiting.stream()
+            .sorted(Comparator.comparingLong(WaitingRecord::timestampMillis))
+            .limit(maxWaiting)
+            .toList(),
         errors);
   }
 
