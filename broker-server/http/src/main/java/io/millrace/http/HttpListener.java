@@ -84,10 +84,17 @@ public final class HttpListener implements Extension {
             "/metrics", securedMetrics,
             "/health/live", request -> Response.text(200, "live"),
             "/health/ready", request -> readiness(broker.readiness().problems()));
-    console = new WebConsole(broker, login);
+    console =
+        new WebConsole(broker, login, auth.authorizer().enabled() || isLocal(broker.config()));
     server = new HttpServer(broker.executors(), monitoring, console, allowedHosts(broker.config()));
     server.requireTls(broker.tls());
     broker.listening(LISTEN, server.start(broker.config().get(LISTEN)));
+  }
+
+  /** Further host names suggest a proxy, through which other machines reach a loopback port. */
+  private static boolean isLocal(BrokerConfig config) {
+    return !config.isSet(ALLOWED_HOSTS)
+        && config.listeners().values().stream().noneMatch(HostPort::isExposed);
   }
 
   private static Response readiness(List<String> problems) {

@@ -4,6 +4,7 @@ import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueSpec;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 
 /**
  * A queue as operators see it.
@@ -19,6 +20,7 @@ public record QueueView(
     Long unfinished,
     List<Partition> partitions,
     List<DeadRecord> dead,
+    Map<String, Long> consumers,
     List<String> errors) {
 
   /** One partition of the queue. {@code offset} is that of its first unfinished record. */
@@ -49,6 +51,13 @@ public record QueueView(
     QueueAdmin.Counts counts = queue.errors().isEmpty() ? queue.counts() : null;
     Long unfinished = counts == null ? null : counts.unfinished();
     return new QueueView(
-        queue.spec().name(), queue.spec(), counts, unfinished, partitions, dead, queue.errors());
+        queue.spec().name(),
+        queue.spec(),
+        counts,
+        unfinished,
+        partitions,
+        dead,
+        queue.consumers(),
+        queue.errors());
   }
 }

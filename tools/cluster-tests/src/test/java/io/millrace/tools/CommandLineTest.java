@@ -31,7 +31,11 @@ class CommandLineTest {
 
   static List<Arguments> wrongCommandLines() {
     return List.of(
-        Arguments.of("", "Missing required subcommand"),
+        Arguments.of("topic lsit", "did you mean list?"),
+        Arguments.of("topic produce", "'produce' (see:"),
+        Arguments.of("broker list", "'list' (see:"),
+        Arguments.of("consume t --last 1 --from 5m", "--last cannot be used with"),
+        Arguments.of("queue peek q --count 101", "between 1 and 100"),
         Arguments.of("produc t", "did you mean produce"),
         Arguments.of("produce", "Missing required parameter: 'TOPIC[/P]'"),
         Arguments.of("produce t --fil x", "did you mean --file"),
@@ -430,5 +434,11 @@ class CommandLineTest {
       assertThat(command.getUsageMessage()).contains("--home", "--output", "--help");
       commands.addAll(command.getSubcommands().values());
     }
+  }
+
+  @Test
+  void helpNeedsNoOption() {
+    assertThat(terminal.run().out()).contains("Everyday:").isEqualTo(terminal.run("help").out());
+    assertThat(terminal.run("help", "topic", "create").out()).contains("--partitions");
   }
 }

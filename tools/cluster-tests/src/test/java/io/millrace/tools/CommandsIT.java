@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import com.google.gson.JsonElement;
 import com.google.gson.JsonObject;
 import com.google.gson.JsonParser;
+import io.millrace.broker.Broker;
 import io.millrace.tools.cli.ClusterHome;
 import io.millrace.tools.cli.ExitCodes;
 import io.millrace.tools.local.LocalCluster;
@@ -603,5 +604,28 @@ class CommandsIT {
     }
     assertThat(cluster.succeed("consume", "copy", "--count=2", "--null=NIL", "--delimiter=;").out())
         .isEqualTo("NIL;;");
+  }
+
+  @Test
+  void consumesTheLastRecordsOfAllPartitionsOrFromAnAge() {
+    cluster.succeed("topic", "create", "recent", "--partitions", "3");
+    cluster.succeedWith(text(40_000), "produce", "recent/0");
+    cluster.succeedWith("a\nb\n", "produce", "recent/1");
+    assertThat(cluster.succeed("consume", "recent", "--last", "3").out().lines())
+        .containsExactlyInAnyOrder("a", "b", "key-35\tline 39999");
+    assertThat(cluster.succeed("consume", "recent", "--last", "30000").out()).hasLineCount(30_000);
+    assertThat(cluster.succeed("consume", "recent/1", "--last", "9").out()).isEqualTo("a\nb\n");
+    assertThat(cluster.succeed("consume", "recent/1", "--from", "1h").out()).isEqualTo("a\nb\n");
+    assertThat(cluster.succeed("consume", "recent/1", "--from", "1ms").out()).isEmpty();
+  }
+
+  @Test
+  void printsTheBrokersLogsAndVersions() {
+    assertThat(cluster.succeed("cluster", "logs", "2", "--last", "3").out().lines())
+        .hasSize(3)
+        .allMatch(line -> line.startsWith("broker 2 | "));
+    assertThat(cluster.succeed("cluster", "logs", "--last", "100000").out())
+        .contains("Registered broker 1", "Registered broker 3");
+    assertThat(cluster.run("cluster", "status").out()).contains("VERSION", Broker.VERSION);
   }
 }

@@ -223,7 +223,8 @@ class ExtremeBatchesIT {
     String page =
         "http://127.0.0.1:%d/api/records?topic=%s&partition=%d&offset=0"
             .formatted(port, partition.topic(), partition.partition());
-    for (String uri : List.of(page, page + "&key=absent")) {
+    String search = page.replace("/records", "/search");
+    for (String uri : List.of(page, search + "&value=absent", search + "&header=absent")) {
       eventually()
           .untilAsserted(
               () -> {

@@ -138,4 +138,17 @@ class QueueCommandIT {
     }
     assertThat(run("topic list")).doesNotContain("bench");
   }
+
+  @Test
+  void peekShowsWaitingRecordsAndLeasesNone() {
+    run("topic create peeked --partitions 1");
+    run("queue create peeker --topic peeked");
+    produce("one\ntwo\nthree\nfour\n", "peeked");
+    run("consume peeked --queue peeker --count 1 --prefetch 1");
+    awaitField("peeker", "ready", 3);
+    assertThat(run("queue peek peeker --count 2"))
+        .contains("'two'", "'three'")
+        .doesNotContain("one", "four");
+    awaitField("peeker", "ready", 3);
+  }
 }

@@ -40,6 +40,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.ServiceLoader;
+import java.util.stream.Stream;
 import picocli.AutoComplete;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -53,7 +54,7 @@ import picocli.CommandLine.Spec;
 /** The root of the command tree and the entry point of {@code bin/millrace}. */
 @Command(
     name = "bin/millrace",
-    description = "A small, standalone, log-structured message broker.",
+    description = "A standalone, log-structured message broker.",
     mixinStandardHelpOptions = true,
     versionProvider = MillraceCommand.Version.class,
     scope = ScopeType.INHERIT,
@@ -100,7 +101,8 @@ public final class MillraceCommand {
   }
 
   /** Runs one command line and returns one of the {@link ExitCodes}. */
-  public static int execute(Terminal terminal, String... args) {
+  public static int execute(Terminal terminal, String... typed) {
+    String[] args = withHelpOption(typed);
     var context = new CommandContext(terminal);
     var errors = new ErrorReporter(terminal, ClusterHome.locate(null, terminal.environment()));
     CommandLine commandLine =
@@ -121,6 +123,19 @@ public final class MillraceCommand {
     }
     context.exitCode().complete(exitCode);
     return exitCode;
+  }
+
+  /**
+   * Turns {@code help topic create} into {@code topic create --help}, and nothing into {@code
+   * --help}.
+   */
+  private static String[] withHelpOption(String[] args) {
+    if (args.length > 0 && !args[0].equals("help")) {
+      return args;
+    }
+    return Stream.concat(Stream.of(args).skip(1), Stream.of("--help"))
+        .distinct()
+        .toArray(String[]::new);
   }
 
   /**

@@ -45,7 +45,8 @@ final class ClusterApi {
       List<Topic> topics,
       List<String> warnings) {}
 
-  record Broker(int id, String address, String problem, Status status) {}
+  record Broker(
+      int id, String address, String version, String rack, String problem, Status status) {}
 
   record Status(long uptimeMillis, long freeBytes) {}
 
@@ -199,6 +200,9 @@ final class ClusterApi {
     if (!health.acceptedLosses().isEmpty()) {
       warnings.add("A forced recovery may have lost data. See: millrace cluster status");
     }
+    if (!health.rackMajorities().isEmpty()) {
+      warnings.add("Some partitions have a majority in one rack. See: millrace cluster status");
+    }
     return warnings;
   }
 
@@ -208,7 +212,12 @@ final class ClusterApi {
             .status(broker.id())
             .map(each -> new Status(each.getUptimeMillis(), each.getDisk().getFreeBytes()));
     return new Broker(
-        broker.id(), broker.address(), health.problem(broker).orElse(null), status.orElse(null));
+        broker.id(),
+        broker.address(),
+        health.version(broker.id()),
+        health.rack(broker.id()),
+        health.problem(broker).orElse(null),
+        status.orElse(null));
   }
 
   private static Topic topic(TopicInfo topic, List<Partition> partitions) {

@@ -15,6 +15,7 @@ import io.millrace.protocol.message.OffsetFetchResult;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 
@@ -70,7 +71,8 @@ final class ConsumerApi {
 
   private static QueueView withHiddenTopic(QueueSpec spec) {
     String error = "the counts need a permission on the topic " + spec.topic();
-    return new QueueView(spec.name(), spec, null, null, List.of(), List.of(), List.of(error));
+    return new QueueView(
+        spec.name(), spec, null, null, List.of(), List.of(), Map.of(), List.of(error));
   }
 
   List<Position> positions(TopicPartition partition) throws InterruptedException {

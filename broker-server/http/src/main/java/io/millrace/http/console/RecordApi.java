@@ -2,40 +2,48 @@ package io.millrace.http.console;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
-import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
-import io.millrace.client.consumer.Prefetch;
+import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.Reader;
-import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.internal.produce.Murmur2;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.common.FailureHeaderNames;
 import io.millrace.common.TopicPartition;
 import io.millrace.http.server.HttpException;
+import io.millrace.http.server.Request;
+import io.millrace.inspect.Batches;
 import io.millrace.inspect.DeadLetterTopics;
+import io.millrace.inspect.LastRecords;
+import io.millrace.inspect.Offsets;
 import io.millrace.inspect.RecordScanner;
 import io.millrace.protocol.batch.BatchHeader;
-import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordCursor;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Deque;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
 
 /**
- * Reads pages of records, searches for keys and counts dead letters. Batches are fetched to the
+ * Reads pages of records, searches them and counts dead letters. Batches are fetched to the
  * broker's heap, so only one request reads at a time and keeps only a {@link Preview} of each
  * record. Thread-safe.
  */
 final class RecordApi {
 
-  /** The displayed length of a key or header, and the longest key that can be searched for. */
+  /** The displayed length of a key or header, and the longest search term. */
   static final int MAX_FIELD_BYTES = 512;
 
   /** One request searches this many records, or for {@link #SEARCH_MILLIS} if that ends sooner. */
@@ -46,37 +54,32 @@ final class RecordApi {
   private static final int PAGE_RECORDS = 10;
   private static final int MAX_VALUE_BYTES = 4096;
   private static final int MAX_HEADERS = 32;
+  private static final int MAX_STACK_BYTES = 4 * FailureHeaders.MAX_STACK_CHARS;
 
   /**
-   * Selects records. Everything but the partition may be null.
+   * Records of a partition or a topic, oldest first. A <i>cursor</i> is one offset for each
+   * partition, joined by dots.
    *
-   * @param offset where to begin. By default a search begins at the log start, and a page is the
-   *     last one.
-   * @param timeMillis begins at the first record with at least this timestamp instead
-   * @param end an offset at which to stop, although the log may have grown beyond it
-   * @param key searches for the records with exactly this key
-   */
-  record Query(TopicPartition partition, Long offset, Long timeMillis, Long end, byte[] key) {}
-
-  /**
-   * {@code older} and {@code newer} are the offsets of the adjacent pages, or null. A search
-   * continues at {@code newer}.
-   *
-   * @param heldBack whether readers must stop below the end that the query asked for
+   * @param start the cursor at the log start
+   * @param end the cursor at which the page had to end
+   * @param heldBack whether readers must stop below the end that the request asked for
+   * @param older the cursor at which the previous page ends, or null
+   * @param newer the cursor at which the next page starts, or null
    */
   record Page(
-      List<Row> records,
-      long start,
-      long end,
-      boolean heldBack,
-      Long older,
-      Long newer,
-      Search search) {}
+      List<Row> records, String start, String end, boolean heldBack, String older, String newer) {}
 
-  /** The offsets that were searched, and the partition that producers choose for the key. */
-  record Search(long from, long to, int keyPartition) {}
+  /**
+   * One step of a search, which continues at {@code to} unless that is {@code end}.
+   *
+   * @param keyPartition the partition that producers choose for the key, or null without a key
+   */
+  record Search(List<Row> records, long from, long to, long end, Integer keyPartition) {}
+
+  record Job(Row record, QueueAdmin.RecordState state, int attempts, Long untilMillis) {}
 
   record Row(
+      int partition,
       long offset,
       long timestampMillis,
       Preview key,
@@ -88,7 +91,8 @@ final class RecordApi {
   record Field(Preview name, Preview value) {}
 
   /** The origin of a dead letter. */
-  record Failure(String topic, int partition, long offset, int attempts, Preview reason) {}
+  record Failure(
+      String topic, int partition, long offset, int attempts, Preview reason, Preview stack) {}
 
   record DeadLetters(String topic, int partition, long stored, long open, long firstOpen) {}
 
@@ -104,24 +108,142 @@ final class RecordApi {
     this.admin = client.admin();
   }
 
-  Page query(Query query) throws InterruptedException {
-    TopicPartition partition = query.partition();
-    long start = lookUp(partition, OffsetSpec.earliest());
-    long latest = lookUp(partition, OffsetSpec.latest());
-    long end = query.end() == null ? latest : Math.max(start, Math.min(latest, query.end()));
-    long offset =
-        query.timeMillis() != null
-            ? lookUp(partition, OffsetSpec.atTime(query.timeMillis()))
-            : Objects.requireNonNullElse(query.offset(), query.key() == null ? end : start);
-    if (query.key() == null) {
-      return page(partition, start, offset, end, query.end() != null && latest < query.end());
+  /**
+   * Reads a page of a topic, or of its {@code partition}. The page starts at the cursor {@code
+   * offset} or at {@code time}. Without them, or beyond the last record, it ends at the cursor
+   * {@code end} or with the log. The partitions in {@code skip} are left out, so that one without a
+   * leader does not hide the others.
+   */
+  Page page(Request request) throws InterruptedException {
+    String topic = request.text("topic");
+    List<TopicPartition> all =
+        request.has("partition")
+            ? List.of(new TopicPartition(topic, (int) request.number("partition", 9)))
+            : Offsets.partitions(Calls.await(admin.describeTopic(topic)));
+    List<String> skip = List.of(request.parameters().getOrDefault("skip", "").split("\\."));
+    var partitions =
+        all.stream().filter(each -> !skip.contains(Integer.toString(each.partition()))).toList();
+    var starts = Offsets.list(client, partitions, OffsetSpec.earliest());
+    var latest = Offsets.list(client, partitions, OffsetSpec.latest());
+    var wantedEnds = parseCursor(request, "end", all, latest);
+    var ends = clamp(wantedEnds, starts, latest);
+    var from =
+        request.has("offset") || request.has("time")
+            ? requestedStart(request, all, starts, ends)
+            : ends;
+    if (from.equals(ends)) {
+      from = lastPage(starts, ends);
     }
+    List<Row> rows = List.of();
+    for (TopicPartition partition : partitions) {
+      rows = mergeByTime(rows, read(partition, from.get(partition), ends.get(partition)));
+    }
+    var next = new HashMap<>(from);
+    rows.forEach(row -> next.put(new TopicPartition(topic, row.partition), row.offset + 1));
+    if (rows.size() < PAGE_RECORDS) {
+      next.putAll(ends);
+    }
+    return new Page(
+        rows,
+        cursor(all, starts),
+        cursor(all, ends),
+        partitions.stream().anyMatch(each -> latest.get(each) < wantedEnds.get(each)),
+        from.equals(starts) ? null : cursor(all, from),
+        next.equals(latest) ? null : cursor(all, next));
+  }
+
+  private Map<TopicPartition, Long> requestedStart(
+      Request request,
+      List<TopicPartition> all,
+      Map<TopicPartition, Long> starts,
+      Map<TopicPartition, Long> ends) {
+    if (request.has("offset") && request.has("time")) {
+      throw new HttpException(400, "Both an offset and a time are given. Clear one of them");
+    }
+    var wanted =
+        request.has("time")
+            ? Offsets.list(
+                client, List.copyOf(starts.keySet()), OffsetSpec.atTime(request.number("time", 18)))
+            : parseCursor(request, "offset", all, starts);
+    return clamp(wanted, starts, ends);
+  }
+
+  /**
+   * Takes the offsets that the cursor lacks from {@code defaults}, and has only their partitions.
+   */
+  private static Map<TopicPartition, Long> parseCursor(
+      Request request, String name, List<TopicPartition> all, Map<TopicPartition, Long> defaults) {
+    Map<TopicPartition, Long> offsets = new HashMap<>(defaults);
+    String[] parts = request.parameters().getOrDefault(name, "").split("\\.");
+    for (int i = 0; i < Math.min(parts.length, all.size()); i++) {
+      if (!parts[i].matches("\\d{0,18}")) {
+        throw new HttpException(400, "An offset has up to 18 digits, unlike '" + parts[i] + "'");
+      }
+      if (!parts[i].isEmpty()) {
+        offsets.replace(all.get(i), Long.valueOf(parts[i]));
+      }
+    }
+    return offsets;
+  }
+
+  private static String cursor(List<TopicPartition> all, Map<TopicPartition, Long> offsets) {
+    return all.stream()
+        .map(each -> Objects.toString(offsets.get(each), ""))
+        .collect(Collectors.joining("."));
+  }
+
+  private static Map<TopicPartition, Long> clamp(
+      Map<TopicPartition, Long> offsets,
+      Map<TopicPartition, Long> low,
+      Map<TopicPartition, Long> high) {
+    Map<TopicPartition, Long> clamped = new HashMap<>(offsets);
+    clamped.replaceAll((each, offset) -> Math.max(low.get(each), Math.min(offset, high.get(each))));
+    return clamped;
+  }
+
+  /** Returns the first page of both lists. Each keeps its order, even against its timestamps. */
+  private static List<Row> mergeByTime(List<Row> one, List<Row> other) {
+    Deque<Row> left = new ArrayDeque<>(one);
+    Deque<Row> right = new ArrayDeque<>(other);
+    List<Row> page = new ArrayList<>();
+    while (page.size() < Math.min(PAGE_RECORDS, one.size() + other.size())) {
+      boolean leftIsNext =
+          right.isEmpty()
+              || (!left.isEmpty() && left.peek().timestampMillis <= right.peek().timestampMillis);
+      page.add((leftIsNext ? left : right).remove());
+    }
+    return page;
+  }
+
+  private Map<TopicPartition, Long> lastPage(
+      Map<TopicPartition, Long> starts, Map<TopicPartition, Long> ends)
+      throws InterruptedException {
+    acquireTurn();
+    try {
+      return LastRecords.find(client, starts, ends, PAGE_RECORDS, Calls.TIMEOUT);
+    } finally {
+      reading.release();
+    }
+  }
+
+  /** Searches from {@code offset}, {@code time} or the log start; see {@link RecordFilter#of}. */
+  Search search(TopicPartition partition, Request request) throws InterruptedException {
+    RecordFilter filter = RecordFilter.of(request);
+    var one = List.of(partition);
+    var starts = Offsets.list(client, one, OffsetSpec.earliest());
+    var ends = Offsets.list(client, one, OffsetSpec.latest());
+    long from = requestedStart(request, one, starts, ends).get(partition);
+    int partitions = Calls.await(admin.describeTopic(partition.topic())).partitions().size();
+    Integer keyPartition =
+        filter.key() == null ? null : Murmur2.partition(filter.key().array(), partitions);
     // Readers take turns, so a user with one search at a time delays the others by one search.
-    if (!searching.tryAcquire()) {
+    if (!searching.tryAcquire(Calls.TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)) {
       throw new HttpException(503, "You can run one search at a time. Retry when it has ended");
     }
     try {
-      return search(partition, query.key(), start, Math.max(start, Math.min(offset, end)), end);
+      List<Row> rows = new ArrayList<>();
+      long to = scan(partition, filter, from, ends.get(partition), rows);
+      return new Search(rows, from, to, ends.get(partition), keyPartition);
     } finally {
       searching.release();
     }
@@ -129,11 +251,11 @@ final class RecordApi {
 
   /**
    * Scans forward until it has a page of matches, reaches {@code end} or has used up its limits.
+   * Returns the offset at which it has stopped.
    */
-  private Page search(TopicPartition partition, byte[] key, long start, long from, long end)
+  private long scan(
+      TopicPartition partition, RecordFilter filter, long from, long end, List<Row> rows)
       throws InterruptedException {
-    int partitions = Calls.await(admin.describeTopic(partition.topic())).partitions().size();
-    List<Row> rows = new ArrayList<>();
     long to = end;
     acquireTurn();
     try (var reader = newReader(SEARCH_RECORDS);
@@ -146,7 +268,7 @@ final class RecordApi {
         if (limit < BatchHeader.nextOffset(ByteBuffer.wrap(batch.value()), 0)) {
           to = limit;
         }
-        read += addRows(batch, to, ByteBuffer.wrap(key), rows);
+        read += addRows(batch, to, filter, rows);
         boolean more = to == end && read < SEARCH_RECORDS && rows.size() < PAGE_RECORDS;
         batch = more ? scanner.poll(Duration.ofMillis(deadline.remainingMillis())) : null;
       }
@@ -159,72 +281,39 @@ final class RecordApi {
       if (to == from && from < end) {
         throw new HttpException(503, "No record arrived in time: " + reader.health());
       }
+      return to;
     } finally {
       reading.release();
     }
-    var search = new Search(from, to, Murmur2.partition(key, partitions));
-    return new Page(rows, start, end, false, null, to < end ? to : null, search);
   }
 
-  /** Reads from an offset. One outside the log selects the first or last page. */
-  private Page page(TopicPartition partition, long start, long offset, long end, boolean heldBack)
-      throws InterruptedException {
-    long from = Math.max(start, offset < end ? offset : end - PAGE_RECORDS);
-    List<Row> rows = read(partition, from, end);
-    boolean gaps = hasGaps(rows, from, end) || isCompacted(partition);
-    if (gaps && offset >= end) {
-      from = pageBefore(partition, start, end, true);
-      rows = read(partition, from, end);
-    }
-    long next = rows.size() < PAGE_RECORDS ? end : rows.get(rows.size() - 1).offset() + 1;
-    Long older = from > start ? pageBefore(partition, start, from, gaps) : null;
-    return new Page(rows, start, end, heldBack, older, next < end ? next : null, null);
-  }
-
-  private static boolean hasGaps(List<Row> page, long from, long end) {
-    long offsets = Math.min(PAGE_RECORDS, end - from);
-    return page.stream().filter(row -> row.offset() < from + offsets).count() < offsets;
-  }
-
-  private boolean isCompacted(TopicPartition partition) throws InterruptedException {
-    return Calls.await(admin.describeTopic(partition.topic())).cleanupPolicy()
-        != CleanupPolicy.DELETE;
-  }
-
-  /**
-   * Returns the offset of the last full page before {@code end}, or else {@code start}.
-   *
-   * @param gaps whether to expect offsets without a record, after compaction or an abort
-   */
-  private long pageBefore(TopicPartition partition, long start, long end, boolean gaps)
-      throws InterruptedException {
-    long high = Math.max(start, end - PAGE_RECORDS);
-    if (!gaps) {
-      return high;
-    }
-    // A log cannot be read backwards, so this is a binary search. It tries the end first, which
-    // usually has no gaps and which a page that follows the log asks for every second.
-    long low = start;
-    for (long middle = high; low < high; middle = (low + high + 1) / 2) {
-      List<Row> rows = read(partition, middle, end);
-      if (rows.size() == PAGE_RECORDS) {
-        low = rows.get(0).offset();
-      } else {
-        high = middle - 1;
+  /** Returns a queue's oldest waiting jobs. */
+  List<Job> waiting(String name) throws InterruptedException {
+    QueueAdmin.Description queue = Calls.await(admin.queues().peek(name, PAGE_RECORDS));
+    List<Job> jobs = new ArrayList<>();
+    for (QueueAdmin.WaitingRecord waiting : queue.waiting()) {
+      QueueAdmin.RecordStatus status = waiting.status();
+      var partition = new TopicPartition(queue.spec().topic(), waiting.partition());
+      Long until = status.until().map(Instant::toEpochMilli).orElse(null);
+      for (Row row : read(partition, status.offset(), status.offset() + 1)) {
+        jobs.add(new Job(row, status.state(), status.attempts(), until));
       }
     }
-    return low;
+    return jobs;
   }
 
   private List<Row> read(TopicPartition partition, long from, long end)
       throws InterruptedException {
+    if (from >= end) {
+      return List.of();
+    }
     acquireTurn();
     try (var scanner =
         new RecordScanner(
             newReader(PAGE_RECORDS), Map.of(partition, from), Map.of(partition, end))) {
       List<Row> rows = new ArrayList<>();
       for (var batch = scanner.next(Calls.TIMEOUT); batch != null; ) {
-        addRows(batch, end, null, rows);
+        addRows(batch, end, record -> true, rows);
         batch = rows.size() < PAGE_RECORDS ? scanner.next(Calls.TIMEOUT) : null;
       }
       return rows;
@@ -233,28 +322,21 @@ final class RecordApi {
     }
   }
 
-  /**
-   * Adds a batch's records below {@code end} until the page is full.
-   *
-   * @param key the key that they must have, or null for any
-   * @return the number of records read
-   */
+  /** Adds a batch's matches below {@code end} until the page is full. Returns the records read. */
   private static int addRows(
-      ConsumerRecord<byte[], byte[]> batch, long end, ByteBuffer key, List<Row> rows) {
-    int read = 0;
-    try (RecordCursor record = RecordCursor.open(ByteBuffer.wrap(batch.value()))) {
-      while (rows.size() < PAGE_RECORDS && record.next() && record.offset() < end) {
-        if (record.offset() >= batch.offset()) {
-          read++;
-          if (key == null || key.equals(record.key())) {
-            rows.add(row(record));
+      ConsumerRecord<byte[], byte[]> batch,
+      long end,
+      Predicate<RecordCursor> filter,
+      List<Row> rows) {
+    return Batches.forEach(
+        batch,
+        end,
+        record -> {
+          if (filter.test(record)) {
+            rows.add(row(batch.partition(), record));
           }
-        }
-      }
-    } catch (InvalidBatchException e) {
-      throw new HttpException(422, "Cannot read offset " + batch.offset() + ": " + e.getMessage());
-    }
-    return read;
+          return rows.size() < PAGE_RECORDS;
+        });
   }
 
   private void acquireTurn() throws InterruptedException {
@@ -264,20 +346,16 @@ final class RecordApi {
   }
 
   private Reader<byte[], byte[]> newReader(int records) {
-    return client.reader(
-        ReaderConfig.builder()
-            .prefetch(Prefetch.of(records).withBytes(1 << 20).withMaxPollRecords(1))
-            .wholeBatches(true)
-            .dataLossPolicy(DataLossPolicy.SKIP)
-            .build());
+    return Batches.reader(client, records, DataLossPolicy.SKIP);
   }
 
-  private static Row row(RecordCursor record) {
+  private static Row row(int partition, RecordCursor record) {
     List<Field> headers = new ArrayList<>();
     for (var each = record.headers(); headers.size() < MAX_HEADERS && each.next(); ) {
       headers.add(new Field(preview(each.name()), preview(each.value())));
     }
     return new Row(
+        partition,
         record.offset(),
         record.timestamp(),
         preview(record.key()),
@@ -302,7 +380,8 @@ final class RecordApi {
         (int) number(record, FailureHeaderNames.ORIGIN_PARTITION, -1),
         number(record, FailureHeaderNames.ORIGIN_OFFSET, -1),
         (int) number(record, FailureHeaderNames.ATTEMPTS, 0),
-        preview(record.header(FailureHeaderNames.REASON)));
+        Preview.of(record.header(FailureHeaderNames.REASON), MAX_STACK_BYTES),
+        Preview.of(record.header(FailureHeaderNames.STACK), MAX_STACK_BYTES));
   }
 
   private static long number(RecordCursor record, String header, long absent) {
@@ -315,12 +394,12 @@ final class RecordApi {
   List<DeadLetters> deadLetters() throws InterruptedException {
     List<TopicPartition> partitions = deadLetterPartitions();
     var marks = Calls.await(admin.committedOffsets(DeadLetterTopics.PROGRESS_GROUP, partitions));
-    var starts = lookUp(partitions, OffsetSpec.earliest());
-    var ends = lookUp(partitions, OffsetSpec.latest());
+    var starts = Offsets.list(client, partitions, OffsetSpec.earliest());
+    var ends = Offsets.list(client, partitions, OffsetSpec.latest());
     List<DeadLetters> rows = new ArrayList<>();
     for (TopicPartition each : partitions) {
-      long start = starts.get(each).offset();
-      long end = ends.get(each).offset();
+      long start = starts.get(each);
+      long end = ends.get(each);
       if (end > start) {
         long open = DeadLetterTopics.countOpen(start, end, marks.get(each));
         long firstOpen = DeadLetterTopics.firstOpen(start, marks.get(each));
@@ -333,19 +412,8 @@ final class RecordApi {
   private List<TopicPartition> deadLetterPartitions() throws InterruptedException {
     List<TopicPartition> partitions = new ArrayList<>();
     for (String topic : Calls.await(DeadLetterTopics.list(admin))) {
-      for (var each : Calls.await(admin.describeTopic(topic)).partitions()) {
-        partitions.add(new TopicPartition(topic, each.partition()));
-      }
+      partitions.addAll(Offsets.partitions(Calls.await(admin.describeTopic(topic))));
     }
     return partitions;
-  }
-
-  private long lookUp(TopicPartition partition, OffsetSpec spec) throws InterruptedException {
-    return lookUp(List.of(partition), spec).get(partition).offset();
-  }
-
-  private Map<TopicPartition, Admin.OffsetAndTime> lookUp(
-      List<TopicPartition> partitions, OffsetSpec spec) throws InterruptedException {
-    return Calls.await(admin.listOffsets(partitions, spec));
   }
 }

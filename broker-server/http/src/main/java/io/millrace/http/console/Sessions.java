@@ -22,11 +22,16 @@ final class Sessions implements AutoCloseable {
 
   /** A client and the endpoints that use it. */
   record Session(
-      MillraceClient client, ClusterApi cluster, ConsumerApi consumers, RecordApi records) {}
+      MillraceClient client,
+      ClusterApi cluster,
+      ConsumerApi consumers,
+      RecordApi records,
+      Actions actions) {}
 
   private final BrokerServices broker;
   private final Authorizer authorizer;
   private final Semaphore reading = new Semaphore(1, true);
+  private final Semaphore redriving = new Semaphore(1);
 
   /** Least recently used first. A new password results in a new principal. */
   private final Map<Principal, Session> sessions = new LinkedHashMap<>(MAX_SESSIONS, 0.75f, true);
@@ -69,7 +74,8 @@ final class Sessions implements AutoCloseable {
         client,
         new ClusterApi(client.admin(), broker.identity().id(), broker.clock()),
         new ConsumerApi(client),
-        new RecordApi(client, reading));
+        new RecordApi(client, reading),
+        new Actions(client, redriving));
   }
 
   @Override

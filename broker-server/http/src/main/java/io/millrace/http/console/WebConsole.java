@@ -1,13 +1,12 @@
 package io.millrace.http.console;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import io.millrace.auth.AuthExtension;
 import io.millrace.auth.Authorizer;
 import io.millrace.auth.Principal;
 import io.millrace.broker.BrokerServices;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
 import io.millrace.common.TopicPartition;
 import io.millrace.http.server.HttpException;
 import io.millrace.http.server.HttpLogin;
@@ -16,8 +15,7 @@ import io.millrace.http.server.Response;
 import io.millrace.http.server.Route;
 import io.millrace.inspect.ClusterHealth;
 import java.io.IOException;
-import java.util.HexFormat;
-import java.util.function.Function;
+import java.util.Map;
 
 /**
  * Serves the console's files and its JSON endpoints. Connects to the cluster on first use.
@@ -29,8 +27,10 @@ public final class WebConsole implements Route, AutoCloseable {
   private final HttpLogin login;
   private final Authorizer authorizer;
   private final Sessions sessions;
+  private final boolean allowsActions;
 
-  public WebConsole(BrokerServices broker, HttpLogin login) {
+  public WebConsole(BrokerServices broker, HttpLogin login, boolean allowsActions) {
+    this.allowsActions = allowsActions;
     this.broker = broker;
     this.login = login;
     authorizer = broker.extension(AuthExtension.class).authorizer();
@@ -53,27 +53,47 @@ public final class WebConsole implements Route, AutoCloseable {
       return Json.response(broker.events().recent());
     }
     try {
-      return Json.response(query(sessions.get(user, request.credentials()), request));
+      Sessions.Session session = sessions.get(user, request.credentials());
+      return Json.response(
+          request.isPost() ? act(session.actions(), request) : query(session, request));
     } catch (IllegalArgumentException e) {
       throw new HttpException(400, e.getMessage());
     } catch (MillraceException e) {
-      throw new HttpException(statusOf(e.code()), e.getMessage());
+      throw new HttpException(
+          statusOf(e.code()),
+          e.getMessage()
+              + (request.isPost() && e.outcome() == Outcome.UNKNOWN ? " (outcome unknown)" : ""));
     }
   }
 
-  private static Object query(Sessions.Session session, Request request)
-      throws InterruptedException {
+  private Object act(Actions actions, Request request) throws InterruptedException {
+    if (!allowsActions) {
+      throw new HttpException(
+          403, "Actions need auth.enabled=true, or a cluster that listens only on loopback");
+    }
+    return switch (request.path()) {
+      case "/api/send" -> actions.send(request);
+      case "/api/redrive" -> actions.redrive(request);
+      case "/api/reset" -> actions.reset(request);
+      default -> throw new HttpException(404, "Not found");
+    };
+  }
+
+  private Object query(Sessions.Session session, Request request) throws InterruptedException {
     return switch (request.path()) {
       case "/api/cluster" -> session.cluster().describe();
       case "/api/groups" -> session.consumers().groups();
-      case "/api/group" -> session.consumers().group(text(request, "name"));
+      case "/api/group" -> session.consumers().group(request.text("name"));
       case "/api/queues" -> session.consumers().queues();
       case "/api/positions" -> session.consumers().positions(partition(request));
       case "/api/dead-letters" -> session.records().deadLetters();
-      case "/api/records" -> session.records().query(recordQuery(request));
+      case "/api/records" -> session.records().page(request);
+      case "/api/search" -> session.records().search(partition(request), request);
+      case "/api/waiting" -> session.records().waiting(request.text("name"));
+      case "/api/actions" -> Map.of("allowed", allowsActions);
       case "/api/history" ->
-          has(request, "topic")
-              ? session.cluster().history(text(request, "topic"), partition(request).partition())
+          request.has("topic")
+              ? session.cluster().history(request.text("topic"), partition(request).partition())
               : session.cluster().history(ClusterHealth.METADATA, 0);
       default -> throw new HttpException(404, "Not found");
     };
@@ -84,64 +104,13 @@ public final class WebConsole implements Route, AutoCloseable {
       case INVALID_TOPIC_NAME, INVALID_GROUP_NAME, WRONG_GROUP_TYPE -> 400;
       case NOT_AUTHORIZED -> 403;
       case UNKNOWN_TOPIC, UNKNOWN_PARTITION, UNKNOWN_GROUP, UNKNOWN_QUEUE -> 404;
-      case UNREADABLE_BATCH -> 422;
+      case REJECTED, UNREADABLE_BATCH -> 422;
       default -> 503;
     };
   }
 
-  private static String text(Request request, String name) {
-    String value = request.parameters().get(name);
-    if (value == null) {
-      throw new HttpException(400, "The parameter '" + name + "' is required");
-    }
-    return value;
-  }
-
-  private static long number(Request request, String name, int maxDigits) {
-    String value = text(request, name);
-    if (value.length() > maxDigits || !value.matches("[0-9]+")) {
-      throw new HttpException(
-          400, "The %s must have 1 to %s digits, but is '%s'".formatted(name, maxDigits, value));
-    }
-    return Long.parseLong(value);
-  }
-
   private static TopicPartition partition(Request request) {
-    return new TopicPartition(text(request, "topic"), (int) number(request, "partition", 9));
-  }
-
-  private static boolean has(Request request, String name) {
-    return !request.parameters().getOrDefault(name, "").isEmpty();
-  }
-
-  private static RecordApi.Query recordQuery(Request request) {
-    if (has(request, "offset") && has(request, "time")) {
-      throw new HttpException(400, "Both an offset and a time are given. Clear one of them");
-    }
-    Function<String, Long> optional = name -> has(request, name) ? number(request, name, 18) : null;
-    return new RecordApi.Query(
-        partition(request),
-        optional.apply("offset"),
-        optional.apply("time"),
-        optional.apply("end"),
-        has(request, "key") ? key(text(request, "key"), has(request, "hex")) : null);
-  }
-
-  private static byte[] key(String text, boolean hex) {
-    String digits = text.replace(" ", "");
-    if (hex && (digits.length() % 2 != 0 || !digits.matches("\\p{XDigit}*"))) {
-      throw new HttpException(
-          400,
-          "The key '%s' is not hex. Use two digits for each byte, as in 00 ff".formatted(text));
-    }
-    byte[] key = hex ? HexFormat.of().parseHex(digits) : text.getBytes(UTF_8);
-    if (key.length > RecordApi.MAX_FIELD_BYTES) {
-      throw new HttpException(
-          400,
-          "The key has %s bytes, but the limit is %s. Look for it in the output of: millrace consume"
-              .formatted(key.length, RecordApi.MAX_FIELD_BYTES));
-    }
-    return key;
+    return new TopicPartition(request.text("topic"), (int) request.number("partition", 9));
   }
 
   @Override

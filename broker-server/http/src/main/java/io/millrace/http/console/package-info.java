@@ -1,5 +1,5 @@
 /**
- * The read-only web console. Start at {@link io.millrace.http.console.WebConsole}.
+ * The web console. Start at {@link io.millrace.http.console.WebConsole}.
  *
  * <p>The console is an ordinary client of the cluster, and logs in with the password of its user,
  * so the brokers enforce the ACLs. It sends the same requests as the command line, and uses the

@@ -10,7 +10,8 @@ import io.millrace.common.ErrorCode;
 /**
  * Checks the credentials of each request with the broker's {@link Authenticator}. There are no
  * cookies or tokens, so a revocation applies to the next request. Cross-site requests are harmless,
- * because no route changes anything and no response allows another origin to read it. Thread-safe.
+ * because {@link Request} rejects their POST, nothing else changes anything, and no response allows
+ * another origin to read it. Thread-safe.
  */
 public record HttpLogin(Authorizer authorizer, Authenticator authenticator) {
 

@@ -6,6 +6,7 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.ServerTls;
 import io.netty.bootstrap.ServerBootstrap;
+import io.netty.buffer.ByteBufUtil;
 import io.netty.channel.ChannelFuture;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInitializer;
@@ -14,14 +15,19 @@ import io.netty.channel.EventLoopGroup;
 import io.netty.channel.SimpleChannelInboundHandler;
 import io.netty.channel.socket.SocketChannel;
 import io.netty.channel.socket.nio.NioServerSocketChannel;
+import io.netty.handler.codec.http.HttpContent;
+import io.netty.handler.codec.http.HttpDecoderConfig;
 import io.netty.handler.codec.http.HttpMethod;
 import io.netty.handler.codec.http.HttpRequest;
 import io.netty.handler.codec.http.HttpRequestDecoder;
 import io.netty.handler.codec.http.HttpResponseEncoder;
+import io.netty.handler.codec.http.LastHttpContent;
 import io.netty.handler.ssl.OptionalSslHandler;
 import io.netty.handler.ssl.SslHandler;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -42,6 +48,10 @@ public final class HttpServer implements AutoCloseable {
   static final int MAX_CONNECTIONS = 256;
   private static final int MAX_CONNECTION_SECONDS = 30;
   private static final int CLOSE_SECONDS = 5;
+  private static final int MAX_BODY_BYTES = 64 * 1024;
+
+  /** Fits an offset for each partition of a topic. */
+  private static final int MAX_REQUEST_LINE_BYTES = 16 * 1024;
 
   private final Map<String, Route> monitoring;
   private final Route console;
@@ -100,8 +110,11 @@ public final class HttpServer implements AutoCloseable {
 
   /** Every request passes through here. Throws {@link HttpException} to reject it. */
   private void dispatch(
-      HttpRequest raw, Credentials credentials, Function<Response, ChannelFuture> sender) {
-    Request request = Request.parse(raw, credentials);
+      HttpRequest raw,
+      String body,
+      Credentials credentials,
+      Function<Response, ChannelFuture> sender) {
+    Request request = Request.parse(raw, body, credentials);
     Route route = monitoring.get(request.path());
     if (route != null) {
       monitoringWorkers.submit(route, request, sender);
@@ -140,16 +153,19 @@ public final class HttpServer implements AutoCloseable {
         // Plaintext is decoded too, but only to respond with an error.
         channel.pipeline().addLast(new OptionalSslHandler(tls.context()));
       }
-      // The decoder limits the request line to 4 KiB and the headers to 8 KiB.
-      channel
-          .pipeline()
-          .addLast(new HttpRequestDecoder(), new HttpResponseEncoder(), new Exchange(channel));
+      // The decoder limits the headers to 8 KiB.
+      var decoder =
+          new HttpRequestDecoder(
+              new HttpDecoderConfig().setMaxInitialLineLength(MAX_REQUEST_LINE_BYTES));
+      channel.pipeline().addLast(decoder, new HttpResponseEncoder(), new Exchange(channel));
     }
   }
 
   /** Responds to the first request of a connection and discards all further input. */
   private final class Exchange extends SimpleChannelInboundHandler<Object> {
     private final SocketChannel channel;
+    private final ByteArrayOutputStream body = new ByteArrayOutputStream();
+    private HttpRequest request;
     private boolean started;
 
     Exchange(SocketChannel channel) {
@@ -158,9 +174,28 @@ public final class HttpServer implements AutoCloseable {
 
     @Override
     protected void channelRead0(ChannelHandlerContext context, Object message) {
-      if (started || !(message instanceof HttpRequest request)) {
+      if (started) {
         return;
       }
+      if (message instanceof HttpRequest head) {
+        request = head;
+      }
+      boolean fits = true;
+      if (message instanceof HttpContent part) {
+        fits = body.size() + part.content().readableBytes() <= MAX_BODY_BYTES;
+        if (fits) {
+          body.writeBytes(ByteBufUtil.getBytes(part.content()));
+        }
+        if (part.decoderResult().isFailure()) {
+          request.setDecoderResult(part.decoderResult());
+        }
+      }
+      if (message instanceof LastHttpContent || !fits || request.decoderResult().isFailure()) {
+        respond(fits);
+      }
+    }
+
+    private void respond(boolean bodyFits) {
       started = true;
       channel.config().setAutoRead(false);
       boolean withBody = !request.method().equals(HttpMethod.HEAD);
@@ -168,7 +203,15 @@ public final class HttpServer implements AutoCloseable {
         if (tls != null && channel.pipeline().get(SslHandler.class) == null) {
           throw new HttpException(400, "This port requires TLS. Use https://");
         }
-        dispatch(request, Credentials.of(request, channel), response -> send(response, withBody));
+        if (!bodyFits) {
+          throw new HttpException(
+              413, "The request exceeds " + MAX_BODY_BYTES + " bytes. Use the command line");
+        }
+        dispatch(
+            request,
+            body.toString(StandardCharsets.UTF_8),
+            Credentials.of(request, channel),
+            response -> send(response, withBody));
       } catch (HttpException e) {
         send(e.toResponse(), withBody);
       }

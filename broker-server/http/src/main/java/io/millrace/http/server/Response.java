@@ -27,7 +27,7 @@ public record Response(int status, String contentType, byte[] body) {
         .set("Content-Type", contentType)
         .setInt("Content-Length", body.length)
         .set("Connection", "close")
-        .set("Allow", "GET, HEAD")
+        .set("Allow", "GET, HEAD, POST")
         .set("Cache-Control", "no-store")
         .set("X-Content-Type-Options", "nosniff")
         .set("Content-Security-Policy", "default-src 'self'; frame-ancestors 'none'");

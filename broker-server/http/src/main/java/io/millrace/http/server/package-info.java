@@ -1,5 +1,5 @@
 /**
- * A small read-only HTTP/1.1 server on Netty.
+ * A small HTTP/1.1 server on Netty.
  *
  * <p>{@link io.millrace.http.server.HttpServer} serves one GET or HEAD request per connection, so
  * there is no pipelining and no request body to buffer. {@link io.millrace.http.server.Request}

@@ -1,19 +1,30 @@
 import { useEffect, useRef, useState } from './preact.js';
 
 const TIMEOUT_MILLIS = 10_000;
+const ACTION_TIMEOUT_MILLIS = 30_000;
 const RETRY_MILLIS = 1000;
 
 /** An interval that stops polling after the first success or permanent error. */
 export const ONCE = null;
 
-async function get(url) {
-  const response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MILLIS) }).catch(() => {
+async function call(url, timeoutMillis, options = {}) {
+  const signal = AbortSignal.timeout(timeoutMillis);
+  const response = await fetch(url, { ...options, signal }).catch(() => {
     throw new Error('The broker that serves this page does not respond');
   });
   if (response.ok) return response.json();
   const message = (await response.text()).trim();
   throw Object.assign(new Error(message), { status: response.status });
 }
+
+export const get = (endpoint, params) =>
+  call(`api/${endpoint}?${new URLSearchParams(params)}`, TIMEOUT_MILLIS);
+
+export const post = (endpoint, params) =>
+  call(`api/${endpoint}`, ACTION_TIMEOUT_MILLIS, {
+    method: 'POST',
+    body: new URLSearchParams(params),
+  });
 
 /**
  * Polls an endpoint, one request at a time, and returns a feed: `{ data, time, error, status }`.
@@ -31,7 +42,7 @@ export function useApi(endpoint, params = {}, intervalMillis = 1000, liveParams 
     let active = true;
     async function poll(previous) {
       if (!live.current) return void setTimeout(() => active && poll(previous), RETRY_MILLIS);
-      const next = await get(`${url}&${new URLSearchParams(live.current)}`).then(
+      const next = await get(endpoint, { ...params, ...live.current }).then(
         data => ({ url, data, time: Date.now() }),
         error => ({ ...previous, url, error: error.message, status: error.status }));
       if (active) setFeed(next);

@@ -1,11 +1,12 @@
 // Consumer groups, queues and dead letters.
 
-import { html } from './preact.js';
+import { html, useRef } from './preact.js';
+import { RedriveLetters, ResetGroup } from './actions.js';
 import { useApi } from './api.js';
 import { Chart } from './chart.js';
-import { compact, count, duration, plural, sum } from './format.js';
+import { compact, count, duration, plural, sum, time } from './format.js';
 import { isLagComplete, rate, useSeries } from './history.js';
-import { Records } from './records.js';
+import { Records, Rows } from './records.js';
 import {
   Badge, Card, column, Empty, Facts, Feed, link, nameLink, numberColumn, partitionLink,
   recordLink, Table, Warnings,
@@ -51,7 +52,7 @@ function openDeadLetters(name, cluster, { data, error }) {
   if (!data || error || !own.length) return count(undefined);
   const rows = data.filter(row => row.open > 0 && own.includes(row.topic));
   if (!rows.length) return count(0);
-  const target = link('dead-letters', { topic: rows[0].topic, partition: rows[0].partition });
+  const target = link('dead-letters', { topic: rows[0].topic });
   return html`<a class="badge warn" href=${target}>${count(sum(rows, row => row.open))}</a>`;
 }
 
@@ -185,8 +186,12 @@ export function GroupPage({ params: { name }, cluster, backlog }) {
   const isStuck = row => row.committed === undefined || row.lagMillis > NORMAL_LAG_MILLIS;
   return html`
     <${Feed} feed=${feed}>${group => html`
-      <h1>Group ${name} ${groupState(group.state)}
-        ${group.protocol === 'kafka' && html`<${Badge}>Kafka<//>`}</h1>
+      <div class="heading">
+        <h1>Group ${name} ${groupState(group.state)}
+          ${group.protocol === 'kafka' && html`<${Badge}>Kafka<//>`}</h1>
+        <${ResetGroup} group=${name}
+          topics=${[...new Set(group.partitions.map(row => row.topic))]} />
+      </div>
       ${summary(group)}
       <${Warnings} messages=${group.errors} />
       <${LagChart} backlog=${backlog} names=${[name]} />
@@ -200,7 +205,45 @@ export function GroupPage({ params: { name }, cluster, backlog }) {
     <//>`;
 }
 
-function Queue({ queue: { name, spec, counts, partitions, dead, errors }, backlog }) {
+function WaitingJobs({ name }) {
+  const until = job => job.untilMillis && ` until ${time(job.untilMillis)}`;
+  const columns = [
+    column('State', job => html`${job.state.toLowerCase()}${until(job)}`, 'narrow'),
+    column('Attempts', job => job.attempts, 'narrow number'),
+  ];
+  return html`
+    <${Card} title="Waiting jobs" aside="the oldest ten">
+      <${Feed} feed=${useApi('waiting', { name }, 2000)}>${jobs => html`
+        <${Rows} records=${jobs.map(job => ({ ...job, ...job.record }))} extraColumns=${columns}
+          empty="No job is waiting." />`}
+      <//>
+    <//>`;
+}
+
+/** A record that has entered the queue is either unfinished or in one of the totals. */
+function Rates({ queue }) {
+  const { acked, redelivered, deadLettered, expired, purged, lost } = queue.counts ?? {};
+  const totals = Object.entries({
+    'Incoming': queue.unfinished + acked + deadLettered + expired + purged + lost,
+    'Acked': acked,
+    'Redelivered': redelivered,
+    'Dead-lettered': deadLettered,
+  });
+  const series = useSeries(queue, () => totals);
+  const facts = totals.map(([name]) => [name, `${compact(Math.max(0, rate(series, name)))}/s`]);
+  return html`
+    <${Card} title="Rates" aside="over the last 30 seconds">
+      <${Facts} facts=${Object.fromEntries(facts)} />
+    <//>`;
+}
+
+const WORKER_COLUMNS = [
+  column('Client', ([name]) => name, 'wrap'),
+  numberColumn('Leased jobs', ([, leased]) => leased),
+];
+
+function Queue({ queue, backlog }) {
+  const { name, spec, counts, partitions, dead, consumers, errors } = queue;
   const { topic } = spec;
   const settings = {
     'Topic': nameLink('topic', topic),
@@ -239,6 +282,13 @@ function Queue({ queue: { name, spec, counts, partitions, dead, errors }, backlo
       <${Card} title="Totals" aside="since the queue was created"><${Facts} facts=${totals} /><//>
       <${LagChart} backlog=${backlog} names=${[name]} />
     </div>
+    <div class="columns">
+      <${Rates} queue=${queue} />
+      <${Card} title="Workers">
+        <${Table} columns=${WORKER_COLUMNS} rows=${Object.entries(consumers)} empty="No workers." />
+      <//>
+    </div>
+    <${WaitingJobs} name=${name} />
     <${Card} title="Partitions"><${Table} columns=${partitionColumns} rows=${partitions} /><//>
     ${dead.length > 0 && html`
       <${Card} title="Failed records" aside=${html`<code>millrace queue retry|skip</code>`}>
@@ -253,30 +303,37 @@ export const QueuePage = ({ params, queues, backlog }) => html`
     return html`<${Queue} queue=${queue} backlog=${backlog} />`;
   }}<//>`;
 
-export function DeadLettersPage({ params, cluster, deadLetters }) {
-  const columns = [
-    column('Topic', ({ topic, partition }) =>
-      html`<a href=${link('dead-letters', { topic, partition })}>${topic}</a>`),
-    numberColumn('Partition', row => row.partition),
-    numberColumn('Open', row => row.open),
-    numberColumn('Stored', row => row.stored),
-  ];
+/** Shows a dead-letter topic from its first open records on. `rows` has its non-empty partitions. */
+function DeadLetterTopic({ topic, rows }) {
+  const open = sum(rows, row => row.open);
+  const firstOpen =
+    topic.partitions.map((each, i) => rows.find(row => row.partition === i)?.firstOpen);
   return html`
-    <${Feed} feed=${deadLetters}>${rows => {
-      const selected = rows.find(row => (params.topic
-        ? row.topic === params.topic && row.partition === Number(params.partition)
-        : row.open > 0));
-      const topic = cluster.topics.find(each => each.name === selected?.topic);
-      return html`
-        <${Card} title="Dead letters"
-          aside="${count(sum(rows, row => row.open))} open: neither redriven nor purged">
-          <${Table} columns=${columns} rows=${rows} limit=${8} empty="No dead letters." />
-        <//>
-        ${topic && html`
-          <div class="heading">
-            <h1>${topic.name}</h1><code>millrace dlq redrive ${topic.name}</code>
-          </div>
-          <${Records} key=${topic.id} topic=${topic} partition=${selected.partition}
-            offset=${selected.open ? selected.firstOpen : ''} />`}`;
-    }}<//>`;
+    <div class="heading">
+      <h1>${topic.name}</h1><${RedriveLetters} topic=${topic.name} open=${open} />
+    </div>
+    <${Records} topic=${topic} offset=${open ? firstOpen.join('.') : ''} />`;
+}
+
+export function DeadLettersPage({ params, cluster, deadLetters }) {
+  const rowsOf = name => deadLetters.data.filter(row => row.topic === name);
+  const columns = [
+    column('Topic', topic => html`<a href=${link('dead-letters', { topic })}>${topic}</a>`),
+    numberColumn('Open', name => sum(rowsOf(name), row => row.open)),
+    numberColumn('Stored', name => sum(rowsOf(name), row => row.stored)),
+  ];
+  // The choice is made once, so that a redrive's dialog cannot move on to another topic.
+  const selected = useRef(params.topic);
+  selected.current ??= deadLetters.data?.find(row => row.open > 0)?.topic;
+  const topic = cluster.topics.find(each => each.name === selected.current);
+  return html`
+    <${Feed} feed=${deadLetters}>${rows => html`
+      <${Card} title="Dead letters"
+        aside="${count(sum(rows, row => row.open))} open: neither redriven nor purged">
+        <${Table} columns=${columns} rows=${[...new Set(rows.map(row => row.topic))]} limit=${8}
+          empty="No dead letters." />
+      <//>
+      ${topic && html`
+        <${DeadLetterTopic} key=${topic.id} topic=${topic} rows=${rowsOf(topic.name)} />`}`}
+    <//>`;
 }

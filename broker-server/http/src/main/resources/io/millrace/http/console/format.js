@@ -31,3 +31,31 @@ export const preciseTime = millis => `${time(millis)}.${String(millis % 1000).pa
 
 /** Adds up a value of each item. The result is NaN, shown as a dash, if any is undefined. */
 export const sum = (items, value) => items.reduce((total, item) => total + value(item), 0);
+
+const JSON_TOKEN = /"(?:\\.|[^"\\])*"?|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g;
+const MAX_INDENT = 40;
+
+function isJson(text) {
+  try {
+    return typeof JSON.parse(text) === 'object';
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Indents JSON, or its beginning, and returns other text unchanged. It changes only white space,
+ * because parsing and printing would round long numbers such as ids.
+ */
+export function indentJson(text, truncated) {
+  if (!(truncated ? /^[\s[]*\{\s*"/.test(text) : isJson(text))) return text;
+  let depth = 0;
+  const newline = () => '\n'.padEnd(1 + Math.min(2 * depth, MAX_INDENT));
+  return text.replace(JSON_TOKEN, token => {
+    const [opens, closes] = [['{', '['].includes(token), ['}', ']'].includes(token)];
+    depth += opens - closes;
+    if (opens || token === ',') return token + newline();
+    if (closes) return newline() + token;
+    return token === ':' ? ': ' : token.trim();
+  });
+}

@@ -5,7 +5,7 @@ import { bytes, count, duration } from './format.js';
 import { ReplicaGrid } from './grid.js';
 import { Badge, Card, Events, Facts, link, Warnings } from './widgets.js';
 
-function Broker({ broker: { id, address, problem, status }, cluster }) {
+function Broker({ broker: { id, address, version, rack, problem, status }, cluster }) {
   const partitions = cluster.topics.flatMap(topic => topic.partitions);
   const facts = status && {
     'Leads': count(partitions.filter(each => each.leader === id).length),
@@ -21,6 +21,7 @@ function Broker({ broker: { id, address, problem, status }, cluster }) {
     <${Badge} level=${level}>${state}<//>`;
   return html`
     <${Card} title=${html`Broker ${id} <small>${address}</small>`} aside=${badges}>
+      <small>version ${version}${rack && ` · rack ${rack}`}</small>
       ${status && html`<${Facts} facts=${facts} />`}
       ${problem && html`<p class="notice ${level}">${problem}</p>`}
     <//>`;

@@ -1,4 +1,5 @@
-import { html } from './preact.js';
+import { html, useState } from './preact.js';
+import { SendRecord } from './actions.js';
 import { Chart } from './chart.js';
 import { bytes, constant, count, duration, sum } from './format.js';
 import { ReplicaGrid } from './grid.js';
@@ -34,9 +35,15 @@ export function TopicsPage({ cluster, throughput }) {
     numberColumn('Size', sizeOf, bytes),
     numberColumn('Retention', topic => topic.settings, retention),
   ];
+  const [filter, setFilter] = useState('');
+  const rows = cluster.topics.filter(({ name }) => name.toLowerCase().includes(filter));
+  const input = html`
+    <input name="filter" type="search" placeholder="Filter by name" aria-label="Filter by name"
+      onInput=${event => setFilter(event.target.value.trim().toLowerCase())} />`;
   return html`
-    <${Card} title="Topics">
-      <${Table} columns=${columns} rows=${cluster.topics} limit=${100} empty="No topics yet." />
+    <${Card} title="Topics" aside=${input}>
+      <${Table} columns=${columns} rows=${rows} limit=${100}
+        empty=${filter ? 'No topic matches.' : 'No topics yet.'} />
     <//>`;
 }
 
@@ -61,9 +68,8 @@ export function TopicPage({ params: { name }, cluster, throughput }) {
     numberColumn('Size', each => leaderLog(each)?.bytes, bytes),
     column('Health', each => each.problems.join('; ') || 'ok'),
   ];
-  const firstWithRecords = partitions.find(each => each.highWatermark > leaderLog(each)?.start);
   return html`
-    <h1>${name} ${health(topic)}</h1>
+    <div class="heading"><h1>${name} ${health(topic)}</h1><${SendRecord} topic=${name} /></div>
     <div class="columns">
       <${Card} title="Settings">
         <${Facts} facts=${facts} /><p class="muted">${topic.durability}</p>
@@ -72,6 +78,6 @@ export function TopicPage({ params: { name }, cluster, throughput }) {
         names=${[name]} />
     </div>
     <${ReplicaGrid} topics=${[topic]} brokers=${cluster.brokers} />
-    <${Records} topic=${topic} partition=${firstWithRecords?.partition ?? 0} />
+    <${Records} topic=${topic} />
     <${Card} title="Partitions"><${Table} columns=${columns} rows=${partitions} /><//>`;
 }

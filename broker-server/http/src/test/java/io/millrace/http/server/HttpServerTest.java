@@ -120,7 +120,19 @@ class HttpServerTest {
     assertStatus(400, get("/" + "x".repeat(100_000), "localhost"));
     assertStatus(400, get("/health", "x".repeat(100_000)));
     assertStatus(
-        405, "POST /health HTTP/1.1\r\nContent-Length: 1000000\r\n\r\n" + "x".repeat(1_000_000));
+        413, "POST /health HTTP/1.1\r\nContent-Length: 1000000\r\n\r\n" + "x".repeat(1_000_000));
+  }
+
+  @Test
+  void acceptsAPostOnlyFromItsOwnOrigin() throws IOException {
+    String post = "POST /a HTTP/1.1\r\nHost: %s\r\n%sContent-Length: 5\r\n\r\nk=a+b";
+    assertThat(read(send(post.formatted("localhost:1", "Origin: http://localhost:1\r\n"))))
+        .endsWith("/a{k=a b}\n");
+    assertStatus(403, post.formatted("localhost:1", ""));
+    for (String origin : List.of("null", "http://localhost:2", "http://evil.example")) {
+      assertStatus(403, post.formatted("localhost:1", "Origin: " + origin + "\r\n"));
+    }
+    assertStatus(403, post.formatted("evil.example", "Origin: http://evil.example\r\n"));
   }
 
   @Test

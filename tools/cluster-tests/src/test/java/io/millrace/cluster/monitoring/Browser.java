@@ -92,16 +92,18 @@ final class Browser implements AutoCloseable {
   }
 
   /**
-   * Sets the named fields of the page's form and clears the others. Any value checks a checkbox.
+   * Sets the named fields of the open dialog or else the page, and clears the others. Any value
+   * checks a checkbox.
    */
   void fill(Map<String, String> fields) throws IOException, InterruptedException {
     String script =
         """
-        const form = document.querySelector('form');
-        form.querySelectorAll('input').forEach(input => {
+        const form = document.querySelector('dialog[open]') ?? document;
+        form.querySelectorAll('input, textarea').forEach(input => {
           const value = arguments[0][input.name];
           if (input.type === 'checkbox') input.checked = Boolean(value);
           else input.value = value ?? '';
+          input.dispatchEvent(new Event('input'));
         });
         """;
     run(script, fields);
@@ -124,7 +126,7 @@ final class Browser implements AutoCloseable {
         .toList();
   }
 
-  private JsonNode run(String script, Object argument) throws IOException, InterruptedException {
+  JsonNode run(String script, Object argument) throws IOException, InterruptedException {
     return send("POST", "/execute/sync", Map.of("script", script, "args", List.of(argument)));
   }
 

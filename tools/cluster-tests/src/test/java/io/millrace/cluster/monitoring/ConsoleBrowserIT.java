@@ -17,6 +17,7 @@ import io.millrace.cluster.replication.SteadyLoad;
 import io.millrace.common.Header;
 import io.millrace.common.TopicPartition;
 import io.millrace.embedded.ClusterFixture;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.LocalDateTime;
@@ -25,6 +26,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.regex.Pattern;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.serialization.StringDeserializer;
@@ -202,7 +204,7 @@ class ConsoleBrowserIT {
       browser.awaitText(".records", "following.*No records here");
       browser.fill(Map.of("key", MARKUP));
       browser.click("Find");
-      browser.awaitText(".records", "nothing to search.*send this key to partition " + home);
+      browser.awaitText(".records", "Searched 0 offsets.*send this key to partition " + home);
       browser.screenshot("find-elsewhere");
       browser.click("Search there");
       assertShowsMarkupIn(".key");
@@ -234,10 +236,10 @@ class ConsoleBrowserIT {
 
       browser.fill(Map.of("key", "even"));
       browser.click("Find");
-      browser.awaitText(".records", "offsets 0 to 20 and found 10 records. 12 offsets left");
+      browser.awaitText(".records", "21 offsets and found 10 records. 1 partition left");
       browser.screenshot("find-key");
       browser.click("Continue");
-      browser.awaitText(".records", "offsets 21 to 32 and found 6 records. That is the end");
+      browser.awaitText(".records", "33 offsets and found 6 records. That is the end");
 
       browser.fill(Map.of("time", soon.toString()));
       browser.click("Find");
@@ -375,7 +377,140 @@ class ConsoleBrowserIT {
       browser.awaitText("tr:has(a[href*=jobs-orders])", "–up to date");
       browser.awaitText("tr:has(a[href*=jobs-payroll])", "need a permission on the topic payroll");
       browser.screenshot("restricted");
+
+      browser.open(url + "#topic?name=orders");
+      confirm("Send a record…", Map.of("value", "v"));
+      browser.awaitText("dialog .bad", "NOT_AUTHORIZED.*ann");
+      browser.screenshot("denied");
     }
+  }
+
+  @Test
+  void browsesAndSearchesAWholeTopicAndResetsAGroup() throws Exception {
+    try (var cluster =
+        ClusterFixture.builder()
+            .brokers(1)
+            .http()
+            .topic("orders", 3)
+            .topic("payments", 1)
+            .start()) {
+      var producer = cluster.client().producer(Serdes.string(), Serdes.string());
+      long start = System.currentTimeMillis() - 100;
+      for (int i = 0; i < 15; i++) {
+        producer
+            .send(ProducerRecord.of("orders", i % 3, "k", "v" + i).withTimestamp(start + i))
+            .join();
+      }
+      browser.open(cluster.httpUrl(1));
+      browser.awaitText("small", "version \\d+\\.");
+      browser.click("Topics");
+      browser.awaitText("td a", "^orders\npayments$");
+      browser.fill(Map.of("filter", "ORD"));
+      browser.awaitText("td a", "^orders$");
+      browser.click("orders");
+      browser.awaitText("summary", "^v5\nv6\n(.*\n){7}v14$");
+      browser.click("← Older");
+      browser.awaitText("summary", "^v0\nv1\nv2\nv3\nv4$");
+      browser.fill(Map.of("value", "v1"));
+      browser.click("Find");
+      browser.awaitText(".records", "15 offsets and found 6 records. That is the end");
+
+      browser.click("Send a record…");
+      browser.screenshot("send");
+      browser.click("Cancel");
+      String json = "{\"id\":9007199254740993,\"tags\":[\"a, b\"]}";
+      confirm("Send a record…", Map.of("value", json, "headers", "trace=t-42"));
+      browser.awaitText("dialog .notice", "Stored in orders-. at 5");
+      browser.click("Close");
+      browser.fill(Map.of("header", "trace=42"));
+      browser.click("Find");
+      browser.awaitText(".records", "16 offsets and found 1 record");
+      browser.click(json);
+      assertThat(browser.texts(".block"))
+          .containsExactly("{\n  \"id\": 9007199254740993,\n  \"tags\": [\n    \"a, b\"\n  ]\n}");
+      browser.screenshot("topic");
+
+      var first = new TopicPartition("orders", 0);
+      cluster.client().admin().groups().reset("billing", Map.of(first, 5L), false).join();
+      browser.open(cluster.httpUrl(1) + "#group?name=billing");
+      confirm("Reset offsets…", Map.of());
+      browser.screenshot("reset");
+      browser.awaitText("dialog .notice", "Reset 3 partitions");
+      assertThat(
+              cluster
+                  .client()
+                  .admin()
+                  .committedOffsets("billing", List.of(first))
+                  .join()
+                  .get(first)
+                  .offset())
+          .isZero();
+    }
+  }
+
+  @Test
+  void showsAQueueAtWorkAndRedrivesItsDeadLetters() throws Exception {
+    var permits = new Semaphore(0);
+    var broken = new AtomicBoolean(true);
+    try (var cluster = ClusterFixture.builder().brokers(1).http().topic("emails", 1).start()) {
+      var client = cluster.client();
+      client
+          .admin()
+          .queues()
+          .create(QueueSpec.builder("mailer", "emails").maxAttempts(1).build())
+          .join();
+      var producer = client.producer(Serdes.string(), Serdes.string());
+      for (int i = 0; i < 4; i++) {
+        producer.send(ProducerRecord.of("emails", "k", "mail " + i)).join();
+      }
+      client.subscribeQueue(
+          QueueConsumerConfig.builder("mailer").workers(1).prefetch(1).build(),
+          job -> {
+            permits.acquire();
+            if (broken.getAndSet(false)) {
+              throw new IOException("no mail server");
+            }
+          });
+      browser.open(cluster.httpUrl(1) + "#queue?name=mailer");
+      browser.awaitText("summary", "^mail 1\nmail 2\nmail 3$");
+      browser.awaitText(".card", "(?m)Leased jobs.+1$");
+      permits.release(2);
+      browser.awaitText(".card", "Incoming0/sAcked0\\.\\d+/s");
+      browser.screenshot("queue");
+
+      permits.release(100);
+      browser.click("Dead letters");
+      browser.click("Stack trace");
+      browser.awaitText("details[open] .block", "(?s)no mail server.*Thread.run");
+      browser.screenshot("stack-trace");
+      confirm("Redrive…", Map.of());
+      browser.awaitText("dialog .notice", "Redrove 1 of 1; 0 failed again");
+      browser.awaitText(".heading", "0 open");
+      await().until(() -> client.admin().queues().describe("mailer").join().counts().acked() == 4);
+    }
+  }
+
+  @Test
+  void rejectsAFormFromAnotherOrigin() throws Exception {
+    try (var cluster = ClusterFixture.builder().brokers(1).http().topic("orders", 1).start()) {
+      browser.open(cluster.httpUrl(1).replace("127.0.0.1", "localhost") + "/health/live");
+      browser.run(
+          """
+          document.body.innerHTML = `<form method=post action=${arguments[0]}/api/send>
+            <input name=topic value=orders><input name=value value=forged></form>`;
+          document.forms[0].submit();
+          """,
+          cluster.httpUrl(1));
+      browser.awaitText("body", "The origin http://localhost:\\d+ is not the host");
+      browser.open(cluster.httpUrl(1) + "#topic?name=orders");
+      browser.awaitText(".records", "No records here");
+    }
+  }
+
+  private void confirm(String action, Map<String, String> fields) throws Exception {
+    browser.click(action);
+    browser.fill(fields);
+    browser.click("Confirm");
   }
 
   private void assertShowsMarkupIn(String selector) throws Exception {

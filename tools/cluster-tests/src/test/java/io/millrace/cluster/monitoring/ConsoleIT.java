@@ -13,6 +13,7 @@ import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.serialization.Serdes;
+import io.millrace.common.Header;
 import io.millrace.common.TopicPartition;
 import io.millrace.embedded.ClusterFixture;
 import io.millrace.inspect.DeadLetterTopics;
@@ -62,13 +63,13 @@ class ConsoleIT {
 
   /** Uses a socket, because HTTP clients refuse to send some of the requests. */
   private static Reply send(ClusterFixture target, String request, String host) throws IOException {
+    return exchange(target, request + " HTTP/1.1\r\nHost: " + host + "\r\n\r\n");
+  }
+
+  private static Reply exchange(ClusterFixture target, String request) throws IOException {
     URI uri = URI.create(target.httpUrl(1));
     try (var socket = new Socket(uri.getHost(), uri.getPort())) {
-      socket
-          .getOutputStream()
-          .write(
-              (request + " HTTP/1.1\r\nHost: " + host + "\r\nConnection: close\r\n\r\n")
-                  .getBytes(UTF_8));
+      socket.getOutputStream().write(request.getBytes(UTF_8));
       String[] parts =
           new String(socket.getInputStream().readAllBytes(), UTF_8).split("\r\n\r\n", 2);
       return new Reply(Integer.parseInt(parts[0].split(" ")[1]), parts[0], parts[1]);
@@ -113,6 +114,7 @@ class ConsoleIT {
     "404, /console/WebConsole.class",
     "404, /console/missing.js",
     "404, /api/missing",
+    "404, /api/send?topic=orders&value=v",
     "400, /api/group",
     "400, /api/group?name=",
     "400, /api/group?name=%3Cscript%3E%0A",
@@ -123,10 +125,10 @@ class ConsoleIT {
     "400, /api/records?topic=orders&partition=0&offset=%3Cb%3E",
     "400, /api/records?topic=orders&partition=0&time=yesterday",
     "400, /api/records?topic=orders&partition=0&time=1&offset=1",
-    "400, /api/records?topic=orders&partition=0&hex=on&key=abc",
-    "400, /api/records?topic=orders&partition=0&hex=on&key=%3Cb%3E0",
+    "400, /api/search?topic=orders&partition=0&hex=on&key=abc",
+    "400, /api/search?topic=orders&partition=0&hex=on&key=%3Cb%3E0",
     "404, /api/records?topic=orders&partition=1",
-    "404, /api/records?topic=orders&partition=1&key=k",
+    "404, /api/search?topic=orders&partition=1&key=k",
     "404, /api/history?topic=orders&partition=1",
     "404, /api/positions?topic=missing&partition=0"
   })
@@ -143,7 +145,7 @@ class ConsoleIT {
   }
 
   @ParameterizedTest
-  @CsvSource({"'', 15, 10, 5, ''", "0, 0, 10, '', 10", "20, 20, 5, 10, ''", "99, 15, 10, 5, ''"})
+  @CsvSource({"'', 15, 10, 15, ''", "0, 0, 10, '', 10", "20, 20, 5, 20, ''", "99, 15, 10, 15, ''"})
   void pagesThroughRecords(String offset, int first, int count, String older, String newer)
       throws IOException {
     JsonNode page = api(cluster, "records?topic=orders&partition=0&offset=" + offset);
@@ -173,7 +175,7 @@ class ConsoleIT {
     JsonNode latest = api(cluster, endpoint);
     assertThat(latest.get("records")).hasSize(10);
     assertThat(latest.at("/records/0/key/text").asText()).isEqualTo("k15");
-    JsonNode older = api(cluster, endpoint + latest.get("older"));
+    JsonNode older = api(cluster, endpoint + "&end=" + latest.get("older").asText());
     assertThat(older.at("/records/0/key/text").asText()).isEqualTo("k5");
     assertThat(search("prices", "key=k7")).containsExactly(799L);
   }
@@ -199,7 +201,7 @@ class ConsoleIT {
     assertThat(latest.at("/records/0/key/text").asText()).isEqualTo("k5");
     JsonNode inside = api(cluster, endpoint + 30);
     assertThat(inside.get("records")).isEmpty();
-    assertThat(inside.get("older").asLong()).isEqualTo(5);
+    assertThat(inside.get("older").asLong()).isEqualTo(30);
     assertThat(search("torn", "key=aborted")).isEmpty();
   }
 
@@ -211,11 +213,10 @@ class ConsoleIT {
       JsonNode page =
           api(
               cluster,
-              "records?topic=%s&partition=0&%s&offset=%s".formatted(topic, parameters, offset));
+              "search?topic=%s&partition=0&%s&offset=%s".formatted(topic, parameters, offset));
       page.get("records").forEach(record -> found.add(record.get("offset").asLong()));
-      assertThat(page.at("/search/to").asLong() - page.at("/search/from").asLong())
-          .isBetween(0L, 100_000L);
-      offset = page.path("newer").asText();
+      assertThat(page.at("/to").asLong() - page.at("/from").asLong()).isBetween(0L, 100_000L);
+      offset = page.get("to").equals(page.get("end")) ? "" : page.get("to").asText();
     } while (!offset.isEmpty());
     return found;
   }
@@ -233,8 +234,93 @@ class ConsoleIT {
     assertThat(search("long", "key=00+FF&hex=on")).hasSize(26).isSorted().endsWith(24L, 119_999L);
     client.admin().deleteRecords(new TopicPartition("long", 0), 24).join();
     assertThat(search("long", "key=00ff&hex=on")).containsExactly(24L, 119_999L);
-    assertThat(get(cluster, "/api/records?topic=long&partition=0&key=" + "k".repeat(513)).body())
+    assertThat(get(cluster, "/api/search?topic=long&partition=0&key=" + "k".repeat(513)).body())
         .contains("513 bytes", "the limit is 512", "millrace consume");
+  }
+
+  @Test
+  void pagesThroughAWholeTopicInBothDirections() throws IOException {
+    client.admin().createTopic(TopicSpec.of("wide", 4, 1)).join();
+    List<String> all = IntStream.range(0, 35).mapToObj(Integer::toString).toList();
+    long now = System.currentTimeMillis();
+    try (var producer = client.producer(Serdes.string(), Serdes.string())) {
+      for (int i = 0; i < all.size(); i++) {
+        producer.send(
+            ProducerRecord.of("wide", i < 20 ? i % 3 : 1, (String) null, all.get(i))
+                .withTimestamp(now + i));
+      }
+    }
+    List<String> backwards = new ArrayList<>();
+    for (String end = ""; end != null; ) {
+      JsonNode page = api(cluster, "records?topic=wide&end=" + end);
+      backwards.addAll(0, page.findValuesAsText("text"));
+      end = page.path("older").textValue();
+    }
+    List<String> forwards = new ArrayList<>();
+    for (String offset = "0"; offset != null; ) {
+      JsonNode page = api(cluster, "records?topic=wide&offset=" + offset);
+      forwards.addAll(page.findValuesAsText("text"));
+      offset = page.path("newer").textValue();
+    }
+    assertThat(forwards).isEqualTo(all).isEqualTo(backwards);
+    assertThat(api(cluster, "records?topic=wide&skip=1.2").findValuesAsText("partition"))
+        .hasSize(7)
+        .containsOnly("0");
+  }
+
+  @Test
+  void searchesValuesAndHeaders() throws IOException {
+    createTopic("traced", 1);
+    try (var producer = client.producer(Serdes.string(), Serdes.string())) {
+      producer.send(ProducerRecord.of("traced", "k", "x".repeat(9000) + "Köln"));
+      producer.send(
+          ProducerRecord.of("traced", "k", (String) null)
+              .withHeaders(
+                  List.of(new Header("empty", null), new Header("trace", "a=42".getBytes(UTF_8)))));
+    }
+    assertThat(search("traced", "value=xK%C3%B6l")).containsExactly(1L);
+    for (String header : List.of("42", "empty", "trace%3D", "trace%3Da%3D4")) {
+      assertThat(search("traced", "header=" + header)).as(header).containsExactly(2L);
+    }
+    assertThat(search("traced", "header=empty%3D42")).isEmpty();
+    assertThat(search("traced", "header=42&value=x")).isEmpty();
+  }
+
+  private static Reply post(ClusterFixture target, String action, String form) throws IOException {
+    return exchange(
+        target,
+        "POST /api/%s HTTP/1.1\r\nHost: localhost\r\nOrigin: http://localhost\r\nContent-Length: %s\r\n\r\n%s"
+            .formatted(action, form.length(), form));
+  }
+
+  @Test
+  void actionsAreOffBehindAProxyWithoutLogins() throws IOException {
+    try (var proxied =
+        ClusterFixture.builder()
+            .brokers(1)
+            .http()
+            .setting("http.allowed.hosts", "ops.example")
+            .topic("orders", 1)
+            .start()) {
+      assertThat(post(proxied, "send", "topic=orders&value=v").body())
+          .contains("Actions need auth.enabled");
+    }
+  }
+
+  @Test
+  void redriveDoesNotDecodeARecordThatCouldFillTheHeap() throws IOException {
+    createTopic("big", 0);
+    client
+        .admin()
+        .createTopic(TopicSpec.builder("big.g.dlq").partitions(1).maxRecordBytes(4 << 20).build())
+        .join();
+    var producer = client.producer(Serdes.string(), Serdes.string());
+    producer.send(ProducerRecord.of("big.g.dlq", "k0", "v"));
+    producer.send(ProducerRecord.of("big.g.dlq", "k1", "v".repeat(3 << 20))).join();
+    String error = post(cluster, "redrive", "topic=big.g.dlq&count=2").body();
+    client.admin().deleteTopic("big.g.dlq").join();
+    assertThat(error).contains("offset 1 ", "use millrace dlq");
+    assertThat(search("big", "key=k0")).containsExactly(0L);
   }
 
   @Test
@@ -264,7 +350,7 @@ class ConsoleIT {
           tx -> {
             tx.send(ProducerRecord.of("tail", "open", "v")).join();
             assertThat(get(cluster, "/api/" + endpoint + 16).body())
-                .contains("\"heldBack\":true", "\"end\":15")
+                .contains("\"heldBack\":true", "\"end\":\"15\"")
                 .doesNotContain("open");
           });
     }

@@ -95,12 +95,21 @@ class HttpSecurityIT {
     switch (path) {
       case "/health/live", "/health/ready" ->
           assertThat(expect(200, path, null)).matches("(live|ready)\n");
-      case "/", "/console/app.js" -> {
+      case "/", "/console/app.js", "/api/actions" -> {
         assertNeedsLogin(path);
         expect(200, path, "stranger");
       }
       case "/metrics", "/api/events" -> assertDenied(path, "owner", "monitor");
-      case "/api/records" -> assertDenied(path, "monitor", "owner");
+      case "/api/send", "/api/redrive", "/api/reset" -> {
+        assertNeedsLogin(path);
+        expect(404, path, ClusterFixture.ADMIN); // A GET must change nothing.
+        assertThat(post(path, "monitor").statusCode()).isEqualTo(403);
+      }
+      case "/api/waiting" -> {
+        assertThat(expect(200, path + "?name=payroll-jobs&", "owner")).contains("payroll data");
+        expect(403, path + "?name=payroll-jobs&", "monitor");
+      }
+      case "/api/records", "/api/search" -> assertDenied(path, "monitor", "owner");
       case "/api/group", "/api/positions" -> assertDenied(path, "stranger", "owner");
       case "/api/cluster", "/api/groups", "/api/queues", "/api/dead-letters" ->
           assertFiltered(path);
@@ -164,6 +173,15 @@ class HttpSecurityIT {
   }
 
   @Test
+  void peekHidesKeysFromAUserWhoMayNotRead() {
+    try (var monitor = secure.connect("monitor")) {
+      assertThat(monitor.admin().queues().peek("payroll-jobs", 1).join().waiting())
+          .map(job -> job.status().key())
+          .containsExactly("");
+    }
+  }
+
+  @Test
   void queueOnAHiddenTopicIsListedWithoutCounts() {
     secure.addUser("clerk", Acl.group("clerk", READ, "payroll-jobs"));
     assertThat(expect(200, "/api/queues", "clerk"))
@@ -223,11 +241,20 @@ class HttpSecurityIT {
     return response.body();
   }
 
+  private static HttpResponse<String> post(String path, String user) {
+    String form = "topic=payroll.workers.dlq&value=v&count=1&group=payroll&to=latest";
+    var request =
+        HttpRequest.newBuilder(URI.create(secure.httpUrl(1) + path))
+            .header("Origin", secure.httpUrl(1))
+            .header("Authorization", basic(user, ClusterFixture.passwordOf(user)))
+            .POST(HttpRequest.BodyPublishers.ofString(form));
+    return send(http, request.build());
+  }
+
   private static String basic(String user, String password) {
     return "Basic " + Base64.getEncoder().encodeToString((user + ":" + password).getBytes(UTF_8));
   }
 
-  /** Retries after 503, because the console's timeouts are short for a busy machine. */
   private static HttpResponse<String> get(HttpClient client, String path, String authorization) {
     var request =
         HttpRequest.newBuilder(
@@ -235,10 +262,15 @@ class HttpSecurityIT {
     if (authorization != null) {
       request.header("Authorization", authorization);
     }
+    return send(client, request.build());
+  }
+
+  /** Retries after 503, because the console's timeouts are short for a busy machine. */
+  private static HttpResponse<String> send(HttpClient client, HttpRequest request) {
     return await()
         .pollDelay(Duration.ZERO)
         .until(
-            () -> client.send(request.build(), HttpResponse.BodyHandlers.ofString()),
+            () -> client.send(request, HttpResponse.BodyHandlers.ofString()),
             response -> response.statusCode() != 503);
   }
 }

@@ -1,8 +1,8 @@
 package io.millrace.tools.backup;
 
+import io.millrace.inspect.Calls;
 import io.millrace.inspect.Formats;
 import io.millrace.protocol.batch.BatchHeader;
-import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Stopwatch;
 import java.io.IOException;

@@ -3,6 +3,7 @@ package io.millrace.tools.cli;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.common.MillraceException;
+import io.millrace.inspect.Calls;
 import io.millrace.inspect.ClusterOperations;
 import java.io.IOException;
 import java.time.Duration;

@@ -7,6 +7,7 @@ import io.millrace.client.admin.Admin;
 import io.millrace.client.errors.AuthenticationException;
 import io.millrace.client.errors.UnreachableException;
 import io.millrace.common.ErrorCode;
+import io.millrace.inspect.Calls;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;

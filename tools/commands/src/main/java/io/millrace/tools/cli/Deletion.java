@@ -3,6 +3,7 @@ package io.millrace.tools.cli;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.common.MillraceException;
+import io.millrace.inspect.Calls;
 import io.millrace.tools.cli.Output.Rows;
 import java.time.Duration;
 import java.util.ArrayDeque;

@@ -1,6 +1,7 @@
 package io.millrace.tools.cli;
 
 import io.millrace.broker.config.ConfigException;
+import io.millrace.broker.config.EditDistance;
 import io.millrace.broker.datadir.DataDirectoryException;
 import io.millrace.broker.io.PrivateFiles;
 import io.millrace.common.MillraceException;
@@ -25,6 +26,7 @@ import java.util.concurrent.ExecutionException;
 import picocli.CommandLine;
 import picocli.CommandLine.IExecutionExceptionHandler;
 import picocli.CommandLine.IParameterExceptionHandler;
+import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.ParameterException;
 import picocli.CommandLine.ParseResult;
 import picocli.CommandLine.UnmatchedArgumentException;
@@ -46,9 +48,15 @@ public final class ErrorReporter implements IExecutionExceptionHandler, IParamet
   @Override
   public int handleParseException(ParameterException e, String[] args) {
     String message = e.getMessage();
-    if (e instanceof UnmatchedArgumentException unmatched
-        && !unmatched.getSuggestions().isEmpty()) {
-      message += "; did you mean " + unmatched.getSuggestions().get(0) + "?";
+    if (e instanceof UnmatchedArgumentException unmatched && !unmatched.getUnmatched().isEmpty()) {
+      String typed = unmatched.getUnmatched().get(0).split("=", 2)[0];
+      CommandSpec command = e.getCommandLine().getCommandSpec();
+      Set<String> names =
+          typed.startsWith("-") ? command.optionsMap().keySet() : command.subcommands().keySet();
+      message +=
+          EditDistance.likelyMeant(typed, names)
+              .map(name -> "; did you mean " + name + "?")
+              .orElse("");
     }
     return usageError(message, e.getCommandLine().getCommandSpec().qualifiedName());
   }

@@ -1,10 +1,11 @@
 package io.millrace.tools.dlq;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
-import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.MillraceClient;
+import io.millrace.inspect.DeadLetterTopics;
+import io.millrace.inspect.DeadLetters;
 import io.millrace.tools.cli.UsageException;
-import java.util.Arrays;
+import io.millrace.tools.topic.Topics;
+import java.time.Duration;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -25,29 +26,24 @@ final class DeadLetterOptions {
               + " show")
   private Long limit;
 
-  /** Selects up to {@code maxRecords} records with one key, or with any key if it is null. */
-  record Selection(String keyOrNull, long maxRecords) {
-    static final long ALL = Long.MAX_VALUE;
-
-    boolean isAll() {
-      return keyOrNull == null && maxRecords == ALL;
-    }
-
-    boolean matches(ConsumerRecord<byte[], byte[]> letter) {
-      return keyOrNull == null || Arrays.equals(keyOrNull.getBytes(UTF_8), letter.key());
-    }
-  }
-
   String topic() {
     return topic;
   }
 
+  /** Takes a snapshot of the topic. The error for an unknown one lists similar names. */
+  DeadLetters open(MillraceClient client, Duration timeout) throws InterruptedException {
+    if (topic.endsWith(DeadLetterTopics.SUFFIX)) {
+      Topics.existing(client.admin(), topic, timeout);
+    }
+    return new DeadLetters(client, topic, timeout);
+  }
+
   /** Returns the selection, limited to {@code maxRecords} if {@code --count} is absent. */
-  Selection selection(long maxRecords) {
+  DeadLetters.Selection selection(long maxRecords) {
     // Zero must not mean "all": a script that computes a limit of 0 would purge everything.
     if (limit != null && limit < 1) {
       throw new UsageException("--count " + limit + " is below 1; omit it to use the default");
     }
-    return new Selection(key, limit == null ? maxRecords : limit);
+    return new DeadLetters.Selection(key, limit == null ? maxRecords : limit);
   }
 }

@@ -1,6 +1,7 @@
 package io.millrace.tools.dlq;
 
 import io.millrace.inspect.DeadLetterTopics;
+import io.millrace.inspect.DeadLetters;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
 import picocli.CommandLine.Command;

@@ -1,6 +1,7 @@
 package io.millrace.tools.dlq;
 
 import io.millrace.common.TopicPartition;
+import io.millrace.inspect.DeadLetters;
 import io.millrace.tools.cli.ClientCommand;
 import java.util.LinkedHashMap;
 import java.util.Map;
@@ -26,9 +27,9 @@ final class DlqPurgeCommand extends ClientCommand {
 
   @Override
   protected void run() throws InterruptedException {
-    DeadLetterOptions.Selection selection = options.selection(DeadLetterOptions.Selection.ALL);
+    DeadLetters.Selection selection = options.selection(DeadLetters.Selection.ALL);
     String topic = options.topic();
-    DeadLetters letters = new DeadLetters(client(), topic, requestTimeout());
+    DeadLetters letters = options.open(client(), requestTimeout());
     boolean all = selection.isAll();
     long purged = all ? letters.open() : mark(letters, selection);
     if (all && !dryRun) {
@@ -44,7 +45,7 @@ final class DlqPurgeCommand extends ClientCommand {
     output().fields(fields);
   }
 
-  private long mark(DeadLetters letters, DeadLetterOptions.Selection selection)
+  private long mark(DeadLetters letters, DeadLetters.Selection selection)
       throws InterruptedException {
     DeadLetters.Marker marker = letters.marker();
     long[] count = {0};

@@ -2,9 +2,13 @@ package io.millrace.tools.dlq;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.GroupAdmin;
+import io.millrace.inspect.DeadLetters;
 import io.millrace.inspect.Formats;
+import io.millrace.inspect.Redrive;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Throttler;
 import io.millrace.tools.cli.UsageException;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -25,7 +29,6 @@ import picocli.CommandLine.Option;
           + " them. The command stops if too many fail again."
     })
 final class DlqRedriveCommand extends ClientCommand {
-  private static final long MIN_RETURNED = 5;
 
   @Mixin private DeadLetterOptions options;
 
@@ -60,16 +63,17 @@ final class DlqRedriveCommand extends ClientCommand {
               + stopAt
               + ": --rate must be 0 or more, and --stop-at must be above 0 and at most 100");
     }
-    DeadLetterOptions.Selection selection = options.selection(DeadLetterOptions.Selection.ALL);
+    DeadLetters.Selection selection = options.selection(DeadLetters.Selection.ALL);
     String topic = options.topic();
-    DeadLetters letters = new DeadLetters(client(), topic, requestTimeout());
-    var plan = new Redrive.Plan(selection, rate, stopAt / 100, MIN_RETURNED);
-    var redrive = new Redrive(client(), letters, plan, requestTimeout());
+    DeadLetters letters = options.open(client(), requestTimeout());
+
+    var redrive = new Redrive(client(), letters, stopAt / 100, requestTimeout());
     if (dryRun) {
-      dryRun(letters, plan, redrive);
+      dryRun(letters, selection, redrive);
       return;
     }
-    Redrive.Result result = redrive.run(progress());
+    Redrive.Result result = redrive.run(selection, new Pace(new Throttler(rate), progress()));
+    progress().clear();
     Map<String, Object> fields = new LinkedHashMap<>();
     fields.put("topic", topic);
     fields.put("redriven", result.sent());
@@ -97,6 +101,22 @@ final class DlqRedriveCommand extends ClientCommand {
     failIf(result.stopped());
   }
 
+  private record Pace(Throttler throttler, Progress progress) implements Redrive.Listener {
+    @Override
+    public boolean beforeSend(long sent, long returned) throws InterruptedException {
+      if (progress.due()) {
+        progress.show(Formats.count(sent, "record") + " sent, " + returned + " failed again");
+      }
+      throttler.await();
+      return true;
+    }
+
+    @Override
+    public void skipped(String text) {
+      progress.step("skipped " + text);
+    }
+  }
+
   /** Returns the consumer groups that have redriven records but no members. */
   private List<String> emptyGroups(MillraceClient client, Redrive.Result result)
       throws InterruptedException {
@@ -112,13 +132,13 @@ final class DlqRedriveCommand extends ClientCommand {
         : List.of();
   }
 
-  private void dryRun(DeadLetters letters, Redrive.Plan plan, Redrive redrive)
+  private void dryRun(DeadLetters letters, DeadLetters.Selection selection, Redrive redrive)
       throws InterruptedException {
     Map<String, Object> targets = new TreeMap<>();
     long[] count = {0};
     long[] forged = {0};
     letters.forEachOpen(
-        plan.selection(),
+        selection,
         letter -> {
           if (redrive.isForged(letter)) {
             forged[0]++;

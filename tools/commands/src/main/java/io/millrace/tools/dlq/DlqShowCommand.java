@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
+import io.millrace.inspect.DeadLetters;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
 import java.time.Instant;
@@ -27,8 +28,8 @@ final class DlqShowCommand extends ClientCommand {
 
   @Override
   protected void run() throws InterruptedException {
-    DeadLetterOptions.Selection selection = options.selection(DEFAULT_LIMIT);
-    DeadLetters letters = new DeadLetters(client(), options.topic(), requestTimeout());
+    DeadLetters.Selection selection = options.selection(DEFAULT_LIMIT);
+    DeadLetters letters = options.open(client(), requestTimeout());
     var columns =
         new ArrayList<>(
             List.of(

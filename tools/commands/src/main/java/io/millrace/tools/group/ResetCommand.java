@@ -60,7 +60,8 @@ final class ResetCommand extends ClientCommand {
         paramLabel = "TIME",
         description =
             "Reset to the first record at or after this time: 2026-01-31T08:00:00Z,"
-                + " 2026-01-31 or @epoch-millis. The default time zone is the local one.")
+                + " 2026-01-31, an age such as 15m, or @epoch-millis. The default time zone is the"
+                + " local one.")
     private String time;
   }
 

@@ -1,11 +1,11 @@
 package io.millrace.tools.group;
 
 import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.inspect.DeadLetters;
 import io.millrace.inspect.Formats;
 import io.millrace.inspect.GroupView;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
-import io.millrace.tools.dlq.DeadLetters;
 import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;

@@ -1,13 +1,13 @@
 package io.millrace.tools.local;
 
 import io.millrace.client.MillraceClient;
+import io.millrace.inspect.Calls;
 import io.millrace.inspect.ClusterHealth;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.BrokerInfo;
 import io.millrace.protocol.message.DecommissionAction;
 import io.millrace.tools.cli.BaseCommand;
-import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.CommandException;
 import java.io.IOException;
@@ -26,7 +26,7 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "cluster",
     description = "Run a local cluster, configure one for several machines, or check any.",
-    subcommands = {UpCommand.class, StatusCommand.class, ConfigureCommand.class})
+    subcommands = {UpCommand.class, StatusCommand.class, LogsCommand.class, ConfigureCommand.class})
 public final class ClusterCommand extends BaseCommand {
 
   /** The broker that a subcommand acts on. */

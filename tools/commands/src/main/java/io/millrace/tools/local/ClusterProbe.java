@@ -1,9 +1,9 @@
 package io.millrace.tools.local;
 
 import io.millrace.client.MillraceClient;
+import io.millrace.inspect.Calls;
 import io.millrace.inspect.ClusterHealth;
 import io.millrace.inspect.ProcessState;
-import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Stopwatch;

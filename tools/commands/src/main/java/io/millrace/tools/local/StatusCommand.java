@@ -3,6 +3,7 @@ package io.millrace.tools.local;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.errors.AuthenticationException;
 import io.millrace.common.MillraceException;
+import io.millrace.inspect.Calls;
 import io.millrace.inspect.ClusterHealth;
 import io.millrace.inspect.Formats;
 import io.millrace.inspect.ProcessState;
@@ -12,7 +13,6 @@ import io.millrace.protocol.message.FlowFaults;
 import io.millrace.protocol.message.PossibleLoss;
 import io.millrace.protocol.message.ReachedLimit;
 import io.millrace.protocol.message.ReplicaStatus;
-import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Output.Rows;
@@ -113,12 +113,21 @@ final class StatusCommand extends Subcommand {
           groups.stream().filter(group -> !view.problems(group).isEmpty()).limit(MAX_ROWS).toList();
     }
     fields.put("partitions", partitionRows(view, groups));
+    Rows rackMajorities = rackRows(view, summarize ? MAX_ROWS : Long.MAX_VALUE);
+    fields.put("rackMajorities", rackMajorities);
     fields.put("networkFaults", faultRows(view));
     fields.put("reachedLimits", limitRows(view));
     if (!view.acceptedLosses().isEmpty()) {
       fields.put("possibleLosses", lossRows(view));
     }
     output.fields(fields);
+    if (output.isTable() && !rackMajorities.lines().isEmpty()) {
+      output.message(
+          "\nThe loss of one rack would stop "
+              + Formats.count(view.rackMajorities().size(), "partition")
+              + ". With three racks and three replicas, this spreads them:"
+              + " bin/millrace partition reassign --rebalance --apply");
+    }
     if (summarize) {
       output.message("\nOnly unhealthy partitions are listed, up to " + MAX_ROWS + "; see --all.");
     }
@@ -126,7 +135,17 @@ final class StatusCommand extends Subcommand {
 
   private static Rows brokerRows(ClusterHealth view) {
     var rows =
-        Rows.of("broker", "state", "address", "pid", "uptimeMillis", "replicas", "leads", "note");
+        Rows.of(
+            "broker",
+            "state",
+            "address",
+            "pid",
+            "uptimeMillis",
+            "replicas",
+            "leads",
+            "version",
+            "rack",
+            "note");
     Map<Integer, Long> leaders = countLeaders(view.groups());
     for (ClusterHealth.Broker broker : view.brokers()) {
       Optional<BrokerStatusResponse> status = view.status(broker.id());
@@ -139,6 +158,8 @@ final class StatusCommand extends Subcommand {
           status.map(BrokerStatusResponse::getUptimeMillis).orElse(null),
           status.map(BrokerStatusResponse::getReplicasCount).orElse(null),
           status.isEmpty() ? null : leaders.getOrDefault(broker.id(), 0L),
+          view.version(broker.id()),
+          view.rack(broker.id()),
           view.problem(broker).orElse(null));
     }
     return rows;
@@ -192,6 +213,15 @@ final class StatusCommand extends Subcommand {
     return groups.stream()
         .filter(group -> group.leaderId() != null)
         .collect(Collectors.groupingBy(RaftGroupView::leaderId, Collectors.counting()));
+  }
+
+  private static Rows rackRows(ClusterHealth view, long maxRows) {
+    var rows = Rows.of("topic", "partition", "majorityInRack");
+    view.rackMajorities().entrySet().stream()
+        .limit(maxRows)
+        .forEach(
+            each -> rows.add(each.getKey().topic(), each.getKey().partition(), each.getValue()));
+    return rows;
   }
 
   private static Rows faultRows(ClusterHealth view) {

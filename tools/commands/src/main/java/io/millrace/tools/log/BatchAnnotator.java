@@ -7,6 +7,7 @@ import io.millrace.protocol.batch.Codecs;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordParser;
+import io.millrace.tools.cli.PrintableBytes;
 import java.nio.ByteBuffer;
 import java.time.Instant;
 import java.util.ArrayList;

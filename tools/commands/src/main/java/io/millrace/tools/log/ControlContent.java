@@ -22,6 +22,7 @@ import io.millrace.protocol.batch.ControlRecord;
 import io.millrace.protocol.message.UserCredentials;
 import io.millrace.queue.message.QueueCommand;
 import io.millrace.queue.message.QueueEntry;
+import io.millrace.tools.cli.PrintableBytes;
 import io.millrace.transaction.message.TableEntry;
 import io.millrace.transaction.message.TransactionState;
 import java.nio.ByteBuffer;

@@ -11,6 +11,7 @@ import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordView;
 import io.millrace.tools.cli.Output;
+import io.millrace.tools.cli.PrintableBytes;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.ByteBuffer;

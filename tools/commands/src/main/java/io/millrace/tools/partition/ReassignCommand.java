@@ -45,7 +45,7 @@ final class ReassignCommand extends ClientCommand {
   private static final class Task {
     @Option(
         names = "--rebalance",
-        description = "Balance replicas across brokers with as few moves as possible.")
+        description = "Balance replicas across racks and brokers with as few moves as possible.")
     private boolean rebalance;
 
     @Option(

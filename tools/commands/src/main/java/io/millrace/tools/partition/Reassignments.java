@@ -2,6 +2,7 @@ package io.millrace.tools.partition;
 
 import io.millrace.client.admin.Admin;
 import io.millrace.common.MillraceException;
+import io.millrace.inspect.Calls;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.MetadataResponse;
@@ -10,7 +11,6 @@ import io.millrace.protocol.message.ReplicaInfo;
 import io.millrace.protocol.message.ReplicaMembership;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.TopicInfo;
-import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.Output.Rows;
 import java.time.Duration;
 import java.util.ArrayList;

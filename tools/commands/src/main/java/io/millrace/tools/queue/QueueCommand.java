@@ -29,6 +29,7 @@ import picocli.CommandLine.Parameters;
       CreateQueueCommand.class,
       QueueCommand.ListQueues.class,
       QueueCommand.Describe.class,
+      PeekCommand.class,
       AlterQueueCommand.class,
       QueueCommand.Retry.class,
       QueueCommand.Skip.class,

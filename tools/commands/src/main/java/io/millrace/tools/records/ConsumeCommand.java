@@ -10,6 +10,8 @@ import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.Formats;
+import io.millrace.inspect.LastRecords;
+import io.millrace.inspect.Offsets;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output;
@@ -52,9 +54,15 @@ public final class ConsumeCommand extends ClientCommand {
       names = "--from",
       paramLabel = "START",
       description =
-          "earliest, latest, an offset, a time (2026-01-31T08:00:00Z), a date (2026-01-31) or"
-              + " @EPOCH_MILLIS. Times without a zone are local. Default: earliest")
+          "earliest, latest, an offset, an age (15m), a time (2026-01-31T08:00:00Z), a date"
+              + " (2026-01-31) or @EPOCH_MILLIS. Times without a zone are local. Default: earliest")
   private String from;
+
+  @Option(
+      names = "--last",
+      paramLabel = "N",
+      description = "Start with the N newest records, counted over all selected partitions.")
+  private Long last;
 
   @Option(names = "--count", paramLabel = "N", description = "Stop after N records.")
   private Long max;
@@ -106,6 +114,10 @@ public final class ConsumeCommand extends ClientCommand {
     topic = selected.name();
     partitions = selected.partitions();
     Quantities.requireAtLeast("--count", max, 1L);
+    Quantities.requireAtLeast("--last", last, 1L);
+    if (last != null && (from != null || group != null)) {
+      throw new UsageException("--last cannot be used with --from, --group or --queue");
+    }
     StartPoint start = StartPoint.parse(from == null ? "earliest" : from, ZoneId.systemDefault());
     if (format == null) {
       format = output().format() == Output.Format.json ? "json" : "value";
@@ -172,7 +184,11 @@ public final class ConsumeCommand extends ClientCommand {
       } else {
         reader.assign(selected);
       }
-      if (start.offset() == null) {
+      if (last != null) {
+        var starts = Offsets.list(client(), selected, OffsetSpec.earliest());
+        var ends = follow ? Offsets.list(client(), selected, OffsetSpec.latest()) : endOffsets;
+        LastRecords.find(client(), starts, ends, last, requestTimeout()).forEach(reader::seek);
+      } else if (start.offset() == null) {
         reader.seek(selected, start.lookup());
       } else {
         requireValidOffset(start.offset(), selected, endOffsets);

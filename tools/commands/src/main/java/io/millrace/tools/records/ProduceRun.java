@@ -2,8 +2,8 @@ package io.millrace.tools.records;
 
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.inspect.Calls;
 import io.millrace.inspect.Formats;
-import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Progress;

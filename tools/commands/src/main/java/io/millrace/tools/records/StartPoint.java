@@ -1,12 +1,15 @@
 package io.millrace.tools.records;
 
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.UsageException;
 import java.time.DateTimeException;
+import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneId;
 import java.time.format.DateTimeFormatter;
 import java.util.Locale;
+import picocli.CommandLine.TypeConversionException;
 
 /** The value of {@code consume --from}. Exactly one of the two components is set. */
 public record StartPoint(OffsetSpec lookup, Long offset) {
@@ -22,13 +25,14 @@ public record StartPoint(OffsetSpec lookup, Long offset) {
       };
     } catch (DateTimeException | ArithmeticException e) {
       throw new UsageException(
-          "--from '%s' is not earliest, latest, an offset or a time such as 2026-01-31T08:00:00Z",
+          "--from '%s' is not earliest, latest, an offset or a time such as 2026-01-31T08:00:00Z or 15m",
           text);
     }
   }
 
   /**
-   * Converts {@code @MILLIS}, an ISO 8601 date or an ISO 8601 date and time to epoch milliseconds.
+   * Converts {@code @MILLIS}, an age such as {@code 15m} or {@code -15m}, an ISO 8601 date or an
+   * ISO 8601 date and time to epoch milliseconds.
    *
    * @param zone applies if the text has no UTC offset
    * @throws DateTimeException if the text is malformed
@@ -38,10 +42,21 @@ public record StartPoint(OffsetSpec lookup, Long offset) {
     if (text.matches("@\\d{1,18}")) {
       return Long.parseLong(text.substring(1));
     }
+    if (text.matches("-?\\d{1,12}(ms|[smhd])")) {
+      return Math.max(0, System.currentTimeMillis() - age(text).toMillis());
+    }
     String dateTime = text.contains("T") ? text : text + "T00:00";
     return DateTimeFormatter.ISO_DATE_TIME
         .withZone(zone)
         .parse(dateTime, Instant::from)
         .toEpochMilli();
+  }
+
+  private static Duration age(String text) {
+    try {
+      return Quantities.duration(text.replace("-", ""));
+    } catch (TypeConversionException e) {
+      throw new UsageException(e.getMessage());
+    }
   }
 }

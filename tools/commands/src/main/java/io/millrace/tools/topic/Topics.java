@@ -8,14 +8,12 @@ import io.millrace.client.internal.util.Checks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
+import io.millrace.inspect.Calls;
 import io.millrace.inspect.Formats;
-import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandException;
 import java.time.Duration;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.IntFunction;
@@ -88,19 +86,10 @@ public final class Topics {
 
   static String unknown(String message, String topic, List<String> names) {
     return message
-        + nearest(topic, names).map(name -> "; did you mean " + name + "?").orElse("")
+        + EditDistance.likelyMeant(topic, names)
+            .map(name -> "; did you mean " + name + "?")
+            .orElse("")
         + " (see: bin/millrace topic list)";
-  }
-
-  /** Returns the existing name that is closest to a likely typo. */
-  static Optional<String> nearest(String topic, List<String> names) {
-
-    return names.stream()
-        .filter(
-            name ->
-                EditDistance.between(topic, name)
-                    <= Math.max(1, Math.min(topic.length(), name.length()) / 3))
-        .min(Comparator.comparingInt(name -> EditDistance.between(topic, name)));
   }
 
   /**

@@ -5,11 +5,11 @@ import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.FailureHeaders;
+import io.millrace.inspect.Calls;
+import io.millrace.inspect.DeadLetters;
+import io.millrace.inspect.Offsets;
 import io.millrace.inspect.RecordScanner;
-import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.Stopwatch;
-import io.millrace.tools.dlq.DeadLetters;
-import io.millrace.tools.records.Offsets;
 import java.time.Duration;
 
 /**
@@ -56,7 +56,8 @@ final class DeadLetterSearch {
         FailureHeaders headers = letter == null ? null : FailureHeaders.of(letter);
         if (headers != null && RecordLocation.originOf(headers).equals(origin)) {
           var location = new RecordLocation(topic, letter.partition(), letter.offset());
-          found = new Copy(location, letters.isOpen(letter), headers);
+          found =
+              new Copy(location, letters.isOpen(letter.topicPartition(), letter.offset()), headers);
         }
       }
     }

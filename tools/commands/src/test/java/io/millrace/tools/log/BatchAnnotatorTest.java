@@ -8,6 +8,7 @@ import io.millrace.protocol.batch.BatchWriter;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.batch.InvalidBatchException;
+import io.millrace.tools.cli.PrintableBytes;
 import io.millrace.tools.log.BatchAnnotator.Field;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;

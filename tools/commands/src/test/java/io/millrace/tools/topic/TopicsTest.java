@@ -2,6 +2,7 @@ package io.millrace.tools.topic;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.config.EditDistance;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
@@ -10,17 +11,17 @@ class TopicsTest {
 
   @Test
   void suggestsNameForTypo() {
-    assertThat(Topics.nearest("order", NAMES)).contains("orders");
-    assertThat(Topics.nearest("Orders", NAMES)).contains("orders");
-    assertThat(Topics.nearest("orders-dql", NAMES)).contains("orders-dlq");
-    assertThat(Topics.nearest("paymnets", NAMES)).contains("payments");
+    assertThat(EditDistance.likelyMeant("order", NAMES)).contains("orders");
+    assertThat(EditDistance.likelyMeant("Orders", NAMES)).contains("orders");
+    assertThat(EditDistance.likelyMeant("orders-dql", NAMES)).contains("orders-dlq");
+    assertThat(EditDistance.likelyMeant("paymnets", NAMES)).contains("payments");
   }
 
   @Test
   void suggestsNothingForUnrelatedName() {
-    assertThat(Topics.nearest("clicks", NAMES)).isEmpty();
-    assertThat(Topics.nearest("x", NAMES)).isEmpty();
-    assertThat(Topics.nearest("orders", List.of())).isEmpty();
+    assertThat(EditDistance.likelyMeant("clicks", NAMES)).isEmpty();
+    assertThat(EditDistance.likelyMeant("x", NAMES)).isEmpty();
+    assertThat(EditDistance.likelyMeant("orders", List.of())).isEmpty();
   }
 
   @Test

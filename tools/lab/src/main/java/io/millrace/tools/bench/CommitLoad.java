@@ -1,7 +1,7 @@
 package io.millrace.tools.bench;
 
 import io.millrace.client.producer.ProducerConfig;
-import io.millrace.tools.cli.Calls;
+import io.millrace.inspect.Calls;
 import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.cli.Threads;
 import io.millrace.tools.cli.Waits;

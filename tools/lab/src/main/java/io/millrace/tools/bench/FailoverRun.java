@@ -2,7 +2,7 @@ package io.millrace.tools.bench;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicDescription;
-import io.millrace.tools.cli.Calls;
+import io.millrace.inspect.Calls;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Stopwatch;

@@ -1,8 +1,8 @@
 package io.millrace.tools.bench;
 
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.inspect.Calls;
 import io.millrace.inspect.Formats;
-import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.cli.Threads;

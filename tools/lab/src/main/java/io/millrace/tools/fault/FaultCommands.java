@@ -2,12 +2,12 @@ package io.millrace.tools.fault;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.common.MillraceException;
+import io.millrace.inspect.Calls;
 import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.Formats;
 import io.millrace.inspect.ProcessState;
 import io.millrace.protocol.message.FlowFaults;
 import io.millrace.protocol.message.PeerFaults;
-import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.ClusterFile;
 import io.millrace.tools.cli.CommandContext;
 import io.millrace.tools.cli.CommandException;

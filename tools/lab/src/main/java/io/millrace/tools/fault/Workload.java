@@ -2,7 +2,7 @@ package io.millrace.tools.fault;
 
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.RecordMetadata;
-import io.millrace.tools.cli.Calls;
+import io.millrace.inspect.Calls;
 import io.millrace.tools.cli.Threads;
 import io.millrace.tools.cli.Throttler;
 import io.millrace.tools.cli.Waits;

@@ -2,7 +2,7 @@ package io.millrace.tools.fault.torture;
 
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
-import io.millrace.tools.cli.Calls;
+import io.millrace.inspect.Calls;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Waits;
 import io.millrace.tools.records.Outcomes;

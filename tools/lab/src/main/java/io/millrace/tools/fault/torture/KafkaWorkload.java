@@ -2,8 +2,8 @@ package io.millrace.tools.fault.torture;
 
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.common.Outcome;
+import io.millrace.inspect.Calls;
 import io.millrace.inspect.Formats;
-import io.millrace.tools.cli.Calls;
 import io.millrace.tools.cli.Threads;
 import io.millrace.tools.cli.Throttler;
 import io.millrace.tools.cli.Waits;

@@ -4,7 +4,7 @@ import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
-import io.millrace.tools.cli.Calls;
+import io.millrace.inspect.Calls;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.cli.Threads;

@@ -1,4 +1,4 @@
-package io.millrace.tools.records;
+package io.millrace.inspect;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;

@@ -1,11 +1,13 @@
-package io.millrace.tools.dlq;
+package io.millrace.inspect;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.FailureHeaders;
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.errors.RecordTooLargeException;
 import io.millrace.client.internal.util.TextHeaders;
@@ -14,16 +16,13 @@ import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.Compression;
+import io.millrace.common.ErrorCode;
 import io.millrace.common.FailureHeaderNames;
 import io.millrace.common.Header;
+import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
-import io.millrace.inspect.DeadLetterTopics;
-import io.millrace.inspect.Formats;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.Progress;
-import io.millrace.tools.cli.Throttler;
-import io.millrace.tools.topic.Topics;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -41,27 +40,29 @@ import java.util.TreeSet;
  * stops if too many records fail again. A dead letter that cannot be sent back is reported and
  * stays open, and the run continues. Not thread-safe.
  */
-final class Redrive {
+public final class Redrive {
 
   /** The header that identifies the latest run to send a record. */
   static final String RUN = FailureHeaderNames.REDRIVE_RUN;
+
+  /** Limits one look at the returned records, in case dead letters keep arriving. */
+  private static final int MAX_POLLS = 500;
 
   private static final int MARK_EVERY = 100;
   private static final long MARK_NANOS = 1_000_000_000L;
   private static final long FINAL_CHECK_MILLIS = 2_000;
 
-  /**
-   * The settings of a run.
-   *
-   * @param ratePerSecond records per second, or 0 for no limit
-   * @param stopRatio the fraction of sent records that must fail again to stop the run
-   * @param minReturned the minimum number of such records
-   */
-  record Plan(
-      DeadLetterOptions.Selection selection,
-      double ratePerSecond,
-      double stopRatio,
-      long minReturned) {}
+  /** Fewer records that fail again never stop a run. */
+  private static final long MIN_RETURNED = 5;
+
+  /** Follows a run, on its thread. */
+  public interface Listener {
+    /** Called before each record. It may wait to limit the rate, or return false to end the run. */
+    boolean beforeSend(long sent, long returned) throws InterruptedException;
+
+    /** Receives the position and the problem of a dead letter that stays open. */
+    default void skipped(String text) {}
+  }
 
   /**
    * The outcome of a run.
@@ -72,7 +73,7 @@ final class Redrive {
    * @param targets the topics that received records
    * @param groups the groups that the records belong to
    */
-  record Result(
+  public record Result(
       long sent,
       long returned,
       long skipped,
@@ -84,7 +85,7 @@ final class Redrive {
   private final MillraceClient client;
   private final DeadLetters letters;
   private final DeadLetters.Marker marker;
-  private final Plan plan;
+  private final double stopRatio;
   private final Duration timeout;
   private final String run = MessageIds.next().toString();
   private final Set<String> targets = new TreeSet<>();
@@ -97,28 +98,33 @@ final class Redrive {
   private long markedNanos = System.nanoTime();
   private boolean stopped;
 
-  Redrive(MillraceClient client, DeadLetters letters, Plan plan, Duration timeout) {
+  /** A run stops when the fraction {@code stopRatio} of the sent records has failed again. */
+  public Redrive(MillraceClient client, DeadLetters letters, double stopRatio, Duration timeout) {
     this.client = client;
     this.letters = letters;
     this.marker = letters.marker();
-    this.plan = plan;
+    this.stopRatio = stopRatio;
     this.timeout = timeout;
   }
 
-  Result run(Progress progress) throws InterruptedException {
+  public Result run(DeadLetters.Selection selection, Listener listener)
+      throws InterruptedException {
     // The original topic may have accepted a record that fits its limit only when it is compressed.
     var config = ProducerConfig.builder().linger(Duration.ZERO).compression(Compression.GZIP);
     try (Producer<byte[], byte[]> producer = client.producer(config.build());
-        Reader<byte[], byte[]> reader = client.reader()) {
+        Reader<byte[], byte[]> reader =
+            Batches.reader(client, Prefetch.DEFAULT_RECORDS, DataLossPolicy.FAIL)) {
       watch = reader;
       watchFromNow();
-      Throttler throttler = new Throttler(plan.ratePerSecond());
+
       try {
         letters.forEachOpen(
-            plan.selection(),
+            selection,
             letter -> {
               marker.checkCanMark(letter);
-              throttler.await();
+              if (!listener.beforeSend(sent, returned)) {
+                return false;
+              }
               String problem = send(producer, letter);
               if (problem == null) {
                 markAsSent(letter);
@@ -127,13 +133,10 @@ final class Redrive {
                     "%s/%s/%s: %s"
                         .formatted(letter.topic(), letter.partition(), letter.offset(), problem);
                 firstSkipped = skipped++ == 0 ? text : firstSkipped;
-                progress.step("skipped " + text);
+                listener.skipped(text);
               }
               countReturned(0);
-              if (progress.due()) {
-                progress.show(
-                    Formats.count(sent, "record") + " sent, " + returned + " failed again");
-              }
+
               return !tooManyReturned();
             });
       } finally {
@@ -143,7 +146,6 @@ final class Redrive {
         countReturned(FINAL_CHECK_MILLIS);
         tooManyReturned();
       }
-      progress.clear();
     }
     return new Result(sent, returned, skipped, firstSkipped, stopped, targets, groups);
   }
@@ -182,10 +184,12 @@ final class Redrive {
   }
 
   private void requireNotCompacted(String topic) throws InterruptedException {
-    if (Topics.existing(client.admin(), topic, timeout).cleanupPolicy() != CleanupPolicy.DELETE) {
-      throw new CommandException(
-          "topic %s is compacted, so a redriven record could replace a newer value; consume %s instead",
-          topic, letters.topic());
+    if (Calls.await(client.admin().describeTopic(topic), timeout).cleanupPolicy()
+        != CleanupPolicy.DELETE) {
+      throw new MillraceException(
+          ErrorCode.REJECTED,
+          "topic %s is compacted, so a redriven record could replace a newer value; consume %s instead"
+              .formatted(topic, letters.topic()));
     }
   }
 
@@ -193,7 +197,7 @@ final class Redrive {
    * Returns whether a dead letter's headers do not match its topic. Consumers write these headers,
    * so without this check they could make an operator write to any topic.
    */
-  boolean isForged(ConsumerRecord<byte[], byte[]> letter) {
+  public boolean isForged(ConsumerRecord<byte[], byte[]> letter) {
     FailureHeaders headers = FailureHeaders.of(letter);
     return headers != null
         && (headers.group() == null
@@ -202,7 +206,7 @@ final class Redrive {
   }
 
   /** Returns the topic to which a dead letter is sent, unless it is forged. */
-  String target(ConsumerRecord<byte[], byte[]> letter) {
+  public String target(ConsumerRecord<byte[], byte[]> letter) {
     FailureHeaders headers = FailureHeaders.of(letter);
     if (headers != null) {
       return headers.originTopic();
@@ -235,18 +239,25 @@ final class Redrive {
 
   private void countReturned(long waitMillis) {
     long deadline = System.nanoTime() + waitMillis * 1_000_000;
+    ByteBuffer id = StandardCharsets.UTF_8.encode(run);
+    List<ConsumerRecord<byte[], byte[]>> batches;
+    int polls = 0;
     do {
-      for (ConsumerRecord<byte[], byte[]> record :
-          watch.poll(Duration.ofMillis(Math.min(waitMillis, 200)))) {
-        if (run.equals(TextHeaders.text(record.headers(), RUN))) {
-          returned++;
-        }
+      batches = watch.poll(Duration.ofMillis(Math.min(waitMillis, 200)));
+      for (var batch : batches) {
+        Batches.forEach(
+            batch,
+            Long.MAX_VALUE,
+            record -> {
+              returned += id.equals(record.header(RUN)) ? 1 : 0;
+              return true;
+            });
       }
-    } while (System.nanoTime() - deadline < 0);
+    } while (System.nanoTime() - deadline < 0 || (!batches.isEmpty() && ++polls < MAX_POLLS));
   }
 
   private boolean tooManyReturned() {
-    stopped = returned >= plan.minReturned() && returned >= Math.ceil(plan.stopRatio() * sent);
+    stopped = returned >= MIN_RETURNED && returned >= Math.ceil(stopRatio * sent);
     return stopped;
   }
 }

@@ -1,12 +1,12 @@
-package io.millrace.tools.dlq;
+package io.millrace.inspect;
 
 import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.client.admin.CommittedOffset;
 import io.millrace.client.admin.ProcessedRange;
+import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
-import io.millrace.tools.cli.CommandException;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
@@ -28,7 +28,7 @@ class DeadLettersTest {
             () ->
                 DeadLetters.requireMarked(
                     PARTITION, dealtWith, new CommittedOffset(5, List.of(), "")))
-        .isInstanceOf(CommandException.class)
+        .isInstanceOf(MillraceException.class)
         .hasMessageStartingWith("2 dead letters of t.g.dlq/0 could not be marked");
     assertThatThrownBy(() -> DeadLetters.requireMarked(PARTITION, dealtWith, null))
         .hasMessageStartingWith("4 dead letters");

@@ -1,4 +1,4 @@
-package io.millrace.tools.dlq;
+package io.millrace.inspect;
 
 import static io.millrace.inspect.DeadLetterTopics.PROGRESS_GROUP;
 import static io.millrace.inspect.DeadLetterTopics.SUFFIX;
@@ -11,20 +11,17 @@ import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
-import io.millrace.inspect.DeadLetterTopics;
-import io.millrace.inspect.Formats;
-import io.millrace.inspect.RecordScanner;
-import io.millrace.tools.cli.Calls;
-import io.millrace.tools.cli.CommandException;
-import io.millrace.tools.cli.PartitionName;
-import io.millrace.tools.cli.UsageException;
-import io.millrace.tools.topic.Topics;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.LongStream;
 
 /**
@@ -36,6 +33,32 @@ public final class DeadLetters {
 
   /** The broker's limit on processed ranges above a committed offset. */
   private static final int MAX_RANGES = 1_000;
+
+  private static final int PREFETCH_RECORDS = 10_000;
+  private static final long CHUNK_BYTES = 1 << 20;
+
+  /**
+   * Selects up to {@code maxRecords} records with one key, or with any key if it is null.
+   *
+   * @param maxDecodedBytes the heap that one record may take. A larger one ends the scan with an
+   *     error.
+   */
+  public record Selection(String keyOrNull, long maxRecords, long maxDecodedBytes) {
+    public static final long ALL = Long.MAX_VALUE;
+
+    public Selection(String keyOrNull, long maxRecords) {
+      this(keyOrNull, maxRecords, Long.MAX_VALUE);
+    }
+
+    public boolean isAll() {
+      return keyOrNull == null && maxRecords == ALL;
+    }
+
+    boolean matches(ConsumerRecord<byte[], byte[]> letter) {
+      return keyOrNull == null
+          || Arrays.equals(keyOrNull.getBytes(StandardCharsets.UTF_8), letter.key());
+    }
+  }
 
   private final MillraceClient client;
   private final Admin admin;
@@ -50,7 +73,7 @@ public final class DeadLetters {
   public DeadLetters(MillraceClient client, String topic, Duration timeout)
       throws InterruptedException {
     if (!topic.endsWith(SUFFIX)) {
-      throw new UsageException(
+      throw new IllegalArgumentException(
           "'"
               + topic
               + "' does not end in "
@@ -61,7 +84,7 @@ public final class DeadLetters {
     this.admin = client.admin();
     this.timeout = timeout;
     this.topic = topic;
-    int count = Topics.existing(admin, topic, timeout).partitions().size();
+    int count = Calls.await(admin.describeTopic(topic), timeout).partitions().size();
     for (int p = 0; p < count; p++) {
       partitions.add(new TopicPartition(topic, p));
     }
@@ -77,7 +100,7 @@ public final class DeadLetters {
     partitions.forEach(tp -> into.put(tp, found.get(tp).offset()));
   }
 
-  String topic() {
+  public String topic() {
     return topic;
   }
 
@@ -86,7 +109,7 @@ public final class DeadLetters {
   }
 
   /** Returns the number of records in the topic, including marked ones. */
-  long stored() {
+  public long stored() {
     return partitions.stream().mapToLong(tp -> ends.get(tp) - starts.get(tp)).sum();
   }
 
@@ -97,69 +120,105 @@ public final class DeadLetters {
         .sum();
   }
 
-  long end(TopicPartition partition) {
+  public long end(TopicPartition partition) {
     return ends.get(partition);
   }
 
   /** Receives dead letters until it returns false. */
-  interface Visitor {
+  public interface Visitor {
     boolean visit(ConsumerRecord<byte[], byte[]> letter) throws InterruptedException;
   }
 
   /**
    * Visits the selected open records of this snapshot, in offset order in each partition. Tells the
-   * {@link #marker} about the offsets between them that hold no record.
+   * {@link #marker} about the offsets between them that hold no open record.
    */
-  void forEachOpen(DeadLetterOptions.Selection selection, Visitor visitor)
-      throws InterruptedException {
+  public void forEachOpen(Selection selection, Visitor visitor) throws InterruptedException {
     long left = selection.maxRecords();
     Map<TopicPartition, Long> from = new LinkedHashMap<>();
     for (TopicPartition tp : partitions) {
       from.put(tp, DeadLetterTopics.firstOpen(starts.get(tp), marks.get(tp)));
     }
     Map<TopicPartition, Long> next = new LinkedHashMap<>(from);
-    try (RecordScanner scanner = new RecordScanner(client, from, ends, DataLossPolicy.FAIL)) {
-      for (var letter = scanner.next(timeout); letter != null; letter = scanner.next(timeout)) {
-        TopicPartition tp = letter.topicPartition();
-        marker.addGap(tp, next.put(tp, letter.offset() + 1), letter.offset());
-        if (isOpen(letter)
-            && selection.matches(letter)
-            && (!visitor.visit(letter) || --left == 0)) {
-          return;
+    try (var scanner =
+        new RecordScanner(
+            Batches.reader(client, PREFETCH_RECORDS, DataLossPolicy.FAIL), from, ends)) {
+      for (var batch = scanner.next(timeout); batch != null; batch = scanner.next(timeout)) {
+        TopicPartition tp = batch.topicPartition();
+        List<ConsumerRecord<byte[], byte[]>> chunk;
+        while (!(chunk = decodeOpen(batch, next.get(tp), selection)).isEmpty()) {
+          for (var letter : chunk) {
+            marker.addGap(tp, next.put(tp, letter.offset() + 1), letter.offset());
+            if (selection.matches(letter) && (!visitor.visit(letter) || --left == 0)) {
+              return;
+            }
+          }
         }
       }
     }
     next.forEach((tp, first) -> marker.addGap(tp, first, ends.get(tp)));
   }
 
-  public boolean isOpen(ConsumerRecord<byte[], byte[]> letter) {
-    TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
-    CommittedOffset mark = marks.get(tp);
-    return mark == null || !mark.isProcessed(letter.offset());
+  /** Decodes about {@link #CHUNK_BYTES} of a batch's open records, from an offset on. */
+  private List<ConsumerRecord<byte[], byte[]>> decodeOpen(
+      ConsumerRecord<byte[], byte[]> batch, long from, Selection selection) {
+    TopicPartition tp = batch.topicPartition();
+    List<ConsumerRecord<byte[], byte[]>> chunk = new ArrayList<>();
+    var chunkBytes = new AtomicLong();
+    Batches.forEach(
+        batch,
+        ends.get(tp),
+        record -> {
+          if (record.offset() < from || !isOpen(tp, record.offset())) {
+            return true;
+          }
+          long bytes = Batches.decodedBytes(record);
+          if (chunkBytes.addAndGet(bytes) > CHUNK_BYTES && !chunk.isEmpty()) {
+            return false;
+          }
+          if (bytes > selection.maxDecodedBytes) {
+            throw new MillraceException(
+                ErrorCode.REJECTED,
+                "offset %s of %s needs %s of memory, but the limit here is %s; use millrace dlq"
+                    .formatted(
+                        record.offset(),
+                        tp,
+                        Formats.bytes(bytes),
+                        Formats.bytes(selection.maxDecodedBytes)));
+          }
+          return chunk.add(Batches.decode(tp, record));
+        });
+    return chunk;
+  }
+
+  public boolean isOpen(TopicPartition partition, long offset) {
+    CommittedOffset mark = marks.get(partition);
+    return mark == null || !mark.isProcessed(offset);
   }
 
   /** Collects redriven or purged records and marks them in batches. */
-  final class Marker {
+  public final class Marker {
     private final Map<TopicPartition, List<ProcessedRange>> pending = new LinkedHashMap<>();
 
     /** Throws if marking the record would exceed the range limit. Call before acting on it. */
-    void checkCanMark(ConsumerRecord<byte[], byte[]> letter) {
+    public void checkCanMark(ConsumerRecord<byte[], byte[]> letter) {
       TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
       List<ProcessedRange> ranges = new ArrayList<>(pending.getOrDefault(tp, List.of()));
       append(ranges, letter.offset(), letter.offset() + 1);
       CommittedOffset mark = marks.get(tp);
       dropBelow(tp, ranges);
       if (ranges.size() + (mark == null ? 0 : mark.processedAbove().size()) > MAX_RANGES) {
-        throw new CommandException(
+        throw new MillraceException(
+            ErrorCode.REJECTED,
             "more than "
                 + MAX_RANGES
                 + " separate ranges of "
-                + PartitionName.of(tp)
+                + tp
                 + " would be marked out of order; redrive or purge the oldest ones first");
       }
     }
 
-    void add(ConsumerRecord<byte[], byte[]> letter) {
+    public void add(ConsumerRecord<byte[], byte[]> letter) {
       TopicPartition tp = new TopicPartition(letter.topic(), letter.partition());
       append(
           pending.computeIfAbsent(tp, p -> new ArrayList<>()),
@@ -203,7 +262,7 @@ public final class DeadLetters {
       return below;
     }
 
-    void store() throws InterruptedException {
+    public void store() throws InterruptedException {
       for (Map.Entry<TopicPartition, List<ProcessedRange>> each : pending.entrySet()) {
         List<ProcessedRange> ranges = new ArrayList<>(each.getValue());
         long below = dropBelow(each.getKey(), ranges);
@@ -224,16 +283,17 @@ public final class DeadLetters {
             .filter(offset -> markOrNull == null || !markOrNull.isProcessed(offset))
             .count();
     if (lost > 0) {
-      throw new CommandException(
+      throw new MillraceException(
+          ErrorCode.REJECTED,
           Formats.count(lost, "dead letter")
               + " of "
-              + PartitionName.of(tp)
+              + tp
               + " could not be marked and would be redriven again: the broker has no memory"
               + " left for out-of-order ranges; redrive or purge the oldest ones first");
     }
   }
 
-  Marker marker() {
+  public Marker marker() {
     return marker;
   }
 }

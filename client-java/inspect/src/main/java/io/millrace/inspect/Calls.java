@@ -1,6 +1,7 @@
-package io.millrace.tools.cli;
+package io.millrace.inspect;
 
-import io.millrace.inspect.Formats;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import java.time.Duration;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
@@ -25,7 +26,8 @@ public final class Calls {
           ? cause
           : new CompletionException(e.getCause());
     } catch (TimeoutException e) {
-      throw new CommandException("no response within %s (outcome unknown)", Formats.millis(millis));
+      throw new MillraceException(
+          ErrorCode.OUTCOME_UNKNOWN, "no response within " + Formats.millis(millis));
     }
   }
 }

@@ -1,4 +1,4 @@
-package io.millrace.tools.log;
+package io.millrace.tools.cli;
 
 import java.nio.ByteBuffer;
 import java.nio.CharBuffer;
@@ -6,11 +6,11 @@ import java.nio.charset.StandardCharsets;
 import java.util.HexFormat;
 
 /** Formats arbitrary bytes so that they cannot break a line or control a terminal. */
-final class PrintableBytes {
+public final class PrintableBytes {
   private PrintableBytes() {}
 
   /** Returns the first {@code maxBytes} as quoted text if they are UTF-8, otherwise in hex. */
-  static String format(byte[] bytes, int maxBytes) {
+  public static String format(byte[] bytes, int maxBytes) {
     if (bytes == null) {
       return "null";
     }

@@ -1,0 +1,122 @@
+package io.millrace.http.console;
+
+import io.millrace.broker.common.Platform;
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.internal.util.Deadline;
+import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.serialization.Serdes;
+import io.millrace.common.Header;
+import io.millrace.http.server.HttpException;
+import io.millrace.http.server.Request;
+import io.millrace.inspect.DeadLetters;
+import io.millrace.inspect.Offsets;
+import io.millrace.inspect.Redrive;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * The console's changes. They use the user's client, so the brokers check its ACLs. Thread-safe.
+ */
+final class Actions {
+  /** Covers an election, and ends before the page gives up. */
+  private static final Duration SEND_TIMEOUT = Duration.ofSeconds(5);
+
+  /** A redrive stops after this time, so that it ends before its HTTP connection does. */
+  private static final long REDRIVE_MILLIS = 20_000;
+
+  // The defaults of `dlq redrive`.
+  private static final long REDRIVE_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
+  private static final double STOP_RATIO = 0.1;
+
+  /** A redrive holds a few copies of a record on the broker's heap. */
+  private static final long MAX_REDRIVEN_BYTES = 2 << 20;
+
+  record Sent(int partition, long offset) {}
+
+  private final MillraceClient client;
+  private final Semaphore redriving;
+
+  /** The instances of all users share the single permit of {@code redriving}. */
+  Actions(MillraceClient client, Semaphore redriving) {
+    this.client = client;
+    this.redriving = redriving;
+  }
+
+  Sent send(Request request) throws InterruptedException {
+    String key = request.has("key") ? request.text("key") : null;
+    List<Header> headers =
+        request
+            .parameters()
+            .getOrDefault("headers", "")
+            .lines()
+            .filter(line -> !line.isBlank())
+            .map(Actions::header)
+            .toList();
+    var record =
+        ProducerRecord.of(request.text("topic"), key, request.text("value")).withHeaders(headers);
+    var config =
+        ProducerConfig.builder()
+            .requestTimeout(Calls.TIMEOUT)
+            .deliveryTimeout(SEND_TIMEOUT)
+            .build();
+    try (var producer = client.producer(config, Serdes.string(), Serdes.string())) {
+      var ack = Calls.await(producer.send(record));
+      return new Sent(ack.partition(), ack.offset());
+    }
+  }
+
+  private static Header header(String line) {
+    String[] parts = line.split("=", 2);
+    if (parts.length < 2) {
+      throw new HttpException(400, "The header '" + line + "' is not of the form name=value");
+    }
+    return new Header(parts[0], parts[1].getBytes(StandardCharsets.UTF_8));
+  }
+
+  Redrive.Result redrive(Request request) throws InterruptedException {
+    long count = request.number("count", 18);
+    if (count == 0) {
+      throw new HttpException(400, "The count is 0, but must be at least 1");
+    }
+    if (!redriving.tryAcquire()) {
+      throw new HttpException(503, "This console is already redriving. Retry when that has ended");
+    }
+    try {
+      var letters = new DeadLetters(client, request.text("topic"), SEND_TIMEOUT);
+      Deadline deadline = Deadline.after(REDRIVE_MILLIS);
+      return new Redrive(client, letters, STOP_RATIO, SEND_TIMEOUT)
+          .run(
+              new DeadLetters.Selection(null, count, MAX_REDRIVEN_BYTES),
+              (sent, returned) -> {
+                Platform.current().sleep(REDRIVE_PAUSE_NANOS);
+                return deadline.remainingMillis() > 0;
+              });
+    } finally {
+      redriving.release();
+    }
+  }
+
+  /** Fails while the group has members. Returns the number of partitions that were reset. */
+  int reset(Request request) throws InterruptedException {
+    OffsetSpec target =
+        switch (request.text("to")) {
+          case "earliest" -> OffsetSpec.earliest();
+          case "latest" -> OffsetSpec.latest();
+          case "time" -> OffsetSpec.atTime(request.number("time", 18));
+          default -> throw new HttpException(400, "Reset to earliest, latest or time");
+        };
+    var partitions =
+        Offsets.partitions(Calls.await(client.admin().describeTopic(request.text("topic"))));
+    return Calls.await(
+            client
+                .admin()
+                .groups()
+                .reset(request.text("group"), Offsets.list(client, partitions, target), false))
+        .size();
+  }
+}

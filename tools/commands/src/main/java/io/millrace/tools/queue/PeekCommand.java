@@ -1,0 +1,70 @@
+package io.millrace.tools.queue;
+
+import io.millrace.client.admin.QueueAdmin;
+import io.millrace.common.TopicPartition;
+import io.millrace.inspect.Formats;
+import io.millrace.inspect.RecordScanner;
+import io.millrace.tools.cli.ClientCommand;
+import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.PrintableBytes;
+import io.millrace.tools.cli.Quantities;
+import java.nio.charset.StandardCharsets;
+import java.time.Instant;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+/** {@code millrace queue peek}. */
+@Command(name = "peek", description = "Show the oldest waiting records, without leasing them.")
+final class PeekCommand extends ClientCommand {
+  private static final int MAX_CELL_BYTES = 60;
+
+  @Parameters(paramLabel = "NAME", description = "Queue name.")
+  private String name;
+
+  @Option(
+      names = "--count",
+      paramLabel = "N",
+      description = "Number of records, at most " + QueueAdmin.MAX_PEEK + ". Default: 10")
+  private int count = 10;
+
+  @Override
+  protected void run() throws InterruptedException {
+    Quantities.requireInRange("--count", count, 1, QueueAdmin.MAX_PEEK);
+    QueueAdmin.Description queue = await(admin().queues().peek(name, count));
+    var rows = Rows.of("partition", "offset", "state", "attempts", "until", "key", "value");
+    for (QueueAdmin.WaitingRecord waiting : queue.waiting()) {
+      QueueAdmin.RecordStatus status = waiting.status();
+      var partition = new TopicPartition(queue.spec().topic(), waiting.partition());
+      try (var scanner = RecordScanner.at(client(), partition, status.offset())) {
+        var record = scanner.next(requestTimeout());
+        if (record != null) { // Otherwise it has been finished and deleted meanwhile.
+          rows.add(
+              record.partition(),
+              record.offset(),
+              Formats.of(status.state()),
+              status.attempts(),
+              status.until().map(Instant::toString).orElse(null),
+              text(record.key()),
+              text(record.value()));
+        }
+      }
+    }
+    if (rows.lines().isEmpty() && output().isTable()) {
+      output().message("no waiting records");
+    } else {
+      output().rows(rows);
+    }
+    failIfIncomplete(queue.errors());
+  }
+
+  /** A table shows the beginning of a field, and a script gets all of it as UTF-8 text. */
+  private String text(byte[] bytes) {
+    if (bytes == null) {
+      return null;
+    }
+    return output().isTable()
+        ? PrintableBytes.format(bytes, MAX_CELL_BYTES)
+        : new String(bytes, StandardCharsets.UTF_8);
+  }
+}
