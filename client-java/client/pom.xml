@@ -61,6 +61,10 @@
               <artifact>*:*</artifact>
               <excludes>
                 <exclude>com/google/protobuf/compiler/**</exclude>
+                <exclude>io/netty/channel/embedded/**</exclude>
+                <exclude>io/netty/channel/group/**</exclude>
+                <exclude>io/netty/channel/local/**</exclude>
+                <exclude>io/netty/channel/socket/oio/**</exclude>
                 <exclude>io/netty/channel/pool/**</exclude>
                 <exclude>io/netty/handler/ipfilter/**</exclude>
                 <exclude>io/netty/handler/pcap/**</exclude>

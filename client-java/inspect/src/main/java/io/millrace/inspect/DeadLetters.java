@@ -182,7 +182,7 @@ public final class DeadLetters {
                 "offset %s of %s needs %s of memory, but the limit here is %s; use millrace dlq"
                     .formatted(
                         record.offset(),
-                        tp,
+                        nameOf(tp),
                         Formats.bytes(bytes),
                         Formats.bytes(selection.maxDecodedBytes)));
           }
@@ -213,7 +213,7 @@ public final class DeadLetters {
             "more than "
                 + MAX_RANGES
                 + " separate ranges of "
-                + tp
+                + nameOf(tp)
                 + " would be marked out of order; redrive or purge the oldest ones first");
       }
     }
@@ -287,7 +287,7 @@ public final class DeadLetters {
           ErrorCode.REJECTED,
           Formats.count(lost, "dead letter")
               + " of "
-              + tp
+              + nameOf(tp)
               + " could not be marked and would be redriven again: the broker has no memory"
               + " left for out-of-order ranges; redrive or purge the oldest ones first");
     }
@@ -295,5 +295,10 @@ public final class DeadLetters {
 
   public Marker marker() {
     return marker;
+  }
+
+  /** Names a partition as the command line accepts it. */
+  private static String nameOf(TopicPartition tp) {
+    return tp.topic() + "/" + tp.partition();
   }
 }

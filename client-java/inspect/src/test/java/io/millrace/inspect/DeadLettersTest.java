@@ -29,8 +29,8 @@ class DeadLettersTest {
                 DeadLetters.requireMarked(
                     PARTITION, dealtWith, new CommittedOffset(5, List.of(), "")))
         .isInstanceOf(MillraceException.class)
-        .hasMessageStartingWith("2 dead letters of t.g.dlq/0 could not be marked");
+        .hasMessageStartingWith("REJECTED: 2 dead letters of t.g.dlq/0 could not be marked");
     assertThatThrownBy(() -> DeadLetters.requireMarked(PARTITION, dealtWith, null))
-        .hasMessageStartingWith("4 dead letters");
+        .hasMessageStartingWith("REJECTED: 4 dead letters");
   }
 }

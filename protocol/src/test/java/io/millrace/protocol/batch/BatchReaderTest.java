@@ -85,9 +85,9 @@ class BatchReaderTest {
         .putInt(claim.length)
         .put(claim);
     assertThat(unreadable(withPayload(Compression.SNAPPY, 1, framed), MIB))
-        .hasMessageContaining("exceed the limit");
+        .hasMessageContaining("invalid uncompressed length");
     assertThat(unreadable(withPayload(Compression.SNAPPY, 1, claim), MIB))
-        .hasMessageContaining("exceed the limit");
+        .hasMessageContaining("invalid uncompressed length");
   }
 
   @Test

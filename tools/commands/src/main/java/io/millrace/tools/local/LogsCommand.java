@@ -35,7 +35,10 @@ final class LogsCommand extends Subcommand {
   @Parameters(paramLabel = "N", arity = "0..*", description = "Broker ids. Default: all")
   private List<Integer> brokers = List.of();
 
-  @Option(names = "--last", paramLabel = "N", description = "Number of lines. Default: 50")
+  @Option(
+      names = "--last",
+      paramLabel = "N",
+      description = "Start with the N newest lines. Default: 50")
   private int last = 50;
 
   @Option(

@@ -45,7 +45,12 @@ class ClusterHealthTest {
     metadata.getContextBuilder().setMetadataIndex(9);
     for (int id = 1; id <= 3; id++) {
       brokers.add(new ClusterHealth.Broker(id, "h:" + id, ProcessState.RUNNING));
-      metadata.addBrokersBuilder().setId(id).setIncarnation("first").setReachable(true);
+      metadata
+          .addBrokersBuilder()
+          .setId(id)
+          .setIncarnation("first")
+          .setReachable(true)
+          .setVersion("0.9");
       metadata.addMetadataReplicasBuilder().setBroker(id);
       assignment.addReplicasBuilder().setBroker(id);
       var replica =
@@ -63,6 +68,7 @@ class ClusterHealthTest {
           id,
           BrokerStatusResponse.newBuilder()
               .setIncarnation("first")
+              .setVersion("1.0")
               .setPid(100 + id)
               .setUptimeMillis(61_000)
               .addReplicas(replica.clone().setGroup("meta"))
@@ -96,9 +102,18 @@ class ClusterHealthTest {
     assertThat(view().startupProblems()).isEmpty();
     assertThat(table(false))
         .contains(
-            "2 running h:2 102 1 min 1 s 2 2 -",
+            "2 running h:2 102 1 min 1 s 2 2 1.0 - -",
             "(metadata) 0 2 4 1,2,3 - - 0,0,0 ok",
             "orders 0 2 4 1,2,3 90 85 0,0,0 ok");
+  }
+
+  @Test
+  void namesPartitionsThatOneRackCanStop() {
+    metadata.getBrokersBuilder(0).setRack("east");
+    assertThat(view().rackMajorities()).isEmpty();
+    metadata.getBrokersBuilder(1).setRack("east");
+    assertThat(table(false)).contains("(metadata) 0 east", "orders 0 east");
+    assertThat(view().problems()).isEmpty();
   }
 
   @Test
@@ -252,7 +267,7 @@ class ClusterHealthTest {
 
     assertThat(table(false))
         .contains(
-            "3 unreachable h:3 - - - - timed out",
+            "3 unreachable h:3 - - - - 0.9 - timed out",
             "orders 0 2 4 1,2,3 90 85 0,0,- broker 3 does not respond");
   }
 
