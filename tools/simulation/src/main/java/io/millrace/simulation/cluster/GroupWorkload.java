@@ -31,6 +31,7 @@ final class GroupWorkload implements Workload {
 
   private static final int KEYS = 8;
   private static final int MAX_PARTITIONS = 4;
+  private static final int SESSION_MILLIS = 2000;
 
   /** A member's claim on a partition. */
   private record Claim(String member, int partition, long epoch) {}
@@ -96,7 +97,7 @@ final class GroupWorkload implements Workload {
             .setMember(member)
             .setKind(HeartbeatKind.HEARTBEAT_JOIN)
             .addTopics(topic.name())
-            .setSessionTimeoutMillis(2000);
+            .setSessionTimeoutMillis(SESSION_MILLIS);
     GroupHeartbeatResponse assignment;
     do {
       client.sleep(300);
@@ -199,6 +200,9 @@ final class GroupWorkload implements Workload {
   @Override
   public void verify(Client client) {
     while (!Arrays.equals(processed, sent)) {
+      // Lets the vanished members expire, so that the next one gets all partitions. Otherwise one
+      // partition can pass from one vanished member to the next for ever.
+      client.sleep(SESSION_MILLIS);
       joinAndConsume(client);
     }
   }
