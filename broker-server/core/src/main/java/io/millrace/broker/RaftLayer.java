@@ -122,7 +122,8 @@ final class RaftLayer {
             directory.mayFound() && isJoining(),
             configured.keySet(),
             metadataReplica::found,
-            context.diskPool);
+            context.diskPool,
+            context.executors.fatalErrorHandler()::fatal);
     peers =
         new ClusterPeers(
             directory, configured.keySet(), addresses, knownPeers, network, metadataGroup);

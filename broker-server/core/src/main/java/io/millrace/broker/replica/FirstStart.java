@@ -1,6 +1,7 @@
 package io.millrace.broker.replica;
 
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.datadir.DataDirectoryException;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -34,6 +35,7 @@ public final class FirstStart {
   private final List<Integer> voters;
   private final Consumer<List<Integer>> found;
   private final Executor executor;
+  private final Consumer<String> fatal;
 
   /**
    * Begins to collect the peers' handshakes.
@@ -41,15 +43,18 @@ public final class FirstStart {
    * @param undecided false if the directory already has its role
    * @param configured all brokers. Those with the lowest ids are the initial voters.
    * @param found makes this broker one of the given initial voters. It runs on the executor.
+   * @param fatal stops the broker if founding fails. It would otherwise wait forever.
    */
   public FirstStart(
       int self,
       boolean undecided,
       Set<Integer> configured,
       Consumer<List<Integer>> found,
-      Executor executor) {
+      Executor executor,
+      Consumer<String> fatal) {
     this.found = found;
     this.executor = executor;
+    this.fatal = fatal;
     int count = configured.size() >= 5 ? 5 : configured.size() >= 3 ? 3 : 1;
     voters = configured.stream().sorted().limit(count).toList();
     awaited.addAll(configured);
@@ -81,15 +86,21 @@ public final class FirstStart {
         founds.thenAccept(
             isFounder -> {
               if (isFounder) {
-                executor.execute(
-                    () -> {
-                      LOG.info("Founding a new cluster with the voters {}", voters);
-                      found.accept(voters);
-                      action.run();
-                    });
+                executor.execute(() -> foundThenRun(action));
               } else {
                 action.run();
               }
             }));
+  }
+
+  private void foundThenRun(Runnable action) {
+    LOG.info("Founding a new cluster with the voters {}", voters);
+    try {
+      found.accept(voters);
+    } catch (DataDirectoryException e) {
+      fatal.accept("Cannot found the cluster: " + e.getMessage());
+      return;
+    }
+    action.run();
   }
 }

@@ -2,9 +2,13 @@ package io.millrace.broker.replica;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.datadir.DataDirectoryException;
+import java.io.IOException;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
+import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
 
 class FirstStartTest {
@@ -17,7 +21,8 @@ class FirstStartTest {
             undecided,
             Set.of(configured),
             voters -> steps.add("found " + voters),
-            Runnable::run);
+            Runnable::run,
+            steps::add);
     start.whenDecided(() -> steps.add("register"));
     return start;
   }
@@ -56,5 +61,17 @@ class FirstStartTest {
   void brokerBeyondTheVotersJoins() {
     start(4, true, 1, 2, 3, 4);
     assertThat(steps).containsExactly("register");
+  }
+
+  @Test
+  void failedWriteStopsTheBroker() {
+    Consumer<List<Integer>> failing =
+        voters -> {
+          throw new DataDirectoryException(
+              "write to", Path.of("data"), new IOException("disk full"));
+        };
+    new FirstStart(7, true, Set.of(7), failing, Runnable::run, steps::add)
+        .whenDecided(() -> steps.add("register"));
+    assertThat(steps).singleElement().asString().contains("Cannot found", "disk full");
   }
 }
