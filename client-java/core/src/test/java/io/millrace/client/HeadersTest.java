@@ -11,6 +11,7 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.StandardHeaders;
 import io.millrace.common.Header;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -110,12 +111,24 @@ class HeadersTest {
             1,
             FailureKind.UNKNOWN,
             "r".repeat(5_000),
-            FailureHeaders.stackOf(new RuntimeException("s".repeat(9_000))),
+            "s".repeat(9_000),
             1,
             1);
     FailureHeaders read = FailureHeaders.of(record(headers.addTo(List.of())));
     assertThat(read.reason()).hasSize(FailureHeaders.MAX_REASON_CHARS);
     assertThat(read.stack()).hasSize(FailureHeaders.MAX_STACK_CHARS);
+  }
+
+  @Test
+  void longStackTraceKeepsItsRootCause() {
+    var failure = new RuntimeException("m".repeat(9_000), new IllegalStateException("the root"));
+    var frames = new StackTraceElement[500];
+    Arrays.fill(frames, new StackTraceElement("a.Framework", "invoke", "Framework.java", 1));
+    failure.setStackTrace(frames);
+    assertThat(FailureHeaders.stackOf(failure))
+        .hasSizeLessThanOrEqualTo(FailureHeaders.MAX_STACK_CHARS)
+        .containsSubsequence(
+            "a.Framework.invoke", "frames omitted", "the root", "longStackTraceKeepsItsRootCause");
   }
 
   @Test

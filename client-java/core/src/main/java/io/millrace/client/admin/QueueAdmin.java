@@ -151,7 +151,8 @@ public interface QueueAdmin {
    *
    * @param key the first 256 bytes of an unfinished record's key as UTF-8, or empty
    * @param until when the lease or the delay ends
-   * @param consumer the client id and process id of the lease's holder, or empty
+   * @param consumer the client id, process id and any {@code $HOSTNAME} of the lease's holder, or
+   *     empty
    * @param reason why a dead record failed, or empty
    */
   record RecordStatus(

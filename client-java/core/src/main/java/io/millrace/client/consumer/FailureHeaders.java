@@ -44,6 +44,8 @@ public record FailureHeaders(
   public static final int MAX_STACK_CHARS = 4_096;
   public static final int MAX_REASON_CHARS = 1_024;
 
+  private static final int MAX_SHORTENED_FRAMES = 32;
+
   /** Parses a record's failure headers, or returns null if it has none. */
   public static FailureHeaders of(ConsumerRecord<?, ?> record) {
     List<Header> headers = record.headers();
@@ -122,7 +124,11 @@ public record FailureHeaders(
     }
   }
 
-  /** Returns an exception's truncated stack trace, even if its {@code getMessage} throws. */
+  /**
+   * Returns an exception's stack trace, even if its {@code getMessage} throws. Beyond {@link
+   * #MAX_STACK_CHARS}, each exception in the chain loses its outer frames, so that the root cause
+   * at the end remains.
+   */
   public static String stackOf(Throwable failure) {
     StringWriter text = new StringWriter();
     try {
@@ -130,6 +136,27 @@ public record FailureHeaders(
     } catch (RuntimeException e) {
       text.append(reasonOf(failure));
     }
-    return truncate(text.toString(), MAX_STACK_CHARS);
+    String whole = text.toString();
+    String stack = whole;
+    for (int frames = MAX_SHORTENED_FRAMES;
+        stack.length() > MAX_STACK_CHARS && frames > 0;
+        frames /= 2) {
+      stack = shorten(whole, frames);
+    }
+    return truncate(stack, MAX_STACK_CHARS);
+  }
+
+  private static String shorten(String stack, int framesPerException) {
+    var shortened = new StringBuilder();
+    int frames = 0;
+    for (String line : stack.lines().toList()) {
+      frames = line.stripLeading().startsWith("at ") ? frames + 1 : 0;
+      if (frames <= framesPerException) {
+        shortened.append(truncate(line, MAX_REASON_CHARS)).append('\n');
+      } else if (frames == framesPerException + 1) {
+        shortened.append("\t... frames omitted\n");
+      }
+    }
+    return shortened.toString();
   }
 }

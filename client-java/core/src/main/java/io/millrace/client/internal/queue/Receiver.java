@@ -62,6 +62,11 @@ import java.util.function.Predicate;
  */
 final class Receiver {
 
+  /** In containers, every process may have the id 1, so only the host name tells them apart. */
+  private static final String PROCESS =
+      ProcessHandle.current().pid()
+          + Optional.ofNullable(System.getenv("HOSTNAME")).map(host -> "@" + host).orElse("");
+
   private static final Backoff BACKOFF = new Backoff(20, 500);
   private static final int WAIT_MILLIS = 2_000;
   private static final int TIMEOUT_MILLIS = WAIT_MILLIS + 3_000;
@@ -101,6 +106,7 @@ final class Receiver {
     }
   }
 
+  private final String consumerName;
   private final ClientContext context;
   private final MetadataCache metadata;
   private final QueueSession session;
@@ -123,6 +129,8 @@ final class Receiver {
 
   Receiver(ClientContext context, QueueSession session, QueueInfo queue, Settler settler) {
     this.context = context;
+    // The broker accepts 256 characters.
+    consumerName = "%.128s/%.127s".formatted(context.config().clientId(), PROCESS);
     this.metadata = context.metadata();
     this.session = session;
     this.queue = queue;
@@ -231,7 +239,7 @@ final class Receiver {
             .setQueue(queue.getName())
             .setQueueId(queue.getId())
             .addAllPartitions(source.route.partitions())
-            .setConsumer(context.config().clientId() + "/" + ProcessHandle.current().pid())
+            .setConsumer(consumerName)
             .setLease(UUID.randomUUID().getLeastSignificantBits())
             .setMaxRecords(records)
             .setMinPriority(minPriority)
