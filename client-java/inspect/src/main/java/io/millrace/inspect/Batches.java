@@ -1,6 +1,5 @@
 package io.millrace.inspect;
 
-import com.google.protobuf.ByteString;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
@@ -8,15 +7,12 @@ import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.common.ErrorCode;
-import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordCursor;
+import io.millrace.protocol.batch.RecordView;
 import java.nio.ByteBuffer;
-import java.nio.charset.StandardCharsets;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.function.Predicate;
 
 /**
@@ -73,22 +69,14 @@ public final class Batches {
   }
 
   static ConsumerRecord<byte[], byte[]> decode(TopicPartition partition, RecordCursor record) {
-    List<Header> headers = new ArrayList<>();
-    for (var each = record.headers(); each.next(); ) {
-      headers.add(
-          new Header(StandardCharsets.UTF_8.decode(each.name()).toString(), copy(each.value())));
-    }
+    RecordView view = record.decode();
     return new ConsumerRecord<>(
         partition.topic(),
         partition.partition(),
-        record.offset(),
-        record.timestamp(),
-        copy(record.key()),
-        copy(record.value()),
-        headers);
-  }
-
-  private static byte[] copy(ByteBuffer field) {
-    return field == null ? null : ByteString.copyFrom(field).toByteArray();
+        view.offset(),
+        view.timestamp(),
+        view.key(),
+        view.value(),
+        view.headers());
   }
 }

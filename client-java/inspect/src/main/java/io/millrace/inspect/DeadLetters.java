@@ -14,6 +14,8 @@ import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
+import io.millrace.protocol.batch.BatchHeader;
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -145,8 +147,12 @@ public final class DeadLetters {
             Batches.reader(client, PREFETCH_RECORDS, DataLossPolicy.FAIL), from, ends)) {
       for (var batch = scanner.next(timeout); batch != null; batch = scanner.next(timeout)) {
         TopicPartition tp = batch.topicPartition();
-        List<ConsumerRecord<byte[], byte[]>> chunk;
-        while (!(chunk = decodeOpen(batch, next.get(tp), selection)).isEmpty()) {
+        long batchEnd = BatchHeader.nextOffset(ByteBuffer.wrap(batch.value()), 0);
+        while (next.get(tp) < batchEnd) {
+          var chunk = decodeOpen(batch, next.get(tp), selection);
+          if (chunk.isEmpty()) {
+            break;
+          }
           for (var letter : chunk) {
             marker.addGap(tp, next.put(tp, letter.offset() + 1), letter.offset());
             if (selection.matches(letter) && (!visitor.visit(letter) || --left == 0)) {
@@ -182,7 +188,7 @@ public final class DeadLetters {
                 "offset %s of %s needs %s of memory, but the limit here is %s; use millrace dlq"
                     .formatted(
                         record.offset(),
-                        nameOf(tp),
+                        Formats.partition(tp),
                         Formats.bytes(bytes),
                         Formats.bytes(selection.maxDecodedBytes)));
           }
@@ -213,7 +219,7 @@ public final class DeadLetters {
             "more than "
                 + MAX_RANGES
                 + " separate ranges of "
-                + nameOf(tp)
+                + Formats.partition(tp)
                 + " would be marked out of order; redrive or purge the oldest ones first");
       }
     }
@@ -287,7 +293,7 @@ public final class DeadLetters {
           ErrorCode.REJECTED,
           Formats.count(lost, "dead letter")
               + " of "
-              + nameOf(tp)
+              + Formats.partition(tp)
               + " could not be marked and would be redriven again: the broker has no memory"
               + " left for out-of-order ranges; redrive or purge the oldest ones first");
     }
@@ -295,10 +301,5 @@ public final class DeadLetters {
 
   public Marker marker() {
     return marker;
-  }
-
-  /** Names a partition as the command line accepts it. */
-  private static String nameOf(TopicPartition tp) {
-    return tp.topic() + "/" + tp.partition();
   }
 }

@@ -1,5 +1,6 @@
 package io.millrace.inspect;
 
+import io.millrace.common.TopicPartition;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
@@ -68,5 +69,10 @@ public final class Formats {
       return seconds / 60 + " min " + seconds % 60 + " s";
     }
     return seconds / 3_600 + " h " + seconds / 60 % 60 + " min";
+  }
+
+  /** Returns the name that commands accept, such as {@code orders/0}. */
+  public static String partition(TopicPartition partition) {
+    return partition.topic() + "/" + partition.partition();
   }
 }

@@ -52,10 +52,10 @@ public final class Redrive {
   private static final long MARK_NANOS = 1_000_000_000L;
   private static final long FINAL_CHECK_MILLIS = 2_000;
 
-  /** Fewer records that fail again never stop a run. */
+  /** At least this many records must fail again to stop a run, whatever their share. */
   private static final long MIN_RETURNED = 5;
 
-  /** Follows a run, on its thread. */
+  /** Paces a run and receives its progress. It is called on the thread that calls {@link #run}. */
   public interface Listener {
     /** Called before each record. It may wait to limit the rate, or return false to end the run. */
     boolean beforeSend(long sent, long returned) throws InterruptedException;

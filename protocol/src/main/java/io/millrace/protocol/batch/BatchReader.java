@@ -1,7 +1,6 @@
 package io.millrace.protocol.batch;
 
 import io.millrace.common.ErrorCode;
-import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
@@ -95,11 +94,8 @@ public final class BatchReader {
                 "record %s has offset delta %s, expected %s..%s",
                 i, delta, previousDelta + 1, header.lastOffsetDelta()));
       }
-      byte[] key = in.readBytes(in.readVarint());
-      byte[] value = in.readBytes(in.readVarint());
-      List<Header> headers = in.readHeaders();
+      records.add(in.readContent(header.baseOffset() + delta, timestamp));
       in.endRecord();
-      records.add(new RecordView(header.baseOffset() + delta, timestamp, key, value, headers));
       previousDelta = delta;
     }
     in.endBatch();

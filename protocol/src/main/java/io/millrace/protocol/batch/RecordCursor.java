@@ -170,6 +170,16 @@ public final class RecordCursor implements AutoCloseable {
     return records.slice(contentStart, records.position() - contentStart);
   }
 
+  /** Copies the current record to the heap. A broker must first check its size and header count. */
+  public RecordView decode() {
+    try {
+      return new RecordParser(content(), header, ErrorCode.UNREADABLE_BATCH)
+          .readContent(offset, timestamp);
+    } catch (InvalidBatchException e) {
+      throw new IllegalStateException("the record has changed since it was checked", e);
+    }
+  }
+
   public Compression compression() {
     return requireNonNull(header.compression()); // Opening rejects an unknown codec.
   }

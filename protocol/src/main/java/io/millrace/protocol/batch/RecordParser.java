@@ -149,6 +149,13 @@ public final class RecordParser {
     return List.copyOf(headers);
   }
 
+  /** Reads the key, value and headers that end a record. */
+  RecordView readContent(long offset, long timestamp) throws InvalidBatchException {
+    byte[] key = readBytes(readVarint());
+    byte[] value = readBytes(readVarint());
+    return new RecordView(offset, timestamp, key, value, readHeaders());
+  }
+
   /** Returns the length of the skipped field, or -1 for null. */
   int skipBytes(boolean nullable) throws InvalidBatchException {
     int length = readVarint();

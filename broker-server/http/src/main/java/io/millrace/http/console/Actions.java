@@ -1,6 +1,7 @@
 package io.millrace.http.console;
 
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.io.RateThrottler;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.internal.util.Deadline;
@@ -17,7 +18,6 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Semaphore;
-import java.util.concurrent.TimeUnit;
 
 /**
  * The console's changes. They use the user's client, so the brokers check its ACLs. Thread-safe.
@@ -30,7 +30,7 @@ final class Actions {
   private static final long REDRIVE_MILLIS = 20_000;
 
   // The defaults of `dlq redrive`.
-  private static final long REDRIVE_PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(10);
+  private static final long REDRIVE_RECORDS_PER_SECOND = 100;
   private static final double STOP_RATIO = 0.1;
 
   /** A redrive holds a few copies of a record on the broker's heap. */
@@ -89,11 +89,12 @@ final class Actions {
     try {
       var letters = new DeadLetters(client, request.text("topic"), SEND_TIMEOUT);
       Deadline deadline = Deadline.after(REDRIVE_MILLIS);
+      var throttler = RateThrottler.ofSystem(REDRIVE_RECORDS_PER_SECOND);
       return new Redrive(client, letters, STOP_RATIO, SEND_TIMEOUT)
           .run(
               new DeadLetters.Selection(null, count, MAX_REDRIVEN_BYTES),
               (sent, returned) -> {
-                Platform.current().sleep(REDRIVE_PAUSE_NANOS);
+                Platform.current().sleep(throttler.reserve(1));
                 return deadline.remainingMillis() > 0;
               });
     } finally {

@@ -233,9 +233,11 @@ final class RecordApi {
     var starts = Offsets.list(client, one, OffsetSpec.earliest());
     var ends = Offsets.list(client, one, OffsetSpec.latest());
     long from = requestedStart(request, one, starts, ends).get(partition);
-    int partitions = Calls.await(admin.describeTopic(partition.topic())).partitions().size();
-    Integer keyPartition =
-        filter.key() == null ? null : Murmur2.partition(filter.key().array(), partitions);
+    Integer keyPartition = null;
+    if (filter.key() != null) {
+      int partitions = Calls.await(admin.describeTopic(partition.topic())).partitions().size();
+      keyPartition = Murmur2.partition(filter.key().array(), partitions);
+    }
     // Readers take turns, so a user with one search at a time delays the others by one search.
     if (!searching.tryAcquire(Calls.TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)) {
       throw new HttpException(503, "You can run one search at a time. Retry when it has ended");

@@ -1,17 +1,23 @@
 package io.millrace.tools.cli;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
 import io.millrace.inspect.Formats;
 import java.io.PrintStream;
 import java.lang.reflect.RecordComponent;
+import java.nio.ByteBuffer;
+import java.nio.charset.CharacterCodingException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Base64;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.function.BiConsumer;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -36,7 +42,7 @@ public final class Output {
     plain
   }
 
-  /** A table. Cells are numbers, booleans, strings, lists of these, or null. */
+  /** A table. Cells are numbers, booleans, strings, lists of these, byte arrays, or null. */
   public record Rows(List<String> columns, List<List<Object>> lines) {
     public Rows(List<String> columns) {
       this(columns, new ArrayList<>());
@@ -82,6 +88,9 @@ public final class Output {
       return this;
     }
   }
+
+  /** Ends the name of a JSON field whose bytes are not text. */
+  public static final String BASE64 = "Base64";
 
   private static final Gson JSON =
       new GsonBuilder().disableHtmlEscaping().serializeNulls().setPrettyPrinting().create();
@@ -180,6 +189,20 @@ public final class Output {
     return JSON_LINE.toJson(object);
   }
 
+  /**
+   * Adds bytes or null to a JSON object without loss. Valid UTF-8 becomes a string. Other bytes are
+   * written in Base64, and the name gets the suffix {@link #BASE64}.
+   */
+  public static void putBytes(BiConsumer<String, String> object, String name, byte[] bytes) {
+    try {
+      object.accept(
+          name,
+          bytes == null ? null : UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString());
+    } catch (CharacterCodingException notText) {
+      object.accept(name + BASE64, Base64.getEncoder().encodeToString(bytes));
+    }
+  }
+
   private void fieldTable(Map<String, Object> fields) {
     int width =
         fields.entrySet().stream()
@@ -242,7 +265,12 @@ public final class Output {
     for (List<Object> values : rows.lines()) {
       var object = new LinkedHashMap<String, Object>();
       for (int i = 0; i < values.size(); i++) {
-        object.put(rows.columns().get(i), values.get(i));
+        String name = rows.columns().get(i);
+        if (values.get(i) instanceof byte[] bytes) {
+          putBytes(object::put, name, bytes);
+        } else {
+          object.put(name, values.get(i));
+        }
       }
       objects.add(object);
     }
@@ -287,6 +315,9 @@ public final class Output {
   private static String text(Object value) {
     if (value == null) {
       return "-";
+    }
+    if (value instanceof byte[] bytes) {
+      return text(new String(bytes, UTF_8));
     }
     if (value instanceof List<?> list) {
       return String.join(",", list.stream().map(Output::text).toList());

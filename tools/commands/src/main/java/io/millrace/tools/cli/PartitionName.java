@@ -5,16 +5,11 @@ import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Parses and prints the name of a partition, which has the form {@code orders/0}. */
+/** Parses the name of a partition, which has the form {@code orders/0}. */
 public final class PartitionName {
   private static final Pattern PATTERN = Pattern.compile("([A-Za-z0-9._-]{1,249})/(\\d{1,9})");
 
   private PartitionName() {}
-
-  /** Returns the name that commands accept, which {@link TopicPartition#toString} does not. */
-  public static String of(TopicPartition partition) {
-    return partition.topic() + "/" + partition.partition();
-  }
 
   /** Returns the partition, or throws {@link UsageException} if the text is malformed. */
   public static TopicPartition parse(String text) {

@@ -1,7 +1,7 @@
 package io.millrace.tools.dlq;
 
 import io.millrace.client.MillraceClient;
-import io.millrace.inspect.DeadLetterTopics;
+import io.millrace.common.MillraceException;
 import io.millrace.inspect.DeadLetters;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
@@ -32,10 +32,11 @@ final class DeadLetterOptions {
 
   /** Takes a snapshot of the topic. The error for an unknown one lists similar names. */
   DeadLetters open(MillraceClient client, Duration timeout) throws InterruptedException {
-    if (topic.endsWith(DeadLetterTopics.SUFFIX)) {
-      Topics.existing(client.admin(), topic, timeout);
+    try {
+      return new DeadLetters(client, topic, timeout);
+    } catch (MillraceException e) {
+      throw Topics.explained(e, client.admin(), topic, timeout);
     }
-    return new DeadLetters(client, topic, timeout);
   }
 
   /** Returns the selection, limited to {@code maxRecords} if {@code --count} is absent. */

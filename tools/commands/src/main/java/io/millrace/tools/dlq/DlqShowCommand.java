@@ -69,8 +69,8 @@ final class DlqShowCommand extends ClientCommand {
     line.add(letter.partition() + ":" + letter.offset());
     line.add(
         h == null ? null : h.originTopic() + "/" + h.originPartition() + "/" + h.originOffset());
-    line.add(text(letter.key()));
-    line.add(text(letter.value()));
+    line.add(cell(letter.key()));
+    line.add(cell(letter.value()));
     line.add(h == null ? null : h.attempts());
     line.add(h == null ? null : h.kind().toString());
     line.add(h == null ? null : time(h.firstFailureMillis()));
@@ -91,9 +91,10 @@ final class DlqShowCommand extends ClientCommand {
     return millis == 0 ? null : Instant.ofEpochMilli(millis).toString();
   }
 
-  private static String text(byte[] bytes) {
-    if (bytes == null) {
-      return null;
+  /** A table shows the beginning of a field, and a script gets all of it. */
+  private Object cell(byte[] bytes) {
+    if (bytes == null || !output().isTable()) {
+      return bytes;
     }
     String text = new String(bytes, UTF_8);
     return text.length() <= MAX_VALUE_CHARS ? text : text.substring(0, MAX_VALUE_CHARS) + "...";

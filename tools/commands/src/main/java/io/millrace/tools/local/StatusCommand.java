@@ -113,18 +113,18 @@ final class StatusCommand extends Subcommand {
           groups.stream().filter(group -> !view.problems(group).isEmpty()).limit(MAX_ROWS).toList();
     }
     fields.put("partitions", partitionRows(view, groups));
-    Rows rackMajorities = rackRows(view, summarize ? MAX_ROWS : Long.MAX_VALUE);
-    fields.put("rackMajorities", rackMajorities);
+    var rackMajorities = view.rackMajorities();
+    fields.put("rackMajorities", rackRows(rackMajorities, summarize ? MAX_ROWS : Long.MAX_VALUE));
     fields.put("networkFaults", faultRows(view));
     fields.put("reachedLimits", limitRows(view));
     if (!view.acceptedLosses().isEmpty()) {
       fields.put("possibleLosses", lossRows(view));
     }
     output.fields(fields);
-    if (output.isTable() && !rackMajorities.lines().isEmpty()) {
+    if (output.isTable() && !rackMajorities.isEmpty()) {
       output.message(
           "\nThe loss of one rack would stop "
-              + Formats.count(view.rackMajorities().size(), "partition")
+              + Formats.count(rackMajorities.size(), "partition")
               + ". With three racks and three replicas, this spreads them:"
               + " bin/millrace partition reassign --rebalance --apply");
     }
@@ -215,9 +215,9 @@ final class StatusCommand extends Subcommand {
         .collect(Collectors.groupingBy(RaftGroupView::leaderId, Collectors.counting()));
   }
 
-  private static Rows rackRows(ClusterHealth view, long maxRows) {
+  private static Rows rackRows(Map<RaftGroupView, String> majorities, long maxRows) {
     var rows = Rows.of("topic", "partition", "majorityInRack");
-    view.rackMajorities().entrySet().stream()
+    majorities.entrySet().stream()
         .limit(maxRows)
         .forEach(
             each -> rows.add(each.getKey().topic(), each.getKey().partition(), each.getValue()));

@@ -8,7 +8,6 @@ import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.PrintableBytes;
 import io.millrace.tools.cli.Quantities;
-import java.nio.charset.StandardCharsets;
 import java.time.Instant;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -45,8 +44,8 @@ final class PeekCommand extends ClientCommand {
               Formats.of(status.state()),
               status.attempts(),
               status.until().map(Instant::toString).orElse(null),
-              text(record.key()),
-              text(record.value()));
+              cell(record.key()),
+              cell(record.value()));
         }
       }
     }
@@ -58,13 +57,10 @@ final class PeekCommand extends ClientCommand {
     failIfIncomplete(queue.errors());
   }
 
-  /** A table shows the beginning of a field, and a script gets all of it as UTF-8 text. */
-  private String text(byte[] bytes) {
-    if (bytes == null) {
-      return null;
-    }
-    return output().isTable()
+  /** A table shows the beginning of a field, and a script gets all of it. */
+  private Object cell(byte[] bytes) {
+    return bytes != null && output().isTable()
         ? PrintableBytes.format(bytes, MAX_CELL_BYTES)
-        : new String(bytes, StandardCharsets.UTF_8);
+        : bytes;
   }
 }

@@ -15,7 +15,6 @@ import io.millrace.inspect.Offsets;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output;
-import io.millrace.tools.cli.PartitionName;
 import io.millrace.tools.cli.PartitionSelection;
 import io.millrace.tools.cli.Quantities;
 import io.millrace.tools.cli.UsageException;
@@ -224,7 +223,7 @@ public final class ConsumeCommand extends ClientCommand {
     if (!follow && offset > endOffsets.get(partition)) {
       throw new CommandException(
           "--from %d is beyond the high watermark %d of %s",
-          offset, endOffsets.get(partition), PartitionName.of(partition));
+          offset, endOffsets.get(partition), Formats.partition(partition));
     }
   }
 }

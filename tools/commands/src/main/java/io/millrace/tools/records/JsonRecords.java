@@ -1,5 +1,6 @@
 package io.millrace.tools.records;
 
+import static io.millrace.tools.cli.Output.BASE64;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.google.gson.Gson;
@@ -12,6 +13,7 @@ import com.google.gson.Strictness;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.Header;
+import io.millrace.tools.cli.Output;
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.util.ArrayList;
@@ -38,7 +40,6 @@ final class JsonRecords {
           .serializeNulls()
           .setStrictness(Strictness.STRICT)
           .create();
-  private static final String BASE64 = "Base64";
 
   private JsonRecords() {}
 
@@ -52,27 +53,19 @@ final class JsonRecords {
       object.addProperty("deliveryCount", deliveryCount);
     }
     object.addProperty("timestampMillis", record.timestampMillis());
-    putBytes(object, "key", record.key());
-    putBytes(object, "value", record.value());
+    Output.putBytes(object::addProperty, "key", record.key());
+    Output.putBytes(object::addProperty, "value", record.value());
     var headers = new JsonArray();
     for (Header header : record.headers()) {
       var element = new JsonObject();
       element.addProperty("key", header.key());
-      putBytes(element, "value", header.value());
+      Output.putBytes(element::addProperty, "value", header.value());
       headers.add(element);
     }
     if (!headers.isEmpty()) {
       object.add("headers", headers);
     }
     return JSON.toJson(object).getBytes(UTF_8);
-  }
-
-  private static void putBytes(JsonObject object, String name, byte[] bytes) {
-    try {
-      object.addProperty(name, bytes == null ? null : decode(bytes));
-    } catch (CharacterCodingException notText) {
-      object.addProperty(name + BASE64, Base64.getEncoder().encodeToString(bytes));
-    }
   }
 
   /**

@@ -68,7 +68,7 @@ public final class Topics {
   }
 
   /** Adds a name suggestion to an UNKNOWN_TOPIC failure. Returns other failures unchanged. */
-  static RuntimeException explained(
+  public static RuntimeException explained(
       MillraceException failure, Admin admin, String topic, Duration requestTimeout)
       throws InterruptedException {
     if (failure.code() != ErrorCode.UNKNOWN_TOPIC) {

@@ -12,6 +12,7 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
+import io.millrace.inspect.Formats;
 import io.millrace.inspect.Offsets;
 import io.millrace.inspect.RecordScanner;
 import io.millrace.protocol.message.MemberNote;
@@ -19,7 +20,6 @@ import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Output.Rows;
-import io.millrace.tools.cli.PartitionName;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
 import java.time.Duration;
@@ -95,7 +95,7 @@ public final class WhereCommand extends ClientCommand {
     if (location.offset() >= end) {
       throw new CommandException(
           "%s is not written yet, or an open transaction holds it back: readers of %s stop at %s",
-          location, PartitionName.of(tp), end);
+          location, Formats.partition(tp), end);
     }
     // Read the record first, so that the group offsets are at least as recent.
     ConsumerRecord<byte[], byte[]> read = location.offset() < start ? null : read(client, location);

@@ -1,5 +1,6 @@
 package io.millrace.tools.cli;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.gson.JsonParser;
@@ -149,5 +150,13 @@ class OutputTest {
     assertThat(rows.lines().get(0)).containsExactly("orders", null, 2000L);
     assertThat(rows.without("records").lines()).containsExactly(List.of("orders", 2000L));
     assertThat(Output.Rows.of(Lag.class, List.of()).columns()).isEqualTo(rows.columns());
+  }
+
+  @Test
+  void jsonKeepsBytesThatAreNotText() {
+    var printed = new ByteArrayOutputStream();
+    new Output(Output.Format.json, new PrintStream(printed, true, UTF_8))
+        .rows(Output.Rows.of("key", "value").add(new byte[] {'k'}, new byte[] {(byte) 0xc3, '('}));
+    assertThat(printed.toString(UTF_8)).contains("\"key\": \"k\"", "\"valueBase64\": \"wyg=\"");
   }
 }
