@@ -132,6 +132,16 @@ class HeadersTest {
   }
 
   @Test
+  void messagesWithManyLinesDoNotHideTheRootCause() {
+    String statement = "INSERT INTO orders\n".repeat(500);
+    var failure =
+        new RuntimeException(statement, new IllegalStateException("the root " + statement));
+    assertThat(FailureHeaders.stackOf(failure))
+        .hasSizeLessThanOrEqualTo(FailureHeaders.MAX_STACK_CHARS)
+        .containsSubsequence("RuntimeException", "text omitted", "the root");
+  }
+
+  @Test
   void recordWithoutAKeyTakesItsKeyTypeFromItsUse() {
     ProducerRecord<String, String> record =
         ProducerRecord.of("t", "value").withPartition(1).withMessageId("id");

@@ -143,7 +143,14 @@ public record FailureHeaders(
         frames /= 2) {
       stack = shorten(whole, frames);
     }
-    return truncate(stack, MAX_STACK_CHARS);
+    if (stack.length() <= MAX_STACK_CHARS) {
+      return stack;
+    }
+    // There are too many causes, or messages with too many lines.
+    String gap = "\n\t... text omitted\n";
+    int half = (MAX_STACK_CHARS - gap.length()) / 2;
+    int rootCause = Math.max(half, stack.lastIndexOf("\nCaused by: ") + 1);
+    return stack.substring(0, half) + gap + truncate(stack.substring(rootCause), half);
   }
 
   private static String shorten(String stack, int framesPerException) {
