@@ -50,7 +50,8 @@ import org.slf4j.LoggerFactory;
  */
 public final class Broker implements AutoCloseable {
 
-  public static final String VERSION = "0.1.0";
+  /** The version in the POM. */
+  public static final String VERSION = "0.1.0-SNAPSHOT";
 
   private static final Logger LOG = LoggerFactory.getLogger(Broker.class);
 

@@ -32,6 +32,7 @@ class CommandLineTest {
   static List<Arguments> wrongCommandLines() {
     return List.of(
         Arguments.of("topic lsit", "did you mean list?"),
+        Arguments.of("help consme", "did you mean consume?"),
         Arguments.of("topic produce", "'produce' (see:"),
         Arguments.of("broker list", "'list' (see:"),
         Arguments.of("consume t --last 1 --from 5m", "--last cannot be used with"),
@@ -148,7 +149,7 @@ class CommandLineTest {
         Arguments.of("topic delete-records t", "specify one of these"),
         Arguments.of("topic route t --key a --key b", "should be specified only once"),
         Arguments.of("topic sizes --segments", "--segments needs a TOPIC"),
-        Arguments.of("log", "Missing required subcommand"),
+        Arguments.of("log", "Missing required subcommand: dump"),
         Arguments.of("log dump", "Missing required parameter: 'PATH'"),
         Arguments.of("log dump x --count 0", "--count must be at least 1"),
         Arguments.of("log dump x --broker 2", "--broker requires TOPIC/P"),

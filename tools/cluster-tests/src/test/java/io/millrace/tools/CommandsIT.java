@@ -627,5 +627,6 @@ class CommandsIT {
     assertThat(cluster.succeed("cluster", "logs", "--last", "100000").out())
         .contains("Registered broker 1", "Registered broker 3");
     assertThat(cluster.run("cluster", "status").out()).contains("VERSION", Broker.VERSION);
+    assertThat(Broker.VERSION).isEqualTo(Broker.class.getPackage().getImplementationVersion());
   }
 }

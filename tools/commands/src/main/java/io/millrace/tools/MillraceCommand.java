@@ -107,6 +107,7 @@ public final class MillraceCommand {
     var errors = new ErrorReporter(terminal, ClusterHome.locate(null, terminal.environment()));
     CommandLine commandLine =
         commandLine(context, args)
+            .setExecutionStrategy(MillraceCommand::runKnownCommand)
             .setExecutionExceptionHandler(errors)
             .setParameterExceptionHandler(errors);
     int exitCode;
@@ -123,6 +124,17 @@ public final class MillraceCommand {
     }
     context.exitCode().complete(exitCode);
     return exitCode;
+  }
+
+  /** With {@code --help}, picocli would ignore a misspelt command and describe its parent. */
+  private static int runKnownCommand(CommandLine.ParseResult parsed) {
+    for (CommandLine command : parsed.asCommandLineList()) {
+      List<String> unmatched = command.getUnmatchedArguments();
+      if (!command.getSubcommands().isEmpty() && !unmatched.isEmpty()) {
+        throw new CommandLine.UnmatchedArgumentException(command, unmatched);
+      }
+    }
+    return new CommandLine.RunLast().execute(parsed);
   }
 
   /**

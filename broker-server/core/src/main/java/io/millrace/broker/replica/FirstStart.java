@@ -98,7 +98,7 @@ public final class FirstStart {
     try {
       found.accept(voters);
     } catch (DataDirectoryException e) {
-      fatal.accept("Cannot found the cluster: " + e.getMessage());
+      fatal.accept("Cannot create the cluster: " + e.getMessage());
       return;
     }
     action.run();

@@ -72,6 +72,6 @@ class FirstStartTest {
         };
     new FirstStart(7, true, Set.of(7), failing, Runnable::run, steps::add)
         .whenDecided(() -> steps.add("register"));
-    assertThat(steps).singleElement().asString().contains("Cannot found", "disk full");
+    assertThat(steps).singleElement().asString().contains("Cannot create", "disk full");
   }
 }

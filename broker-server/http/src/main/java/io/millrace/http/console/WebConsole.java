@@ -104,7 +104,8 @@ public final class WebConsole implements Route, AutoCloseable {
       case INVALID_TOPIC_NAME, INVALID_GROUP_NAME, WRONG_GROUP_TYPE -> 400;
       case NOT_AUTHORIZED -> 403;
       case UNKNOWN_TOPIC, UNKNOWN_PARTITION, UNKNOWN_GROUP, UNKNOWN_QUEUE -> 404;
-      case REJECTED, UNREADABLE_BATCH -> 422;
+      case GROUP_ACTIVE -> 409;
+      case REJECTED, INVALID_BATCH, RECORD_TOO_LARGE, UNREADABLE_BATCH -> 422;
       default -> 503;
     };
   }

@@ -57,6 +57,8 @@ public final class ErrorReporter implements IExecutionExceptionHandler, IParamet
           EditDistance.likelyMeant(typed, names)
               .map(name -> "; did you mean " + name + "?")
               .orElse("");
+    } else if (message.equals("Missing required subcommand")) {
+      message += ": " + String.join(", ", e.getCommandLine().getSubcommands().keySet());
     }
     return usageError(message, e.getCommandLine().getCommandSpec().qualifiedName());
   }

@@ -105,6 +105,9 @@ public final class Output {
   /** A benchmark's measurement below this keeps its digits, so that runs can be compared. */
   private static final double MAX_PRECISE_MILLIS = 10_000;
 
+  /** A table shows the beginning of a byte array, and a script gets all of it. */
+  private static final int MAX_CELL_BYTES = 80;
+
   private final Format format;
   private final PrintStream out;
 
@@ -194,12 +197,19 @@ public final class Output {
    * written in Base64, and the name gets the suffix {@link #BASE64}.
    */
   public static void putBytes(BiConsumer<String, String> object, String name, byte[] bytes) {
-    try {
-      object.accept(
-          name,
-          bytes == null ? null : UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString());
-    } catch (CharacterCodingException notText) {
+    String text = bytes == null ? null : utf8OrNull(bytes);
+    if (bytes != null && text == null) {
       object.accept(name + BASE64, Base64.getEncoder().encodeToString(bytes));
+    } else {
+      object.accept(name, text);
+    }
+  }
+
+  private static String utf8OrNull(byte[] bytes) {
+    try {
+      return UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
+    } catch (CharacterCodingException notText) {
+      return null;
     }
   }
 
@@ -291,6 +301,9 @@ public final class Output {
   }
 
   private static String readable(String name, Object value) {
+    if (value instanceof byte[] bytes) {
+      return PrintableBytes.format(bytes, MAX_CELL_BYTES);
+    }
     if (value instanceof Number millis && name.endsWith("Millis")) {
       return duration(millis);
     }
@@ -317,7 +330,8 @@ public final class Output {
       return "-";
     }
     if (value instanceof byte[] bytes) {
-      return text(new String(bytes, UTF_8));
+      String text = utf8OrNull(bytes);
+      return text == null ? PrintableBytes.format(bytes, bytes.length) : text(text);
     }
     if (value instanceof List<?> list) {
       return String.join(",", list.stream().map(Output::text).toList());

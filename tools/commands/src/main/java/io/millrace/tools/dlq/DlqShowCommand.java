@@ -1,7 +1,5 @@
 package io.millrace.tools.dlq;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.inspect.DeadLetters;
@@ -18,7 +16,7 @@ import picocli.CommandLine.Option;
 /** {@code millrace dlq show}. */
 @Command(name = "show", description = "Show the open records of a dead-letter topic.")
 final class DlqShowCommand extends ClientCommand {
-  private static final int MAX_VALUE_CHARS = 80;
+
   private static final int DEFAULT_LIMIT = 20;
 
   @Mixin private DeadLetterOptions options;
@@ -69,8 +67,8 @@ final class DlqShowCommand extends ClientCommand {
     line.add(letter.partition() + ":" + letter.offset());
     line.add(
         h == null ? null : h.originTopic() + "/" + h.originPartition() + "/" + h.originOffset());
-    line.add(cell(letter.key()));
-    line.add(cell(letter.value()));
+    line.add(letter.key());
+    line.add(letter.value());
     line.add(h == null ? null : h.attempts());
     line.add(h == null ? null : h.kind().toString());
     line.add(h == null ? null : time(h.firstFailureMillis()));
@@ -89,14 +87,5 @@ final class DlqShowCommand extends ClientCommand {
 
   private static String time(long millis) {
     return millis == 0 ? null : Instant.ofEpochMilli(millis).toString();
-  }
-
-  /** A table shows the beginning of a field, and a script gets all of it. */
-  private Object cell(byte[] bytes) {
-    if (bytes == null || !output().isTable()) {
-      return bytes;
-    }
-    String text = new String(bytes, UTF_8);
-    return text.length() <= MAX_VALUE_CHARS ? text : text.substring(0, MAX_VALUE_CHARS) + "...";
   }
 }

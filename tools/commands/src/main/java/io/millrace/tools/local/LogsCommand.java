@@ -32,7 +32,11 @@ final class LogsCommand extends Subcommand {
   private static final long POLL_MILLIS = 200;
   private static final Pattern TIME = Pattern.compile("\\d{4}-\\d\\d-\\d\\d[ T][\\d:.]+");
 
-  @Parameters(paramLabel = "N", arity = "0..*", description = "Broker ids. Default: all")
+  @Parameters(
+      paramLabel = "N",
+      arity = "0..*",
+      split = ",",
+      description = "Broker ids. Default: all")
   private List<Integer> brokers = List.of();
 
   @Option(

@@ -125,7 +125,8 @@ final class StatusCommand extends Subcommand {
       output.message(
           "\nThe loss of one rack would stop "
               + Formats.count(rackMajorities.size(), "partition")
-              + ". With three racks and three replicas, this spreads them:"
+              + ". Spreading them needs three racks and three replicas (topic alter --replicas 3)."
+              + " Then run:"
               + " bin/millrace partition reassign --rebalance --apply");
     }
     if (summarize) {

@@ -6,7 +6,6 @@ import io.millrace.inspect.Formats;
 import io.millrace.inspect.RecordScanner;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Output.Rows;
-import io.millrace.tools.cli.PrintableBytes;
 import io.millrace.tools.cli.Quantities;
 import java.time.Instant;
 import picocli.CommandLine.Command;
@@ -16,7 +15,6 @@ import picocli.CommandLine.Parameters;
 /** {@code millrace queue peek}. */
 @Command(name = "peek", description = "Show the oldest waiting records, without leasing them.")
 final class PeekCommand extends ClientCommand {
-  private static final int MAX_CELL_BYTES = 60;
 
   @Parameters(paramLabel = "NAME", description = "Queue name.")
   private String name;
@@ -44,8 +42,8 @@ final class PeekCommand extends ClientCommand {
               Formats.of(status.state()),
               status.attempts(),
               status.until().map(Instant::toString).orElse(null),
-              cell(record.key()),
-              cell(record.value()));
+              record.key(),
+              record.value());
         }
       }
     }
@@ -55,12 +53,5 @@ final class PeekCommand extends ClientCommand {
       output().rows(rows);
     }
     failIfIncomplete(queue.errors());
-  }
-
-  /** A table shows the beginning of a field, and a script gets all of it. */
-  private Object cell(byte[] bytes) {
-    return bytes != null && output().isTable()
-        ? PrintableBytes.format(bytes, MAX_CELL_BYTES)
-        : bytes;
   }
 }

@@ -54,7 +54,8 @@ public final class ConsumeCommand extends ClientCommand {
       paramLabel = "START",
       description =
           "earliest, latest, an offset, an age (15m), a time (2026-01-31T08:00:00Z), a date"
-              + " (2026-01-31) or @EPOCH_MILLIS. Times without a zone are local. Default: earliest")
+              + " (2026-01-31) or @EPOCH_MILLIS. Times without a zone are local. A group uses it only where"
+              + " it has no committed offset. Default: earliest")
   private String from;
 
   @Option(
@@ -66,15 +67,18 @@ public final class ConsumeCommand extends ClientCommand {
   @Option(names = "--count", paramLabel = "N", description = "Stop after N records.")
   private Long max;
 
-  @Option(names = "--follow", description = "Keep waiting for new records.")
+  @Option(
+      names = {"-f", "--follow"},
+      description = "Keep waiting for new records.")
   private boolean follow;
 
   @Option(
       names = "--timeout",
       paramLabel = "TIME",
       description =
-          "Stop if no record arrives for this long. That is an error during an outage. Unless"
-              + " following the topic, it always is, and the default is --request-timeout.")
+          "Stop if no record arrives for this long. This fails during an outage, or before the end"
+              + " of a topic that is not followed. Default: --request-timeout, or no limit with"
+              + " --follow, --group or --queue")
   private Duration timeout;
 
   @Option(
@@ -167,6 +171,12 @@ public final class ConsumeCommand extends ClientCommand {
           "--count with --ack before would lose the prefetched records; use --timeout instead");
     }
     Topics.existing(admin(), topic, requestTimeout());
+    if (from != null) {
+      progress()
+          .step(
+              "--from applies only where the group has no committed offset;"
+                  + " 'group reset' moves the other partitions");
+    }
     var run = new GroupConsumeRun(client(), config, handler, outages);
     context.onSignal(handler::stop, SIGNAL_GRACE);
     progress().step(run.summary(run.run(progress())));
@@ -196,7 +206,9 @@ public final class ConsumeCommand extends ClientCommand {
       var limits = new ConsumeRun.Limits(endOffsets, max == null ? 0 : max, timeout);
       var run = new ConsumeRun(reader, recordFormat, context.terminal().out(), limits, outages);
       context.onSignal(run::stop, SIGNAL_GRACE);
-      progress().step(Formats.count(run.run(progress()), "record") + " read");
+      long records = run.run(progress());
+      context.terminal().out().flush();
+      progress().step(Formats.count(records, "record") + " read");
     }
   }
 
