@@ -52,7 +52,7 @@ public final class Redrive {
   private static final long MARK_NANOS = 1_000_000_000L;
   private static final long FINAL_CHECK_MILLIS = 2_000;
 
-  /** At least this many records must fail again to stop a run, whatever their share. */
+  /** The stop ratio applies only after this many redriven records have failed again. */
   private static final long MIN_RETURNED = 5;
 
   /** Paces a run and receives its progress. It is called on the thread that calls {@link #run}. */

@@ -1,14 +1,10 @@
 package io.millrace.tools.cli;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
 import io.millrace.inspect.Formats;
 import java.io.PrintStream;
 import java.lang.reflect.RecordComponent;
-import java.nio.ByteBuffer;
-import java.nio.charset.CharacterCodingException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -89,7 +85,45 @@ public final class Output {
     }
   }
 
-  /** Ends the name of a JSON field whose bytes are not text. */
+  /**
+   * Prints rows that may not fit in memory together. The formats for scripts print each row at
+   * once. A table must wait for its column widths, so it keeps the part of each byte array that it
+   * shows.
+   */
+  public final class RowPrinter {
+    private final Rows tableRows;
+    private long count;
+
+    private RowPrinter(List<String> columns) {
+      tableRows = new Rows(columns);
+    }
+
+    /** Adds a row with one value for each column. */
+    public void add(List<Object> values) {
+      switch (format) {
+        case table -> tableRows.add(values.stream().map(Output::abbreviated).toArray());
+        case plain -> out.println(String.join("\t", values.stream().map(Output::text).toList()));
+        case json -> {
+          out.print(count == 0 ? "[\n" : ",\n");
+          out.print(JSON.toJson(object(tableRows.columns(), values)).indent(2).stripTrailing());
+        }
+      }
+      count++;
+    }
+
+    /** Completes the output and returns the number of rows. */
+    public long finish() {
+      if (format == Format.table) {
+        table(tableRows);
+      } else if (format == Format.json) {
+        out.println(count == 0 ? "[]" : "\n]");
+      }
+      out.flush();
+      return count;
+    }
+  }
+
+  /** The suffix of a JSON field name whose value is encoded in Base64. */
   public static final String BASE64 = "Base64";
 
   private static final Gson JSON =
@@ -127,12 +161,14 @@ public final class Output {
 
   /** Prints a table. In JSON it is an array of objects. */
   public void rows(Rows rows) {
-    switch (format) {
-      case table -> table(rows);
-      case plain -> plain(rows);
-      case json -> out.println(JSON.toJson(objects(rows)));
-    }
-    out.flush();
+    RowPrinter printer = rowPrinter(rows.columns());
+    rows.lines().forEach(printer::add);
+    printer.finish();
+  }
+
+  /** Starts a table whose rows are added one at a time. */
+  public RowPrinter rowPrinter(List<String> columns) {
+    return new RowPrinter(columns);
   }
 
   /** Prints named values, which may be {@link Rows}. In JSON they form one object. */
@@ -148,7 +184,7 @@ public final class Output {
           fields.forEach(
               (name, value) -> {
                 if (value instanceof Rows rows) {
-                  plain(rows);
+                  rows(rows);
                 } else {
                   out.println(name + "\t" + text(value));
                 }
@@ -197,19 +233,11 @@ public final class Output {
    * written in Base64, and the name gets the suffix {@link #BASE64}.
    */
   public static void putBytes(BiConsumer<String, String> object, String name, byte[] bytes) {
-    String text = bytes == null ? null : utf8OrNull(bytes);
+    String text = bytes == null ? null : PrintableBytes.utf8OrNull(bytes);
     if (bytes != null && text == null) {
       object.accept(name + BASE64, Base64.getEncoder().encodeToString(bytes));
     } else {
       object.accept(name, text);
-    }
-  }
-
-  private static String utf8OrNull(byte[] bytes) {
-    try {
-      return UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
-    } catch (CharacterCodingException notText) {
-      return null;
     }
   }
 
@@ -229,9 +257,9 @@ public final class Output {
         if (any) {
           out.println();
         }
-        table(rows);
+        rows(rows);
       } else {
-        String value = readable(field.getKey(), field.getValue());
+        String value = readable(field.getKey(), abbreviated(field.getValue()));
         out.println(pad(words(field.getKey()), width, false) + "  " + value);
       }
       any = true;
@@ -264,27 +292,20 @@ public final class Output {
     }
   }
 
-  private void plain(Rows rows) {
-    for (List<Object> values : rows.lines()) {
-      out.println(String.join("\t", values.stream().map(Output::text).toList()));
-    }
+  private static List<Map<String, Object>> objects(Rows rows) {
+    return rows.lines().stream().map(values -> object(rows.columns(), values)).toList();
   }
 
-  private static List<Map<String, Object>> objects(Rows rows) {
-    var objects = new ArrayList<Map<String, Object>>();
-    for (List<Object> values : rows.lines()) {
-      var object = new LinkedHashMap<String, Object>();
-      for (int i = 0; i < values.size(); i++) {
-        String name = rows.columns().get(i);
-        if (values.get(i) instanceof byte[] bytes) {
-          putBytes(object::put, name, bytes);
-        } else {
-          object.put(name, values.get(i));
-        }
+  private static Map<String, Object> object(List<String> columns, List<Object> values) {
+    var object = new LinkedHashMap<String, Object>();
+    for (int i = 0; i < values.size(); i++) {
+      if (values.get(i) instanceof byte[] bytes) {
+        putBytes(object::put, columns.get(i), bytes);
+      } else {
+        object.put(columns.get(i), values.get(i));
       }
-      objects.add(object);
     }
-    return objects;
+    return object;
   }
 
   private static String heading(Rows rows, int column) {
@@ -300,10 +321,11 @@ public final class Output {
         .toLowerCase(Locale.ROOT);
   }
 
+  private static Object abbreviated(Object cell) {
+    return cell instanceof byte[] bytes ? PrintableBytes.format(bytes, MAX_CELL_BYTES) : cell;
+  }
+
   private static String readable(String name, Object value) {
-    if (value instanceof byte[] bytes) {
-      return PrintableBytes.format(bytes, MAX_CELL_BYTES);
-    }
     if (value instanceof Number millis && name.endsWith("Millis")) {
       return duration(millis);
     }
@@ -330,7 +352,7 @@ public final class Output {
       return "-";
     }
     if (value instanceof byte[] bytes) {
-      String text = utf8OrNull(bytes);
+      String text = PrintableBytes.utf8OrNull(bytes);
       return text == null ? PrintableBytes.format(bytes, bytes.length) : text(text);
     }
     if (value instanceof List<?> list) {

@@ -2,6 +2,7 @@ package io.millrace.tools.cli;
 
 import java.nio.ByteBuffer;
 import java.nio.CharBuffer;
+import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.util.HexFormat;
 
@@ -25,6 +26,15 @@ public final class PrintableBytes {
     var text = new StringBuilder("'");
     chars.flip().chars().forEach(c -> text.append(escape((char) c)));
     return text + "'" + suffix;
+  }
+
+  /** Returns the bytes as text, or null if they are not valid UTF-8. */
+  public static String utf8OrNull(byte[] bytes) {
+    try {
+      return StandardCharsets.UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
+    } catch (CharacterCodingException notText) {
+      return null;
+    }
   }
 
   private static String escape(char c) {

@@ -1,6 +1,7 @@
 package io.millrace.tools.dlq;
 
 import io.millrace.client.MillraceClient;
+import io.millrace.client.internal.util.Checks;
 import io.millrace.common.MillraceException;
 import io.millrace.inspect.DeadLetters;
 import io.millrace.tools.cli.UsageException;
@@ -32,6 +33,7 @@ final class DeadLetterOptions {
 
   /** Takes a snapshot of the topic. The error for an unknown one lists similar names. */
   DeadLetters open(MillraceClient client, Duration timeout) throws InterruptedException {
+    Checks.topicName(topic);
     try {
       return new DeadLetters(client, topic, timeout);
     } catch (MillraceException e) {

@@ -4,7 +4,7 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.inspect.DeadLetters;
 import io.millrace.tools.cli.ClientCommand;
-import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.Output.RowPrinter;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -43,25 +43,26 @@ final class DlqShowCommand extends ClientCommand {
     // Stack traces do not fit in table cells.
     boolean stacksBelowTable = stack && output().isTable();
     var stacks = new LinkedHashMap<String, String>();
-    if (stack && !stacksBelowTable) {
+    boolean stackColumn = stack && !stacksBelowTable;
+    if (stackColumn) {
       columns.add("stack");
     }
-    var rows = new Rows(columns);
+    RowPrinter printer = output().rowPrinter(columns);
     letters.forEachOpen(
         selection,
         letter -> {
-          add(rows, letter);
+          printer.add(row(letter, stackColumn));
           if (stacksBelowTable && stack(letter) != null) {
             stacks.put(letter.partition() + ":" + letter.offset(), stack(letter));
           }
           return true;
         });
-    output().rows(rows);
+    long shown = printer.finish();
     stacks.forEach((letter, text) -> output().message("\n" + letter + "  " + text));
-    output().message(rows.lines().size() + " of " + letters.open() + " open dead letters");
+    output().message(shown + " of " + letters.open() + " open dead letters");
   }
 
-  private void add(Rows rows, ConsumerRecord<byte[], byte[]> letter) {
+  private static List<Object> row(ConsumerRecord<byte[], byte[]> letter, boolean withStack) {
     FailureHeaders h = FailureHeaders.of(letter);
     var line = new ArrayList<Object>();
     line.add(letter.partition() + ":" + letter.offset());
@@ -74,10 +75,10 @@ final class DlqShowCommand extends ClientCommand {
     line.add(h == null ? null : time(h.firstFailureMillis()));
     line.add(h == null ? null : time(h.lastFailureMillis()));
     line.add(h == null ? null : h.reason());
-    if (rows.columns().contains("stack")) {
+    if (withStack) {
       line.add(stack(letter));
     }
-    rows.add(line.toArray());
+    return line;
   }
 
   private static String stack(ConsumerRecord<byte[], byte[]> letter) {

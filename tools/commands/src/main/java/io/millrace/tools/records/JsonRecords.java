@@ -14,8 +14,7 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.Header;
 import io.millrace.tools.cli.Output;
-import java.nio.ByteBuffer;
-import java.nio.charset.CharacterCodingException;
+import io.millrace.tools.cli.PrintableBytes;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
@@ -34,6 +33,7 @@ import java.util.Objects;
  * and delivery count are ignored.
  */
 final class JsonRecords {
+  private static final String INVALID_JSON = "not valid JSON in UTF-8";
   private static final Gson JSON =
       new GsonBuilder()
           .disableHtmlEscaping()
@@ -74,11 +74,13 @@ final class JsonRecords {
    * @throws IllegalArgumentException if the line is not a valid record
    */
   static ProducerRecord<byte[], byte[]> parse(byte[] line, String topic, Integer partition) {
+    String text = PrintableBytes.utf8OrNull(line);
+    require(text != null, INVALID_JSON);
     JsonObject object;
     try {
-      object = asObject(JSON.fromJson(decode(line), JsonElement.class));
-    } catch (CharacterCodingException | JsonParseException e) {
-      throw new IllegalArgumentException("not valid JSON in UTF-8", e);
+      object = asObject(JSON.fromJson(text, JsonElement.class));
+    } catch (JsonParseException e) {
+      throw new IllegalArgumentException(INVALID_JSON, e);
     }
     require(object.has("value") || object.has("value" + BASE64), "value is missing");
     List.of("topic", "partition", "offset", "deliveryCount").forEach(object::remove);
@@ -142,9 +144,5 @@ final class JsonRecords {
     if (!condition) {
       throw new IllegalArgumentException(message);
     }
-  }
-
-  private static String decode(byte[] bytes) throws CharacterCodingException {
-    return UTF_8.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
   }
 }

@@ -8,10 +8,13 @@ import io.millrace.tools.cli.Output.Rows;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 
 class OutputTest {
   private static final Rows ROWS =
@@ -158,5 +161,30 @@ class OutputTest {
     new Output(Output.Format.json, new PrintStream(printed, true, UTF_8))
         .rows(Output.Rows.of("key", "value").add(new byte[] {'k'}, new byte[] {(byte) 0xc3, '('}));
     assertThat(printed.toString(UTF_8)).contains("\"key\": \"k\"", "\"valueBase64\": \"wyg=\"");
+  }
+
+  @ParameterizedTest
+  @EnumSource(names = {"json", "plain"})
+  void formatsForScriptsPrintEachRowAtOnce(Output.Format format) {
+    output(format).rowPrinter(List.of("value")).add(List.of("first"));
+    assertThat(out.toString()).contains("first");
+  }
+
+  @Test
+  void tableDoesNotRetainByteArrays() {
+    byte[] value = "a".repeat(1_000).getBytes(UTF_8);
+    Output.RowPrinter printer = output(Output.Format.table).rowPrinter(List.of("value"));
+    printer.add(List.of(value));
+    Arrays.fill(value, (byte) 'b');
+
+    assertThat(printer.finish()).isEqualTo(1);
+    assertThat(out.toString().lines())
+        .containsExactly("VALUE", "'" + "a".repeat(80) + "'.. (1000 bytes)");
+  }
+
+  @Test
+  void jsonWithoutRowsIsAnEmptyArray() {
+    output(Output.Format.json).rows(Rows.of("value"));
+    assertThat(out.toString()).isEqualToIgnoringNewLines("[]");
   }
 }
