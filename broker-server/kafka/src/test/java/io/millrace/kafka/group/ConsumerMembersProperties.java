@@ -29,6 +29,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import net.jqwik.api.Example;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
@@ -151,9 +152,12 @@ class ConsumerMembersProperties {
 
     void heartbeat(Cluster cluster, boolean losesResponse) {
       // Kafka's rules leave a race if a client reports while it is still applying an assignment.
-      if (waiting || (mustReport && target != null)) {
-        return;
+      if (!waiting && (!mustReport || target == null)) {
+        send(cluster, losesResponse);
       }
+    }
+
+    void send(Cluster cluster, boolean losesResponse) {
       var request = new ConsumerGroupHeartbeatRequestData().setMemberId(id).setMemberEpoch(epoch);
       if (mustReport) {
         var topic = new TopicPartitions().setTopicId(Ids.toKafka(TOPIC));
@@ -245,6 +249,37 @@ class ConsumerMembersProperties {
             assertThat(acceptsInTransaction(cluster, client, each)).isTrue();
           });
     }
+  }
+
+  /** A heartbeat cannot say that a partition is about to be used, so it looks released. */
+  @Example
+  void memberThatAppliesAnAssignmentLateCannotCommitMovedPartitionsInTransactions() {
+    Cluster cluster = new Cluster(1);
+    Client anna = new Client("anna");
+    Client bert = new Client("bert");
+    anna.heartbeat(cluster, false);
+    cluster.applyProposal();
+    Set<Integer> firstAssignment = anna.target;
+    bert.heartbeat(cluster, false);
+    cluster.applyProposal();
+
+    cluster.failOver();
+    anna.mustReport = true;
+    bert.mustReport = true;
+    anna.send(cluster, false);
+    bert.send(cluster, false);
+    bert.applyAssignment();
+    anna.owned.addAll(firstAssignment);
+    anna.mustReport = true;
+    anna.send(cluster, false);
+
+    assertThat(bert.owned).hasSize(PARTITIONS / 2).isSubsetOf(anna.owned);
+    for (int partition : bert.owned) {
+      assertThat(acceptsInTransaction(cluster, anna, partition)).isFalse();
+      assertThat(acceptsInTransaction(cluster, bert, partition)).isTrue();
+    }
+    anna.applyAssignment();
+    assertThat(anna.owned).hasSize(PARTITIONS / 2).doesNotContainAnyElementsOf(bert.owned);
   }
 
   private static void leave(Cluster cluster, List<Client> clients, Client client) {

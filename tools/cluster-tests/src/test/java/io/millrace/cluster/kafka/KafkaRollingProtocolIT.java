@@ -1,5 +1,6 @@
 package io.millrace.cluster.kafka;
 
+import static java.util.Collections.frequency;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
@@ -122,9 +123,13 @@ class KafkaRollingProtocolIT {
   private void deploy(GroupType protocol, Setup setup) throws Exception {
     for (int slot = 0; slot < WORKERS; slot++) {
       int coordinator = describe().coordinator().id();
-      workers.get(slot).stop();
+      awaitEqualShares();
+      workers.remove(slot).stop();
+      if (!setup.isStatic) {
+        awaitEqualShares();
+      }
       var worker = new Worker(slot, protocol, setup);
-      workers.set(slot, worker);
+      workers.add(slot, worker);
       if (slot == 1) {
         // The group has both kinds of members, and partitions are on their way to the new one.
         until(
@@ -138,6 +143,15 @@ class KafkaRollingProtocolIT {
       awaitAllWorking();
     }
     until(() -> describe().type() == protocol);
+  }
+
+  /**
+   * Waits until all workers have applied their assignments. KIP-848 can give a partition two owners
+   * if it moves again before that, also on Kafka. {@code ConsumerMembersProperties} has that case.
+   */
+  private void awaitEqualShares() {
+    int share = PARTITIONS / workers.size();
+    until(() -> workers.stream().allMatch(each -> frequency(owners.values(), each) == share));
   }
 
   private void awaitAllWorking() {
