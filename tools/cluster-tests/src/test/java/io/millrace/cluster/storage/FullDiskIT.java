@@ -148,7 +148,7 @@ class FullDiskIT {
   @Test
   @Tag("faults")
   void resumesAfterForeignFileIsDeleted() throws Exception {
-    produce(TOPIC, 50);
+    produceToEveryReplica(50);
     long reserve = reserveBytes(1);
     disks.values().forEach(FullDiskIT::fill);
     cluster.await("notice", () -> rejectedWithDiskFull());
@@ -214,7 +214,7 @@ class FullDiskIT {
   /** The follower must not become leader, and catches up once it has space. */
   @Test
   void fullFollowerDoesNotBlockPartition() throws Exception {
-    produce(TOPIC, 20);
+    produceToEveryReplica(20);
     int follower = cluster.leaderOf(TOPIC, 0) == 3 ? 2 : 3;
     long reserve = reserveBytes(follower);
     fill(disks.get(follower));
@@ -225,9 +225,7 @@ class FullDiskIT {
     assertThat(produce(TOPIC, 1000)).isEqualTo(1000);
     assertThat(moveLeader(follower).reason()).contains("is lagging");
     disks.get(follower).lose(FOREIGN);
-    cluster.await(
-        "catching up",
-        () -> replicas(follower).stream().anyMatch(r -> r.getLogEndOffset() == 1020));
+    awaitLogEnd(follower, 1020);
     cluster.await("a leader that is not behind", () -> moveLeader(follower).started());
   }
 
@@ -242,22 +240,22 @@ class FullDiskIT {
    */
   @Test
   void electsLeaderWithRecordsThatFullFollowerLacks() throws Exception {
-    produce(TOPIC, 20);
+    produceToEveryReplica(20);
     int leader = cluster.leaderOf(TOPIC, 0);
     int lagging = leader == 3 ? 2 : 3;
     int heir = 6 - leader - lagging;
     long reserve = reserveBytes(lagging);
     fill(disks.get(lagging));
     cluster.await("notice", () -> reserveBytes(lagging) < reserve);
-    // Its disk is full for a while, so it falls behind.
+    // Its disk stays full until the leader has stopped, so it falls behind.
     SimulatedDisk disk = disks.get(lagging);
     disk.put(SECOND, new byte[(int) disk.usableBytes(SECOND)]);
     assertThat(produce(TOPIC, 5)).isEqualTo(5);
-    disk.lose(SECOND);
     fill(disks.get(heir));
     cluster.await("notice", () -> reserveBytes(heir) < reserve);
 
     cluster.stop(leader);
+    disk.lose(SECOND);
 
     cluster.await("leader", () -> cluster.leaderOf(TOPIC, 0) != 0);
     assertThat(read(TOPIC)).isEqualTo(25);
@@ -267,7 +265,7 @@ class FullDiskIT {
   @Test
   @Tag("faults")
   void leaderRejectsRecordsWhileFollowersAreFull() throws Exception {
-    produce(TOPIC, 20);
+    produceToEveryReplica(20);
     int leader = cluster.leaderOf(TOPIC, 0);
     cluster.ids().stream().filter(id -> id != leader).forEach(id -> fill(disks.get(id)));
     cluster.await("notice", () -> rejectedWithDiskFull());
@@ -281,7 +279,7 @@ class FullDiskIT {
   @Test
   @Tag("faults")
   void unreplicatedRecordsDoNotBlockDeletion() throws Exception {
-    produce(TOPIC, 20);
+    produceToEveryReplica(20);
     int leader = cluster.leaderOf(TOPIC, 0);
     int full = leader == 3 ? 2 : 3;
     int filling = 6 - leader - full;
@@ -368,6 +366,22 @@ class FullDiskIT {
     }
   }
 
+  /**
+   * Produces the topic's first records, and waits until all three replicas have them. An ack proves
+   * that only for two. If the third one's disk filled first, it would need more space to catch up
+   * than its reserve provides, and so could not be part of a majority.
+   */
+  private void produceToEveryReplica(int count) throws Exception {
+    produce(TOPIC, count);
+    cluster.ids().forEach(id -> awaitLogEnd(id, count));
+  }
+
+  private void awaitLogEnd(int broker, long offset) {
+    cluster.await(
+        "offset " + offset + " on broker " + broker,
+        () -> replicas(broker).stream().anyMatch(r -> r.getLogEndOffset() == offset));
+  }
+
   private int produceUntilRejected(String topic) throws Exception {
     try (MillraceClient client = connect();
         Producer<byte[], byte[]> producer = producer(client, 10_000)) {
@@ -407,14 +421,14 @@ class FullDiskIT {
         .isBetween((long) acknowledged + extra, (long) acknowledged + extra + unknown);
   }
 
-  /** A failed write stops its replica for a few seconds. */
+  /** A failed write stops its replica for a few seconds, so there may be no leader. */
   private boolean deleted(long before) {
     var config = ClientConfig.builder(cluster.bootstrap()).requestTimeout(Duration.ofSeconds(5));
     try (MillraceClient client = MillraceClient.connect(config.build())) {
       client.admin().deleteRecords(new TopicPartition(TOPIC, 0), before).get();
       return true;
     } catch (ExecutionException late) {
-      assertThat(late).hasMessageContaining("REQUEST_TIMEOUT");
+      assertThat(late.getMessage()).containsAnyOf("REQUEST_TIMEOUT", "NOT_READY");
       return false;
     } catch (Exception e) {
       throw new AssertionError(e);
