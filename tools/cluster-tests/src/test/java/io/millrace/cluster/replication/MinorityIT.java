@@ -1,6 +1,7 @@
 package io.millrace.cluster.replication;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
@@ -31,6 +32,7 @@ class MinorityIT {
 
   private static final int FULL_BATCH = 256;
   private static final String TOPIC = "ledger";
+  private static final String NEVER_PROPOSED = "never proposed";
   private static final int DELIVERY_MILLIS = 10_000;
 
   private ClusterFixture cluster;
@@ -76,11 +78,16 @@ class MinorityIT {
       cluster.kill(others.get(1));
       cluster.heal();
       cluster.await("the leader to step down", () -> !leads(leader));
-      // The leader has stepped down, so these are never proposed.
-      List<CompletableFuture<RecordMetadata>> later = sendAsync(producer, "never proposed", 3);
-      collect(later, "never proposed", outcomes);
       assertThat(outcome(outcomes, "proposed")).containsOnly(Outcome.UNKNOWN);
-      assertThat(outcome(outcomes, "never proposed")).containsOnly(Outcome.NOT_DONE);
+      // The leader has stepped down, so these are never proposed. The producer cannot know that if
+      // a retry is in flight when the delivery timeout expires. The test then sends new records.
+      await()
+          .untilAsserted(
+              () -> {
+                String text = NEVER_PROPOSED + " " + outcomes.size();
+                send(producer, text, 3, outcomes);
+                assertThat(outcome(outcomes, text)).containsOnly(Outcome.NOT_DONE);
+              });
 
       cluster.start(others.get(0));
       cluster.start(others.get(1));
@@ -158,8 +165,8 @@ class MinorityIT {
             case UNKNOWN -> assertThat(copies).as("unknown: " + value).isLessThanOrEqualTo(1);
           }
         });
-    assertThat(outcomes)
-        .containsOnlyKeys(outcomes.keySet())
-        .containsKeys(seen.keySet().toArray(String[]::new));
+    assertThat(seen.keySet())
+        .isSubsetOf(outcomes.keySet())
+        .noneMatch(value -> value.startsWith(NEVER_PROPOSED));
   }
 }
