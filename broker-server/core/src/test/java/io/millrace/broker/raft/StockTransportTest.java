@@ -23,6 +23,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  */
 class StockTransportTest {
 
+  private static final String JRAFT_CLASS = "com/alipay/sofa/jraft/Node.class";
   private static final List<String> UNWANTED =
       List.of("com/alipay/remoting/", "com/caucho/", "com/alipay/hessian/", "com/alipay/sofa/rpc/");
 
@@ -42,6 +43,7 @@ class StockTransportTest {
     boolean jraft = false;
     for (Path entry : classPath()) {
       if (Files.isDirectory(entry)) {
+        jraft |= Files.exists(entry.resolve(JRAFT_CLASS));
         for (String unwanted : UNWANTED) {
           if (Files.exists(entry.resolve(unwanted))) {
             found.add(entry + ": " + unwanted);
@@ -50,7 +52,7 @@ class StockTransportTest {
         continue;
       }
       try (ZipFile jar = new ZipFile(entry.toFile())) {
-        jraft |= jar.getEntry("com/alipay/sofa/jraft/Node.class") != null;
+        jraft |= jar.getEntry(JRAFT_CLASS) != null;
         jar.stream()
             .filter(file -> UNWANTED.stream().anyMatch(file.getName()::startsWith))
             .forEach(file -> found.add(entry.getFileName() + ": " + file.getName()));
