@@ -54,8 +54,10 @@
     <excludedGroups>faults,compat,browser,torture</excludedGroups>
     <!-- The tag torture is the exception. The profiles faults and full run it in a later step. -->
     <skipTorture>true</skipTorture>
+    <!-- Huge pages save page faults. Only a JVM on Linux knows the option. -->
+    <test.jvm.pages>-XX:+IgnoreUnrecognizedVMOptions -XX:+UseTransparentHugePages</test.jvm.pages>
     <!-- Test JVMs are short-lived, so the optimizing compiler costs more than it gains. -->
-    <test.jvm>-Xmx1g -XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=128m -XX:+UseSerialGC -Dcom.google.protobuf.use_unsafe_pre22_gencode=true</test.jvm>
+    <test.jvm>-Xmx1g -XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=128m -XX:+UseSerialGC ${test.jvm.pages} -Dcom.google.protobuf.use_unsafe_pre22_gencode=true</test.jvm>
     <!-- The modules of the core set this to ERROR. -->
     <nullaway.level>OFF</nullaway.level>
     <netty.version>4.2.21.Final</netty.version>
@@ -439,6 +441,8 @@
           <version>0.6.1</version>
           <configuration>
             <protocArtifact>com.google.protobuf:protoc:${protobuf.version}:exe:${os.detected.classifier}</protocArtifact>
+            <!-- Regenerating unchanged messages would make the module compile again. -->
+            <checkStaleness>true</checkStaleness>
           </configuration>
           <executions>
             <execution>
