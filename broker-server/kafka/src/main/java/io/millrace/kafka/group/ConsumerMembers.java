@@ -28,6 +28,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatRequestData;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatResponseData;
@@ -80,6 +81,9 @@ final class ConsumerMembers {
     CompletableFuture<GroupHeartbeatResponse> send(Heartbeat heartbeat);
   }
 
+  /** The epoch and the assignment of a response. */
+  private record Offer(long epoch, List<PartitionKey> partitions) {}
+
   /** What the native session does not know about a member. */
   static final class Member {
     /** Null until its first heartbeat at this coordinator has succeeded. */
@@ -90,6 +94,15 @@ final class ConsumerMembers {
 
     /** The epoch of the last request. The member still has it if the response was lost. */
     private long requestEpoch;
+
+    /** The partitions that it owned when it last listed them. */
+    private Set<PartitionKey> reported = Set.of();
+
+    /** The last offer that differed from what it had reported, or null. */
+    private Offer lastChange;
+
+    /** The number of responses since its last list for which that change had been withdrawn. */
+    private int responsesSinceWithdrawal;
 
     private long revocationDeadlineMillis = NEVER;
     private long commitConnectionId;
@@ -201,15 +214,17 @@ final class ConsumerMembers {
   /** Without a list, the member may own whatever it has been offered. */
   private List<HeldPartition> held(
       String id, List<ConsumerGroupHeartbeatRequestData.TopicPartitions> reported) {
-    if (reported == null) {
-      return held(environment.mayHold(id));
-    }
+    return reported == null ? held(environment.mayHold(id)) : held(id, partitionsIn(reported));
+  }
+
+  private static Set<PartitionKey> partitionsIn(
+      List<ConsumerGroupHeartbeatRequestData.TopicPartitions> reported) {
     Set<PartitionKey> owned = new HashSet<>();
     for (var topic : reported) {
       UUID topicId = Ids.fromKafka(topic.topicId());
       topic.partitions().forEach(index -> owned.add(new PartitionKey(topicId, index)));
     }
-    return held(id, owned);
+    return owned;
   }
 
   /** Returns the partitions that a member owns with their epochs, if it was ever given them. */
@@ -255,9 +270,14 @@ final class ConsumerMembers {
       boolean subscriptionIsStored,
       GroupSettings.Timeouts timeouts) {
     String id = request.memberId();
-    Set<PartitionKey> revoked = new HashSet<>(environment.mayHold(id).keySet());
+    Set<PartitionKey> mayHold = environment.mayHold(id).keySet();
+    Set<PartitionKey> revoked = new HashSet<>(mayHold);
     assignment.getAssignedList().forEach(each -> revoked.remove(partitionOf(each)));
     assignment.getPendingList().forEach(each -> revoked.remove(partitionOf(each)));
+    if (request.topicPartitions() != null) {
+      recordReport(member, partitionsIn(request.topicPartitions()), mayHold);
+    }
+
     long now = environment.nowMillis();
     member.revocationDeadlineMillis =
         revoked.isEmpty()
@@ -267,7 +287,13 @@ final class ConsumerMembers {
       return fence(id, member);
     }
     long epoch = revoked.isEmpty() ? assignment.getEpoch() : member.requestEpoch;
-    member.epoch = epoch;
+    Offer offer = offerAt(epoch, assignment.getAssignedList());
+    if (!member.reported.equals(Set.copyOf(offer.partitions()))) {
+      member.lastChange = offer;
+    } else if (!revoked.isEmpty()) {
+      offer = promptReport(member, offer, mayHold);
+    }
+    member.epoch = offer.epoch();
     boolean settled =
         subscriptionIsStored && revoked.isEmpty() && assignment.getPendingCount() == 0;
     var response =
@@ -280,9 +306,46 @@ final class ConsumerMembers {
                     settled ? Integer.MAX_VALUE : REBALANCE_HEARTBEAT_MILLIS));
     // Kafka omits an unchanged assignment, but the response that changed it may have been lost.
     if (!member.departed) {
-      response.setAssignment(toKafka(assignment.getAssignedList(), epoch));
+      response.setAssignment(toKafka(offer.partitions()));
     }
     return completedFuture(response);
+  }
+
+  /**
+   * Chooses the offer for a member whose new partitions were revoked before it reported them. Every
+   * second response repeats the withdrawn offer, because librdkafka lists its partitions only after
+   * a change. Otherwise a lost response stalls the group:
+   *
+   * <pre>
+   * anna owns p      is offered p and q; the response is lost
+   * bert joins       q is meant for him, as soon as anna has released it
+   * anna             is offered p; that is no change for her, so she sends no list
+   * bert             waits for q until anna is removed at her rebalance timeout
+   * </pre>
+   *
+   * <p>Giving q to bert at once is not safe, because anna may only be slow to apply the offer. The
+   * two offers alternate, so that she sees a change whichever of them she has received.
+   */
+  private static Offer promptReport(Member member, Offer current, Set<PartitionKey> mayHold) {
+    Offer withdrawn = member.lastChange;
+    // A partition that the member has released is never repeated, because it may have a new owner.
+    if (withdrawn == null || !mayHold.containsAll(withdrawn.partitions())) {
+      return current;
+    }
+    return ++member.responsesSinceWithdrawal % 2 == 0
+        ? new Offer(Math.max(current.epoch(), withdrawn.epoch()), withdrawn.partitions())
+        : current;
+  }
+
+  /** Stores a member's list. Partitions that it was never given are left out, to bound memory. */
+  private static void recordReport(
+      Member member, Set<PartitionKey> owned, Set<PartitionKey> mayHold) {
+    member.reported = owned.stream().filter(mayHold::contains).collect(Collectors.toSet());
+    if (member.responsesSinceWithdrawal > 0) {
+      // Restart the timeout. The member may have used most of it to apply the repeated offer.
+      member.revocationDeadlineMillis = NEVER;
+      member.responsesSinceWithdrawal = 0;
+    }
   }
 
   private CompletableFuture<ConsumerGroupHeartbeatResponseData> fence(String id, Member member) {
@@ -297,13 +360,18 @@ final class ConsumerMembers {
    * Leaves out the partitions that are newer than the member's epoch. It gets them once it has
    * released the revoked ones, together with an epoch that lets it commit them.
    */
-  private static Assignment toKafka(List<AssignedPartition> assigned, long epoch) {
+  private static Offer offerAt(long epoch, List<AssignedPartition> assigned) {
+    return new Offer(
+        epoch,
+        assigned.stream()
+            .filter(each -> each.getClaimEpoch() <= epoch)
+            .map(ConsumerMembers::partitionOf)
+            .toList());
+  }
+
+  private static Assignment toKafka(List<PartitionKey> partitions) {
     var assignment = new Assignment();
-    GroupDescriptions.byTopic(
-            assigned.stream()
-                .filter(each -> each.getClaimEpoch() <= epoch)
-                .map(ConsumerMembers::partitionOf)
-                .toList())
+    GroupDescriptions.byTopic(partitions)
         .forEach(
             (topicId, indexes) ->
                 assignment

@@ -230,13 +230,7 @@ class ConsumerMembersProperties {
       checkTransactions(cluster, clients, client);
     }
 
-    for (int round = 0; round < 12; round++) {
-      cluster.applyProposal();
-      for (Client client : clients) {
-        client.applyAssignment();
-        client.heartbeat(cluster, false);
-      }
-    }
+    settle(cluster, clients);
     // A member that left during a failover stays until its session expires.
     int left = cluster.entry().members().size() - clients.size();
     if (left == 0) {
@@ -280,6 +274,82 @@ class ConsumerMembersProperties {
     }
     anna.applyAssignment();
     assertThat(anna.owned).hasSize(PARTITIONS / 2).doesNotContainAnyElementsOf(bert.owned);
+  }
+
+  @Example
+  void partitionsOfALostOfferReachTheirNextOwner() {
+    Client anna = new Client("anna");
+    Client bert = new Client("bert");
+    Cluster cluster = afterLostOffer(anna, bert);
+
+    settle(cluster, List.of(anna, bert));
+
+    assertThat(anna.owned).hasSize(PARTITIONS / 2);
+    assertThat(bert.owned).hasSize(PARTITIONS / 2).doesNotContainAnyElementsOf(anna.owned);
+  }
+
+  /** A client cannot apply an offer if, for example, its topic has been deleted. */
+  @Example
+  void withdrawnOfferAlternatesWithTheCurrentOne() {
+    Client anna = new Client("anna");
+    Cluster cluster = afterLostOffer(anna, new Client("bert"));
+
+    for (int round = 0; round < 2; round++) {
+      anna.heartbeat(cluster, false);
+      assertThat(anna.target).hasSize(PARTITIONS);
+      anna.heartbeat(cluster, false);
+      assertThat(anna.target).isEqualTo(anna.owned);
+    }
+  }
+
+  /** Each step waits for a poll, and the rebalance timeout covers only one poll interval. */
+  @Example
+  void slowMemberHasOneTimeoutToTakeARepeatedOfferAndAnotherToReleaseIt() {
+    Client anna = new Client("anna");
+    Client bert = new Client("bert");
+    List<Client> clients = List.of(anna, bert);
+    Cluster cluster = afterLostOffer(anna, bert);
+
+    for (int poll = 0; poll < 2; poll++) {
+      cluster.now += FIELDS.rebalanceMillis() * 2 / 3;
+      clients.forEach(client -> client.heartbeat(cluster, false));
+      assertThat(bert.target).isNull();
+      anna.applyAssignment();
+      anna.heartbeat(cluster, false);
+    }
+    settle(cluster, clients);
+
+    assertThat(cluster.entry().members()).containsOnlyKeys(anna.id, bert.id);
+    assertThat(bert.owned).hasSize(PARTITIONS / 2).doesNotContainAnyElementsOf(anna.owned);
+  }
+
+  /**
+   * The owner of half the partitions misses an offer of the other half. That half is then assigned
+   * to a new member, and the owner gets a response that changes nothing for it.
+   */
+  private static Cluster afterLostOffer(Client owner, Client joiner) {
+    Cluster cluster = new Cluster(1);
+    Client leaver = new Client("leaver");
+    settle(cluster, List.of(owner, leaver));
+    cluster.members.remove(leaver.id);
+    cluster.applyProposal();
+    owner.heartbeat(cluster, true);
+    joiner.heartbeat(cluster, false);
+    cluster.applyProposal();
+    owner.heartbeat(cluster, false);
+    assertThat(owner.target).isNull();
+    return cluster;
+  }
+
+  /** Runs the group without faults for long enough to finish a rebalance. */
+  private static void settle(Cluster cluster, List<Client> clients) {
+    for (int round = 0; round < 12; round++) {
+      cluster.applyProposal();
+      for (Client client : clients) {
+        client.applyAssignment();
+        client.heartbeat(cluster, false);
+      }
+    }
   }
 
   private static void leave(Cluster cluster, List<Client> clients, Client client) {
