@@ -69,7 +69,10 @@ class DeploymentIT {
             .formatted(String.join("\n", commands)));
 
     Path status = directory.resolve("status");
-    await().until(() -> status.toFile().length() > 0);
+    // The script starts about fifteen JVMs, so it gets nearly the time limit of a whole test.
+    await()
+        .atMost(Duration.ofMinutes(9))
+        .untilAsserted(() -> assertThat(status).as(output()).isNotEmptyFile());
     assertThat(status).as(output()).hasContent("0");
     assertThat(cli("127.0.0.1", 2, "consume orders --from earliest --count 1")).contains("hello");
     assertThat(directory.resolve("b1/broker.log.1")).isNotEmptyFile();

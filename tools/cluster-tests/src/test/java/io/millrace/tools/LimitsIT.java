@@ -51,8 +51,12 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
-/** Fills every limit at once on broker processes with a 256 MB heap and default settings. */
+/**
+ * Fills every limit at once on broker processes with a 256 MB heap and default settings. The test
+ * runs alone, because the flood would starve other tests of CPU time.
+ */
 @Tag("faults")
+@Tag("torture")
 @Timeout(1800)
 class LimitsIT {
   private static final int PARTITIONS = 100;
