@@ -441,7 +441,8 @@
           <version>0.6.1</version>
           <configuration>
             <protocArtifact>com.google.protobuf:protoc:${protobuf.version}:exe:${os.detected.classifier}</protocArtifact>
-            <!-- Regenerating unchanged messages would make the module compile again. -->
+            <!-- Regenerating unchanged messages would make the module compile again. Only file
+                 times are compared, so run mvn clean after changing protobuf.version. -->
             <checkStaleness>true</checkStaleness>
           </configuration>
           <executions>

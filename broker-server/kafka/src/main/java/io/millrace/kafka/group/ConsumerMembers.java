@@ -95,13 +95,19 @@ final class ConsumerMembers {
     /** The epoch of the last request. The member still has it if the response was lost. */
     private long requestEpoch;
 
-    /** The partitions that it owned when it last listed them. */
+    /**
+     * The partitions in the member's last report. A report is a heartbeat that includes the
+     * partitions that the member owns. Clients omit them while they are unchanged.
+     */
     private Set<PartitionKey> reported = Set.of();
 
-    /** The last offer that differed from what it had reported, or null. */
+    /** The last offer that asked the member to change its reported partitions, or null. */
     private Offer lastChange;
 
-    /** The number of responses since its last list for which that change had been withdrawn. */
+    /**
+     * The number of responses sent since {@link #lastChange} was withdrawn. Every second one
+     * repeats that offer. A report resets the count.
+     */
     private int responsesSinceWithdrawal;
 
     private long revocationDeadlineMillis = NEVER;
@@ -313,13 +319,13 @@ final class ConsumerMembers {
 
   /**
    * Chooses the offer for a member whose new partitions were revoked before it reported them. Every
-   * second response repeats the withdrawn offer, because librdkafka lists its partitions only after
-   * a change. Otherwise a lost response stalls the group:
+   * second response repeats the withdrawn offer, because librdkafka reports its partitions only
+   * after a change. Otherwise a lost response stalls the group:
    *
    * <pre>
    * anna owns p      is offered p and q; the response is lost
    * bert joins       q is meant for him, as soon as anna has released it
-   * anna             is offered p; that is no change for her, so she sends no list
+   * anna             is offered p; that is no change for her, so she sends no report
    * bert             waits for q until anna is removed at her rebalance timeout
    * </pre>
    *
@@ -337,7 +343,10 @@ final class ConsumerMembers {
         : current;
   }
 
-  /** Stores a member's list. Partitions that it was never given are left out, to bound memory. */
+  /**
+   * Stores the partitions that a member reports as owned. Partitions that the member was never
+   * given are left out, so that a client cannot make the set grow without bound.
+   */
   private static void recordReport(
       Member member, Set<PartitionKey> owned, Set<PartitionKey> mayHold) {
     member.reported = owned.stream().filter(mayHold::contains).collect(Collectors.toSet());

@@ -288,7 +288,10 @@ class ConsumerMembersProperties {
     assertThat(bert.owned).hasSize(PARTITIONS / 2).doesNotContainAnyElementsOf(anna.owned);
   }
 
-  /** A client cannot apply an offer if, for example, its topic has been deleted. */
+  /**
+   * A client may be unable to apply the withdrawn offer, for example because its topic has been
+   * deleted. The two offers alternate, so that such a client still sees a change.
+   */
   @Example
   void withdrawnOfferAlternatesWithTheCurrentOne() {
     Client anna = new Client("anna");
