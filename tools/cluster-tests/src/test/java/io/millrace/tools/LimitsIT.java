@@ -204,9 +204,27 @@ class LimitsIT {
           }
           return request.build();
         };
-    fill("offsets", () -> sendToAll(ApiKind.COMMIT, generate(50, commit), new byte[0]));
+    // A burst is a fifth of the budget, so the last one would clearly exceed an unenforced limit.
+    fill("offsets", () -> commitAtOneBrokerAtATime(generate(100, commit)));
     var partition = new TopicPartition(TOPICS.get(1), 0);
     untilRejected(i -> admin.markProcessed("flood-last" + i, partition, 0, List.of()));
+  }
+
+  /**
+   * Waits after each broker until the others have applied its commits. Until then they do not count
+   * those commits, and would give the same free memory to their own.
+   */
+  private Void commitAtOneBrokerAtATime(List<Message> commits) throws IOException {
+    for (int broker = 1; broker <= 3; broker++) {
+      sendTo(broker, ApiKind.COMMIT, commits, new byte[0]);
+      await()
+          .untilAsserted(
+              () ->
+                  assertThat(usage(1, "offsets"))
+                      .isEqualTo(usage(2, "offsets"))
+                      .isEqualTo(usage(3, "offsets")));
+    }
+    return null;
   }
 
   /** Mixes long subscriptions, many partitions and many small groups. */
@@ -299,19 +317,24 @@ class LimitsIT {
   /** Sends the requests to every broker, of which only the leader acts on each. */
   private static Void sendToAll(ApiKind kind, List<Message> requests, byte[] payload)
       throws IOException {
-    for (int broker = 0; broker < 3; broker++) {
-      try (var raw =
-          new RawClient(new InetSocketAddress("127.0.0.1", CLUSTER.basePort() + broker))) {
-        raw.hello();
-        for (Message request : requests) {
-          raw.send(kind, 2, request, payload);
-        }
-        for (int i = 0; i < requests.size(); i++) {
-          raw.read();
-        }
-      }
+    for (int broker = 1; broker <= 3; broker++) {
+      sendTo(broker, kind, requests, payload);
     }
     return null;
+  }
+
+  private static void sendTo(int broker, ApiKind kind, List<Message> requests, byte[] payload)
+      throws IOException {
+    var address = new InetSocketAddress("127.0.0.1", CLUSTER.basePort() + broker - 1);
+    try (var raw = new RawClient(address)) {
+      raw.hello();
+      for (Message request : requests) {
+        raw.send(kind, 2, request, payload);
+      }
+      for (int i = 0; i < requests.size(); i++) {
+        raw.read();
+      }
+    }
   }
 
   private ByteString idOf(int topic) throws Exception {
