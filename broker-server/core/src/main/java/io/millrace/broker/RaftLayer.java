@@ -5,6 +5,7 @@ import static java.util.Objects.requireNonNull;
 import io.millrace.broker.cluster.ClusterPeers;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
 import io.millrace.broker.common.EventLog;
+import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataDirectory;
@@ -16,6 +17,7 @@ import io.millrace.broker.peer.KnownPeers;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.RaftContext;
 import io.millrace.broker.raft.RaftSettings;
+import io.millrace.broker.raft.SendBudgets;
 import io.millrace.broker.raft.storage.HardStateLostException;
 import io.millrace.broker.raft.storage.HardStateStore;
 import io.millrace.broker.raft.transport.QuietFollowers;
@@ -110,6 +112,8 @@ final class RaftLayer {
                 startQuietFollowers(settings.heartbeatMillis()),
                 settings,
                 context.diskSpace,
+                new SendBudgets(
+                    Platform.current().maxHeapBytes(), context.scheduler, context.meters),
                 RateThrottler.ofSystem(config.get(BrokerConfig.CATCHUP_BYTES_PER_SECOND)),
                 directory.unsyncedBytesMayBeLost()),
             replicaLocator,

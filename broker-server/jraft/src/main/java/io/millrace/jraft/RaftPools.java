@@ -112,14 +112,14 @@ public final class RaftPools {
   }
 
   /**
-   * Handles one broker's AppendEntries responses in order. JRaft also reads the next entries in
-   * these tasks, so the responses of a lagging follower move on to {@link #catchUp}.
+   * Handles one broker's AppendEntries responses in order. JRaft also sends new entries in these
+   * tasks. Entries that may need a disk read are left to {@link #catchUp}.
    */
   public static Executor entriesTo(int brokerId) {
     return ENTRIES.computeIfAbsent(brokerId, id -> newPool(1));
   }
 
-  /** Reads old entries from disk and sends them to lagging followers. */
+  /** Reads and sends the entries that had to wait for their turn, usually from the disk. */
   public static Executor catchUp() {
     return CATCH_UP;
   }

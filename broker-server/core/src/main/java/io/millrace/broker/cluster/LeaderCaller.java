@@ -85,7 +85,8 @@ public final class LeaderCaller {
   /**
    * When to give up.
    *
-   * @param timeoutMillis how long one attempt waits for another broker
+   * @param timeoutMillis how long one attempt waits for another broker. A request with a payload
+   *     instead waits while its connection makes progress.
    * @param retryMillis how long after the first attempt another one may start
    * @param idempotent whether to retry after an unknown outcome too. Without it, only the last
    *     attempt can have had an effect, so its error describes the whole call.

@@ -64,7 +64,13 @@ public final class Meters {
 
   /** Registers the usage and the limit of a memory budget. */
   public static void budget(MeterRegistry registry, String name, ByteBudget budget) {
-    gauge(registry, "millrace.budget.used.bytes", "Memory in use", budget::used, "budget", name);
-    gauge(registry, "millrace.budget.limit.bytes", "Memory limit", budget::limit, "budget", name);
+    budget(registry, name, budget::used, budget.limit());
+  }
+
+  /** Registers a memory budget that is not a {@link ByteBudget}. The supplier must not block. */
+  public static void budget(
+      MeterRegistry registry, String name, Supplier<Number> used, long limit) {
+    gauge(registry, "millrace.budget.used.bytes", "Memory in use", used, "budget", name);
+    gauge(registry, "millrace.budget.limit.bytes", "Memory limit", () -> limit, "budget", name);
   }
 }

@@ -11,6 +11,10 @@ import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.PeerTls;
 import io.millrace.broker.credentials.PeerTranscript;
 import io.millrace.broker.credentials.ServerTls;
+import io.millrace.broker.peer.ProgressMonitor;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.Frames;
+import io.millrace.protocol.message.PeerPingRequest;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFuture;
 import io.netty.channel.socket.SocketChannel;
@@ -83,6 +87,7 @@ final class NettyConnection implements Connection {
   private @Nullable PeerTranscript challenge;
   private long throttleMillis;
   private long clientRequests;
+  private long reportedNanos = openedNanos;
   private boolean requiresLogin;
   private Runnable onResume = () -> {};
   private CompletableFuture<Void> lastRequest = CompletableFuture.completedFuture(null);
@@ -343,11 +348,6 @@ final class NettyConnection implements Connection {
 
   /** Queues a response and takes ownership of it. Thread-safe. */
   void send(OutboundResponse response) {
-    if (role == Role.PEER && shared.faults.dropsTo(peerBrokerId)) {
-      response.discard();
-      runOnEventLoop(this::responseSent);
-      return;
-    }
     if (exceedsHardLimit(response)) {
       response.discard();
       close(CloseReason.STALLED_RESPONSE);
@@ -472,6 +472,20 @@ final class NettyConnection implements Connection {
       received.begin(now);
     }
     receiving = partialFrame;
+    if (role == Role.PEER && partialFrame) {
+      reportProgress(now);
+    }
+  }
+
+  /** Tells a peer that its request is still arriving; see {@link ProgressMonitor}. */
+  private void reportProgress(long nowNanos) {
+    if (nowNanos - reportedNanos >= TimeUnit.MILLISECONDS.toNanos(ProgressMonitor.REPORT_MILLIS)) {
+      reportedNanos = nowNanos;
+      var empty = PeerPingRequest.getDefaultInstance();
+      send(
+          OutboundResponse.partial(
+              Frames.encode(channel.alloc(), ApiKind.PEER_PING, false, 0, empty, null)));
+    }
   }
 
   /** Closes the connection if it has timed out. Called periodically by the accept thread. */

@@ -15,8 +15,7 @@ import java.util.function.DoubleSupplier;
  * Injected network faults between this broker and its peers: dropped, delayed or randomly lost
  * messages. Connections stay open, as in a real network partition. Faults are not persisted.
  *
- * <p>Senders drop outbound messages, and {@link PeerFaultHandler} applies all other faults.
- * Thread-safe.
+ * <p>{@link PeerFaultHandler} applies them. Thread-safe.
  */
 public final class NetworkFaults {
 
@@ -153,12 +152,12 @@ public final class NetworkFaults {
   }
 
   /** Decides whether to drop an outbound message. */
-  public boolean dropsTo(int brokerId) {
+  boolean dropsTo(int brokerId) {
     return isActive() && drops(link(brokerId).to());
   }
 
   /** Decides whether to drop an inbound message. */
-  public boolean dropsFrom(int brokerId) {
+  boolean dropsFrom(int brokerId) {
     return isActive() && drops(link(brokerId).from());
   }
 

@@ -28,6 +28,7 @@ public record PeerClient(PeerNetwork network) {
    * Sends one request. The caller must check the response header for an error code.
    *
    * @param payload released by this method; may be null
+   * @param timeoutMillis applies only on the control connection
    * @return a future that completes on an event loop or the timer thread. It fails with {@link
    *     PeerRequestException}, which tells whether the peer may have received the request.
    */
@@ -50,7 +51,8 @@ public record PeerClient(PeerNetwork network) {
 
   /**
    * Like {@link #call}, but goes through another broker while the direct link is down. The receiver
-   * then sees the relay as the sender. The response cannot have a payload.
+   * then sees the relay as the sender. The response cannot have a payload. A request with a payload
+   * has no timeout.
    */
   public CompletableFuture<Message> callOrRelay(
       int brokerId, ApiKind kind, Message header, @Nullable ByteBuf payload, long timeoutMillis) {

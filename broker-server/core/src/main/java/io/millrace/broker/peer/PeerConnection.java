@@ -1,7 +1,5 @@
 package io.millrace.broker.peer;
 
-import static java.util.Objects.requireNonNull;
-
 import com.google.protobuf.Message;
 import io.millrace.broker.common.Backoff;
 import io.millrace.broker.common.FatalErrorHandler;
@@ -65,8 +63,10 @@ final class PeerConnection {
   /** The first TLS handshake of a JVM can take seconds, and the peer logs an aborted one. */
   private static final int TLS_TIMEOUT_MILLIS = 10_000;
 
-  /** A safety limit. The replication windows normally keep the number far lower. */
+  /** A safety limit. The send budget normally keep the number far lower. */
   private static final int MAX_IN_FLIGHT = 65_536;
+
+  private static final long NO_TIMEOUT = Long.MAX_VALUE;
 
   /** The dependencies shared by all connections of a broker. */
   record Context(
@@ -99,7 +99,7 @@ final class PeerConnection {
   private volatile @Nullable Channel channel;
   private final Backoff backoff = new Backoff(INITIAL_BACKOFF_MILLIS, MAX_BACKOFF_MILLIS);
   private int failedAttempts;
-  private long responses; // Event loop only.
+  private final ProgressMonitor monitor = new ProgressMonitor(); // Event loop only.
   private volatile String lastFailure = "";
   private final Set<String> loggedFailures = new HashSet<>();
 
@@ -127,11 +127,27 @@ final class PeerConnection {
 
   void start() {
     eventLoop.execute(this::connect);
-    if (channelType == PeerChannel.PEER_DATA) {
-      Runnable probe = () -> sendOneWay(ApiKind.RAFT, RaftHeader.getDefaultInstance());
-      var keepAlive = new KeepAlive(brokerId, this::isReady, () -> responses, probe, this::reopen);
-      eventLoop.scheduleWithFixedDelay(
-          keepAlive::tick, KeepAlive.TICK_MILLIS, KeepAlive.TICK_MILLIS, TimeUnit.MILLISECONDS);
+    if (channelType != PeerChannel.PEER_CONTROL) {
+      long tick = ProgressMonitor.TICK_MILLIS;
+      eventLoop.scheduleWithFixedDelay(this::checkProgress, tick, tick, TimeUnit.MILLISECONDS);
+    }
+  }
+
+  /**
+   * Reopens a stalled connection. The data connection sends a probe at each tick, to which the peer
+   * responds without its disk. So it stays open while that disk hangs, and no entry is sent twice.
+   * The repair connection sends none, because a repair should then try another source.
+   */
+  private void checkProgress() {
+    boolean probes = channelType == PeerChannel.PEER_DATA;
+    if (monitor.tick(isReady() && (probes || !inFlight.isEmpty()))) {
+      LOG.warn(
+          "The connection to broker {} ({}) makes no progress; reopening it",
+          brokerId,
+          channelType);
+      reopen();
+    } else if (probes) {
+      sendOneWay(ApiKind.RAFT, RaftHeader.getDefaultInstance());
     }
   }
 
@@ -172,7 +188,7 @@ final class PeerConnection {
   /** Sends a best-effort message and ignores any response. */
   void sendOneWay(ApiKind kind, Message header) {
     Channel target = channel;
-    if (state == State.READY && target != null && !shared.faults().dropsTo(brokerId)) {
+    if (state == State.READY && target != null) {
       target.writeAndFlush(
           Frames.encode(target.alloc(), kind, false, correlations.incrementAndGet(), header, null),
           target.voidPromise());
@@ -196,7 +212,8 @@ final class PeerConnection {
       throw PeerRequestException.notSent(
           inFlight.size() + " requests to broker " + brokerId + " are already in flight");
     }
-    write(target, kind, header, payload, timeoutNanos, new ContainedHandler(brokerId, handler));
+    long timeout = channelType == PeerChannel.PEER_CONTROL ? timeoutNanos : NO_TIMEOUT;
+    write(target, kind, header, payload, timeout, new ContainedHandler(brokerId, handler));
   }
 
   private void write(
@@ -210,11 +227,9 @@ final class PeerConnection {
     ByteBuf frame = Frames.encode(target.alloc(), kind, false, correlation, header, payload);
     InFlight request = new InFlight(handler);
     inFlight.put(correlation, request);
-    TimerTask expire = timeout -> fail(correlation, timedOut(kind, timeoutNanos));
-    request.timeout = shared.timer().newTimeout(expire, timeoutNanos, TimeUnit.NANOSECONDS);
-    if (shared.faults().dropsTo(brokerId)) {
-      frame.release();
-      return;
+    if (timeoutNanos != NO_TIMEOUT) {
+      TimerTask expire = timeout -> fail(correlation, timedOut(kind, timeoutNanos));
+      request.timeout = shared.timer().newTimeout(expire, timeoutNanos, TimeUnit.NANOSECONDS);
     }
     // A failed write closes the channel, which fails all in-flight requests.
     target.writeAndFlush(frame, target.voidPromise());
@@ -408,27 +423,41 @@ final class PeerConnection {
         tls.setHandshakeTimeoutMillis(TLS_TIMEOUT_MILLIS);
         created.pipeline().addLast(tls);
       }
+      // Accept only small frames until the peer is authenticated.
+      var decoder =
+          new FrameDecoder(() -> isReady() ? shared.maxFrameBytes() : HANDSHAKE_FRAME_BYTES);
       created
           .pipeline()
           .addLast(new FlushConsolidationHandler(64, true))
-          // Accept only small frames until the peer is authenticated.
-          .addLast(
-              new FrameDecoder(() -> isReady() ? shared.maxFrameBytes() : HANDSHAKE_FRAME_BYTES))
+          .addLast(decoder)
           .addLast(new PeerFaultHandler(shared.faults(), () -> brokerId))
-          .addLast(new Responses());
+          .addLast(new Responses(decoder));
     }
   }
 
   private final class Responses extends ChannelInboundHandlerAdapter {
+    private final FrameDecoder decoder;
+
+    Responses(FrameDecoder decoder) {
+      this.decoder = decoder;
+    }
+
+    @Override
+    public void channelReadComplete(ChannelHandlerContext context) {
+      if (decoder.pendingFrameBytes() > 0) {
+        monitor.progressed(); // A part of a large response has arrived.
+      }
+    }
+
     @Override
     public void channelRead(ChannelHandlerContext context, Object message) {
       Frame frame = (Frame) message;
+      monitor.progressed();
       if (!frame.isResponse()) {
-        frame.release();
+        frame.release(); // The peer reports that it is receiving a large request.
         return;
       }
       if (isReady()) { // Only an authenticated peer counts as alive.
-        responses++;
         shared.detector().heard(brokerId);
       }
       InFlight request = inFlight.remove(frame.correlation());
@@ -447,7 +476,8 @@ final class PeerConnection {
 
     private void awaitMore(int correlation, InFlight request) {
       inFlight.put(correlation, request);
-      if (requireNonNull(request.timeout).isExpired()) { // The timer may have missed the request.
+      Timeout timeout = request.timeout;
+      if (timeout != null && timeout.isExpired()) { // The timer may have missed the request.
         fail(
             correlation,
             PeerRequestException.timedOut("broker " + brokerId + " responded only in part"));

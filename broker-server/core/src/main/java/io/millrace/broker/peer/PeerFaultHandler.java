@@ -11,7 +11,7 @@ import io.netty.channel.ChannelPromise;
 import io.netty.util.ReferenceCountUtil;
 import java.nio.channels.ClosedChannelException;
 import java.util.ArrayDeque;
-import java.util.Queue;
+import java.util.Deque;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.IntSupplier;
@@ -19,15 +19,21 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Applies {@link NetworkFaults} to one connection, after the frame decoder. It drops inbound
- * messages and delays messages in both directions, preserving their order. Senders drop outbound
- * messages themselves, because one message can take several writes.
+ * Applies {@link NetworkFaults} to one connection, after the frame decoder. It delays messages in
+ * both directions, preserving their order.
+ *
+ * <p>A dropped message is tried again until it passes or the connection closes, and holds up those
+ * behind it. TCP does the same, and senders rely on an open connection having no gaps.
  *
  * <p>Runs on the connection's event loop. Delayed messages are released when the connection closes.
  */
 public final class PeerFaultHandler extends ChannelDuplexHandler {
 
-  private record Delayed(Object message, @Nullable ChannelPromise promise, long dueNanos) {}
+  /** Linux's shortest retransmission timeout. */
+  private static final long RETRANSMIT_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
+
+  private record Delayed(
+      Object message, @Nullable ChannelPromise promise, long dueNanos, boolean dropped) {}
 
   private final NetworkFaults faults;
   private final IntSupplier peer;
@@ -61,15 +67,12 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
     }
     identifyPeer(message);
     int from = peerId();
-    if (from != 0 && faults.dropsFrom(from)) {
-      ReferenceCountUtil.release(message);
-      return;
-    }
+    boolean dropped = incoming.drops();
     long delayNanos = from == 0 ? 0 : faults.delayNanosFrom(from);
-    if (delayNanos == 0 && incoming.isEmpty()) {
+    if (!dropped && delayNanos == 0 && incoming.isEmpty()) {
       ctx.fireChannelRead(message);
     } else {
-      incoming.add(ctx, message, null, delayNanos);
+      incoming.add(ctx, message, null, delayNanos, dropped);
     }
   }
 
@@ -77,10 +80,11 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
   public void write(ChannelHandlerContext ctx, Object message, ChannelPromise promise) {
     int to = outgoing.isEmpty() && !faults.isActive() ? 0 : peerId();
     long delayNanos = to == 0 ? 0 : faults.delayNanosTo(to);
-    if (delayNanos == 0 && outgoing.isEmpty()) {
+    boolean dropped = outgoing.drops();
+    if (!dropped && delayNanos == 0 && outgoing.isEmpty()) {
       ctx.write(message, promise);
     } else {
-      outgoing.add(ctx, message, promise, delayNanos);
+      outgoing.add(ctx, message, promise, delayNanos, dropped);
     }
   }
 
@@ -123,7 +127,7 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
   private final class DelayedMessages {
 
     private final boolean outbound;
-    private final Queue<Delayed> queue = new ArrayDeque<>();
+    private final Deque<Delayed> queue = new ArrayDeque<>();
     private long lastDueNanos;
     private boolean scheduled;
 
@@ -135,17 +139,24 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
       return queue.isEmpty();
     }
 
+    /** Decides whether one transmission is lost. */
+    boolean drops() {
+      int id = peerId();
+      return id != 0 && (outbound ? faults.dropsTo(id) : faults.dropsFrom(id));
+    }
+
     void add(
         ChannelHandlerContext ctx,
         Object message,
         @Nullable ChannelPromise promise,
-        long delayNanos) {
-      long due = nanoClock.getAsLong() + delayNanos;
+        long delayNanos,
+        boolean dropped) {
+      long due = nanoClock.getAsLong() + delayNanos + (dropped ? RETRANSMIT_NANOS : 0);
       if (!queue.isEmpty() && due - lastDueNanos < 0) {
         due = lastDueNanos;
       }
       lastDueNanos = due;
-      queue.add(new Delayed(message, promise, due));
+      queue.add(new Delayed(message, promise, due, dropped));
       scheduleNext(ctx);
     }
 
@@ -176,6 +187,12 @@ public final class PeerFaultHandler extends ChannelDuplexHandler {
       boolean delivered = false;
       while (!queue.isEmpty() && queue.peek().dueNanos() - nanoClock.getAsLong() <= 0) {
         Delayed next = queue.poll();
+        if (next.dropped() && drops()) {
+          queue.addFirst(
+              new Delayed(
+                  next.message(), next.promise(), next.dueNanos() + RETRANSMIT_NANOS, true));
+          continue;
+        }
         delivered = true;
         if (outbound) {
           ctx.write(next.message(), next.promise());

@@ -30,8 +30,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * This broker's outbound connections. Each peer gets a control connection for votes, heartbeats and
- * commands, and a data connection for log entries, so that a vote never queues behind bulk data.
+ * This broker's outbound connections. Each peer gets three, so that nothing urgent queues behind
+ * bulk data:
+ *
+ * <ul>
+ *   <li>The control connection carries votes, heartbeats and commands. Each request has a timeout.
+ *   <li>The data connection carries log entries and dead letters to the peer.
+ *   <li>The repair connection fetches logs and checkpoints from the peer.
+ * </ul>
+ *
+ * <p>A request on the last two fails only with its connection; see {@link ProgressMonitor}. Their
+ * senders limit how much they have in flight.
  *
  * <p>Thread-safe and non-blocking. Connections are opened in the background, and requests to a
  * disconnected peer fail immediately. Every request completes exactly once.
@@ -105,9 +114,17 @@ public final class PeerNetwork implements AutoCloseable {
   private final FailureDetector detector;
   private volatile boolean closed;
 
-  private record Peer(PeerConnection control, PeerConnection data) {
+  private record Peer(PeerConnection control, PeerConnection data, PeerConnection repair) {
     PeerConnection get(PeerChannel channel) {
-      return channel == PeerChannel.PEER_DATA ? data : control;
+      return switch (channel) {
+        case PEER_DATA -> data;
+        case PEER_REPAIR -> repair;
+        default -> control;
+      };
+    }
+
+    List<PeerConnection> all() {
+      return List.of(control, data, repair);
     }
   }
 
@@ -167,11 +184,12 @@ public final class PeerNetwork implements AutoCloseable {
     // Control connections share an event loop, so that a round of pings wakes only one thread.
     var control =
         new PeerConnection(context, id, PeerChannel.PEER_CONTROL, controlLoop, this::connected);
-    var data =
-        new PeerConnection(context, id, PeerChannel.PEER_DATA, eventLoops.next(), this::connected);
-    control.start();
-    data.start();
-    return new Peer(control, data);
+    EventLoop bulkLoop = eventLoops.next();
+    var data = new PeerConnection(context, id, PeerChannel.PEER_DATA, bulkLoop, this::connected);
+    var repair = new PeerConnection(context, id, PeerChannel.PEER_REPAIR, bulkLoop, ready -> {});
+    var peer = new Peer(control, data, repair);
+    peer.all().forEach(PeerConnection::start);
+    return peer;
   }
 
   private void connected(int brokerId) {
@@ -254,7 +272,7 @@ public final class PeerNetwork implements AutoCloseable {
     connectListeners.remove(listener);
   }
 
-  /** Returns whether both connections to the peer are established. */
+  /** Returns whether the control and data connections to the peer are established. */
   public boolean isConnected(int brokerId) {
     Peer peer = peers.get(brokerId);
     return peer != null && peer.control().isReady() && peer.data().isReady();
@@ -264,6 +282,7 @@ public final class PeerNetwork implements AutoCloseable {
    * Sends a request. See {@link PeerClient} for a typed interface.
    *
    * @param payload released by this method; may be null
+   * @param timeoutMillis applies only on the control connection
    * @throws PeerRequestException if the request was not sent, in which case the handler is not
    *     called
    */
@@ -288,8 +307,7 @@ public final class PeerNetwork implements AutoCloseable {
   /** Retries disconnected peers immediately. */
   public void addressesChanged() {
     for (Peer peer : peers.values()) {
-      peer.control().reconnectNow();
-      peer.data().reconnectNow();
+      peer.all().forEach(PeerConnection::reconnectNow);
     }
   }
 
@@ -298,8 +316,7 @@ public final class PeerNetwork implements AutoCloseable {
   public void close() {
     closed = true;
     for (Peer peer : peers.values()) {
-      peer.control().close();
-      peer.data().close();
+      peer.all().forEach(PeerConnection::close);
     }
   }
 
@@ -332,8 +349,7 @@ public final class PeerNetwork implements AutoCloseable {
       Peer peer = peers.get(brokerId);
       if (peer != null && peer.control().isReady()) {
         LOG.warn("Broker {} does not acknowledge pings; reconnecting", brokerId);
-        peer.control().reopen();
-        peer.data().reopen();
+        peer.all().forEach(PeerConnection::reopen);
       }
     }
   }

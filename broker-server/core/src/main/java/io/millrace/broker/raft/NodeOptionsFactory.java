@@ -61,6 +61,7 @@ final class NodeOptionsFactory {
     options.setEnableRpcChecksum(false);
     options.setEnableBoltReconnect(false);
     options.setRpcConnectTimeoutMs(300);
+    // For probes. A request with entries has no timeout; see ProgressMonitor.
     options.setRpcDefaultTimeout(5000);
     // The request carries no data. If it is lost, the follower gets no entries until it times out.
     options.setRpcInstallSnapshotTimeout(options.getRpcDefaultTimeout());
@@ -78,8 +79,8 @@ final class NodeOptionsFactory {
     raft.setMaxByteCountPerRpc(128 * 1024);
     raft.setFileCheckHole(false);
     raft.setMaxEntriesSize(256);
-    // A request may exceed this by one batch. ReplicationWindow lowers it at run time.
-    raft.setMaxBodySize(ReplicationWindow.MAX_BODY_BYTES);
+    // A request may exceed this by one batch.
+    raft.setMaxBodySize(SendBudget.REQUEST_BYTES);
     // Lets appends queued during one fsync share the next. The default of 256 KiB is too small.
     raft.setMaxAppendBufferSize(8 * MIB);
     raft.setMaxElectionDelayMs(MAX_ELECTION_DELAY_MILLIS);
@@ -93,7 +94,8 @@ final class NodeOptionsFactory {
     raft.setSyncMeta(true);
     raft.setOpenStatistics(false);
     raft.setReplicatorPipeline(true);
-    raft.setMaxReplicatorInflightMsgs(ReplicationWindow.MAX_MESSAGES);
+    // For each follower. SendBudget limits the bytes of all groups together.
+    raft.setMaxReplicatorInflightMsgs(16);
     // Partition limits in-flight entries to half of this size.
     raft.setDisruptorBufferSize(1024);
     // Unused by the patched ring buffer.

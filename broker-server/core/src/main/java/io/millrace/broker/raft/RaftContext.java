@@ -27,5 +27,6 @@ public record RaftContext(
     QuietFollowers quietFollowers,
     RaftSettings settings,
     DiskSpace diskSpace,
+    SendBudgets sendBudgets,
     RateThrottler catchUpRate,
     boolean rebooted) {}

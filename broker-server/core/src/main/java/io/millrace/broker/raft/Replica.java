@@ -353,12 +353,6 @@ public final class Replica implements RaftGroup {
     node.resetElectionTimeoutMs(context.settings().electionTimeoutMillis());
   }
 
-  /** Changes the replication limits, which JRaft reads for every request. */
-  public void setReplicationWindow(ReplicationWindow window) {
-    node.getRaftOptions().setMaxReplicatorInflightMsgs(window.messages());
-    node.getRaftOptions().setMaxBodySize(window.bodyBytes());
-  }
-
   boolean isLeaderless() {
     return leader == 0 && !isLeader();
   }

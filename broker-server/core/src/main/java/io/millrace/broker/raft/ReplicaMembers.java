@@ -5,9 +5,11 @@ import com.alipay.sofa.jraft.Status;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.Replicator;
+import com.alipay.sofa.jraft.core.State;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.alipay.sofa.jraft.rpc.RpcResponseClosureAdapter;
+import com.alipay.sofa.jraft.util.ThreadId;
 import com.alipay.sofa.jraft.util.Utils;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.message.ConfigurationAt;
@@ -31,8 +33,8 @@ import org.slf4j.LoggerFactory;
  * <p>The latest configuration entry in the log applies, whether or not it is committed (Raft
  * section 6). The initial voters apply until the log has such an entry.
  *
- * <p>Threading: thread-safe. Only {@link #confirm} and the methods that change membership or
- * leadership take the node lock.
+ * <p>Threading: thread-safe. Only {@link #confirm}, {@link #replicatorOf} and the methods that
+ * change membership or leadership take the node lock.
  */
 public final class ReplicaMembers {
 
@@ -226,19 +228,16 @@ public final class ReplicaMembers {
         && appliedIndex - nextIndex(peer) < MAX_LAG_ENTRIES;
   }
 
-  /**
-   * Returns false only if a majority of the voters, not counting the given broker, is in contact
-   * with this leader and has stored the entry at {@code index}.
-   */
-  boolean isNeededForQuorum(int brokerId, long index) {
-    Collection<PeerId> voters = voters();
-    long others =
-        voters.stream()
-            .filter(peer -> PeerIds.brokerOf(peer) != brokerId)
-            .filter(inContact())
-            .filter(peer -> peer.equals(spec.self()) || nextIndex(peer) > index)
-            .count();
-    return others <= voters.size() / 2 || configurations.isJoint();
+  /** Returns a member's replicator, or null if it has none. May take the node's read lock. */
+  @Nullable ThreadId replicatorOf(PeerId peer) {
+    State state = node.getNodeState();
+    boolean leads = state == State.STATE_LEADER || state == State.STATE_TRANSFERRING;
+    if (leads && !replicators.contains(peer)) {
+      // JRaft lists a new replicator only after its first probe has left. It holds the node lock
+      // for both steps, so this call waits for the second one.
+      node.isLeader(true);
+    }
+    return replicators.getReplicator(peer);
   }
 
   /** Sends extra heartbeats, which carry the commit index. Takes the replicators' locks. */

@@ -3,7 +3,6 @@ package io.millrace.broker.raft;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.State;
-import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
@@ -17,7 +16,6 @@ import io.millrace.broker.raft.transport.NodeMessages;
 import io.millrace.broker.raft.transport.RaftNodeOptions;
 import io.millrace.jraft.RaftPools;
 import java.io.IOException;
-import java.util.concurrent.Executor;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -38,7 +36,6 @@ public final class ReplicaWiring {
   private final Replica replica;
   private final NodeImpl node;
   private final ReplicaStateMachine stateMachine;
-  private final FollowerThrottles throttles;
   private final LeaderPatience patience;
   private final ElectionHistory elections;
 
@@ -82,9 +79,6 @@ public final class ReplicaWiring {
     this.replica = new Replica(context, spec, files, failure, () -> close(spec, this.log, factory));
     this.node = replica.node;
     this.stateMachine = factory.create(replica, log);
-    this.throttles =
-        new FollowerThrottles(
-            context, replica.members(), () -> replica.nodeState() == State.STATE_TRANSFERRING);
     this.patience = new LeaderPatience(context.network().detector(), replica.brokerId());
     this.elections = new ElectionHistory(context.network().clock()::wallMillis);
   }
@@ -140,6 +134,11 @@ public final class ReplicaWiring {
   }
 
   private RaftNodeOptions options(SegmentLogStorage storage, CheckpointSnapshotStorage snapshots) {
+    var leader =
+        new FollowerFlow.Leader(
+            log::lastIndex,
+            () -> replica.nodeState() == State.STATE_TRANSFERRING,
+            stateMachine.isReadOnFollowers());
     RaftNodeOptions.Group group =
         new RaftNodeOptions.Group(
             context.network(),
@@ -151,7 +150,9 @@ public final class ReplicaWiring {
                     ? new Configuration()
                     : replica.members().receivers(),
             replica.members()::setReplicators,
-            this::appendResponseExecutor,
+            new FollowerFlows(context, replica.members(), leader),
+            // A heartbeat commits only the entries that its recipient has acknowledged.
+            replica.bridge::announceCommitIndex,
             patience::followerResponded,
             elections::campaigned,
             () -> log.config().fsync() == FsyncPolicy.ALWAYS);
@@ -198,17 +199,6 @@ public final class ReplicaWiring {
     if (candidate == replica.leader() && nextTerm > replica.term()) {
       patience.leaderResigned(replica.term());
     }
-  }
-
-  private Executor appendResponseExecutor(int follower, AppendEntriesRequest request) {
-    Executor throttled = throttles.responseExecutor(follower, request, log.lastIndex());
-    return handler ->
-        throttled.execute(
-            () -> {
-              handler.run();
-              // A heartbeat commits only the entries that its recipient has acknowledged.
-              replica.bridge.announceCommitIndex();
-            });
   }
 
   private void failed(String reason, Consumer<String> owner) {

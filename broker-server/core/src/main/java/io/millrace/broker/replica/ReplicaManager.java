@@ -21,7 +21,6 @@ import io.millrace.broker.raft.RaftSettings;
 import io.millrace.broker.raft.Replica;
 import io.millrace.broker.raft.ReplicaSpec;
 import io.millrace.broker.raft.ReplicaWiring;
-import io.millrace.broker.raft.ReplicationWindow;
 import io.millrace.broker.raft.StateMachineFactory;
 import io.millrace.broker.raft.message.LastEntry;
 import io.millrace.broker.raft.message.StoredHealth;
@@ -123,8 +122,6 @@ public final class ReplicaManager implements AutoCloseable {
         new FastElections(
             this::allRunning, context.executors().newBackgroundScheduler("elections", 1));
     flusher = new LogFlusher(hardState, this::allRunning, syncs);
-    syncs.scheduleWithFixedDelay(this::resizeReplicationWindows, 1, 1, TimeUnit.SECONDS);
-
     scrubber =
         new Scrubber(
             context.disk(),
@@ -510,14 +507,6 @@ public final class ReplicaManager implements AutoCloseable {
       slot.unsynced = slot.replica.log().failed();
       slot.replica = null;
     }
-  }
-
-  private void resizeReplicationWindows() {
-    List<Replica> led = allRunning().stream().filter(Replica::isLeader).toList();
-    int followers = led.stream().mapToInt(each -> each.memberBrokers().size() - 1).max().orElse(0);
-    ReplicationWindow window =
-        ReplicationWindow.of(Platform.current().maxHeapBytes(), led.size(), Math.max(1, followers));
-    led.forEach(replica -> replica.setReplicationWindow(window));
   }
 
   private long scrub() {

@@ -118,8 +118,8 @@ class PeerNetworkTest {
               dnsTimeout.join();
               throw new UnknownHostException(host);
             });
-    // Two initial connections, plus the reopened data connection.
-    CountDownLatch opened = new CountDownLatch(3);
+    // Three initial connections, plus the reopened data connection.
+    CountDownLatch opened = new CountDownLatch(4);
     Routes handlers =
         TestRoutes.handshake(OTHER, 1 << 20, credentials, hello -> opened.countDown())
             .add(ApiKind.RAFT, (request, responder) -> {});
@@ -170,7 +170,7 @@ class PeerNetworkTest {
               () ->
                   network.request(
                       1,
-                      PeerChannel.PEER_DATA,
+                      PeerChannel.PEER_CONTROL,
                       ApiKind.RAFT,
                       RaftHeader.getDefaultInstance(),
                       null,

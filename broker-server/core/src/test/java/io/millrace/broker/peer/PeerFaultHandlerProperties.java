@@ -19,6 +19,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.IntStream;
 import net.jqwik.api.Arbitraries;
 import net.jqwik.api.Arbitrary;
@@ -118,13 +119,12 @@ class PeerFaultHandlerProperties {
         .ofMaxSize(80);
   }
 
-  /** Messages that are not dropped arrive once, in order and on time. */
+  /** As with TCP, all messages arrive once and in order, including those that were dropped. */
   @Property
   void orderIsKeptWhateverTheFaults(@ForAll("scripts") List<Step> script, @ForAll long seed) {
     Fixture fixture = new Fixture(seed);
     List<Integer> in = new ArrayList<>();
     List<Integer> out = new ArrayList<>();
-    boolean lossy = false;
     for (Step step : script) {
       if (step instanceof Step.Arrive) {
         in.add(fixture.arrive());
@@ -133,19 +133,13 @@ class PeerFaultHandlerProperties {
       } else if (step instanceof Step.Pass pass) {
         fixture.pass(pass.millis());
       } else if (step instanceof Step.Change change) {
-        lossy |= change.link().from().lossPercent() > 0;
         fixture.faults.set(PEER, change.link());
       }
     }
     fixture.faults.heal();
-    fixture.pass(200);
+    fixture.pass(30 + 80 + 200); // The latency, the jitter and one retransmission.
 
-    assertThat(fixture.arrived).isSorted().doesNotHaveDuplicates();
-    assertThat(in).containsAll(fixture.arrived);
-    if (!lossy) {
-      assertThat(fixture.arrived).isEqualTo(in);
-    }
-    // Outbound messages are dropped before they reach the handler.
+    assertThat(fixture.arrived).isEqualTo(in);
     assertThat(fixture.left).isEqualTo(out);
     assertThat(fixture.writes).allMatch(ChannelFuture::isSuccess);
     assertThat(fixture.all).allMatch(message -> message.refCnt() == 0);
@@ -214,8 +208,11 @@ class PeerFaultHandlerProperties {
     fixture.faults.set(PEER, new Link(Flow.HEALTHY, Flow.BLOCKED));
     fixture.arrive();
     fixture.leave();
+    fixture.pass(5000);
+
     assertThat(fixture.arrived).isEmpty();
     assertThat(fixture.left).containsExactly(1);
+    fixture.channel.close();
     assertThat(fixture.all).allMatch(message -> message.refCnt() == 0);
   }
 
@@ -224,19 +221,23 @@ class PeerFaultHandlerProperties {
   void dropsTheHandshakeOfABlockedPeer() {
     NetworkFaults faults = new NetworkFaults();
     faults.isolateFrom(PEER);
+    var nowNanos = new AtomicLong();
     EmbeddedChannel channel =
-        new EmbeddedChannel(new FrameDecoder(() -> 1 << 16), new PeerFaultHandler(faults, () -> 0));
+        new EmbeddedChannel(
+            new FrameDecoder(() -> 1 << 16), new PeerFaultHandler(faults, () -> 0, nowNanos::get));
     channel.writeInbound(hello(PEER));
     assertThat(channel.<Object>readInbound()).isNull();
     // Later messages are attributed to the same peer.
     channel.writeInbound(frame(ApiKind.RAFT));
     assertThat(channel.<Object>readInbound()).isNull();
     faults.heal();
-    channel.writeInbound(hello(PEER));
+    channel.advanceTimeBy(1, TimeUnit.SECONDS);
+    nowNanos.set(TimeUnit.SECONDS.toNanos(1));
+    channel.runPendingTasks();
     Frame heard = channel.readInbound();
     assertThat(heard.kind()).isEqualTo(ApiKind.PEER_HELLO);
     heard.release();
-    channel.finish();
+    channel.finishAndReleaseAll();
   }
 
   @Example

@@ -12,6 +12,7 @@ import com.alipay.sofa.jraft.rpc.RpcClient;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesResponse;
 import com.alipay.sofa.jraft.rpc.RpcRequests.ErrorResponse;
+import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.PingRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.alipay.sofa.jraft.rpc.RpcUtils;
@@ -117,9 +118,12 @@ final class PeerRpcClient implements RpcClient {
       InvokeCallback callback,
       long timeoutMs) {
     int brokerId = PeerIds.brokerOf(endpoint);
-    InvokeCallback called = new OnSharedPool(callback, poolOf(brokerId, request));
+    Lane lane = Lane.of(request);
+    Executor pool = poolOf(brokerId, lane);
+    InvokeCallback called = new OnSharedPool(callback, pool);
     try {
-      send(brokerId, request, called, timeoutMs);
+      called = new OnSharedPool(observed(brokerId, lane, request, callback), pool);
+      send(brokerId, lane, request, called, timeoutMs);
     } catch (RuntimeException e) {
       // JRaft never resumes replication to a follower if this method throws.
       fail(called, new RemotingException(e.getMessage(), e));
@@ -127,18 +131,16 @@ final class PeerRpcClient implements RpcClient {
   }
 
   /** Chooses the pool for the response callback, which may block. */
-  private Executor poolOf(int brokerId, Object request) {
-    if (!(request instanceof AppendEntriesRequest append)) {
-      return RaftPools.callbacks();
-    }
-    if (Lane.of(append) == Lane.HEARTBEATS) {
-      return RaftPools.heartbeats();
-    }
-    Executor throttled = group.appendResponses().executorFor(brokerId, append);
-    return handler -> RaftPools.entriesTo(brokerId).execute(() -> throttled.execute(handler));
+  private static Executor poolOf(int brokerId, Lane lane) {
+    return switch (lane) {
+      case ELECTIONS -> RaftPools.callbacks();
+      case HEARTBEATS -> RaftPools.heartbeats();
+      case ENTRIES, PROBES -> RaftPools.entriesTo(brokerId);
+    };
   }
 
-  private void send(int brokerId, Object request, InvokeCallback callback, long timeoutMs)
+  private void send(
+      int brokerId, Lane lane, Object request, InvokeCallback callback, long timeoutMs)
       throws PeerRequestException {
 
     if (request instanceof RequestVoteRequest vote) {
@@ -147,36 +149,62 @@ final class PeerRpcClient implements RpcClient {
     if (!group.network().isConnected(brokerId)) {
       throw PeerRequestException.notSent("not connected to broker " + brokerId);
     }
-    Lane lane = Lane.of(request);
     group
         .transport()
         .outbox(brokerId, lane)
         .send(
             (Message) request,
             lane == Lane.ENTRIES && group.requiresFsync().getAsBoolean(),
-            lane == Lane.HEARTBEATS
-                ? observed(brokerId, (AppendEntriesRequest) request, callback)
-                : callback,
+            callback,
             Math.max(timeoutMs, MIN_TIMEOUT_MILLIS));
   }
 
+  /** Adds the broker's own handling of an outcome to JRaft's. */
   private InvokeCallback observed(
+      int brokerId, Lane lane, Object request, InvokeCallback callback) {
+    return switch (lane) {
+      case ELECTIONS -> callback;
+      case ENTRIES -> observedEntries((AppendEntriesRequest) request, callback);
+      case PROBES -> observedProbe(request, callback);
+      case HEARTBEATS -> observedHeartbeat(brokerId, (AppendEntriesRequest) request, callback);
+    };
+  }
+
+  private InvokeCallback observedEntries(AppendEntriesRequest request, InvokeCallback callback) {
+    Runnable release = group.flowControl().sending(request);
+    return (response, error) -> {
+      release.run(); // First, because JRaft's callback sends the next entries.
+      callback.complete(response, error);
+      group.afterAppend().run();
+    };
+  }
+
+  private InvokeCallback observedProbe(Object request, InvokeCallback callback) {
+    String member =
+        request instanceof AppendEntriesRequest probe
+            ? probe.getPeerId()
+            : ((InstallSnapshotRequest) request).getPeerId();
+    return (response, error) -> {
+      if (group.flowControl().probeEnded(member)) {
+        callback.complete(response, error);
+        group.afterAppend().run();
+      }
+    };
+  }
+
+  private InvokeCallback observedHeartbeat(
       int brokerId, AppendEntriesRequest heartbeat, InvokeCallback callback) {
-    return new OnSharedPool(
-        (response, error) -> {
-          if (response != null) {
-            group
-                .heartbeatResponses()
-                .received(brokerId, response instanceof AppendEntriesResponse);
-          }
-          callback.complete(response, error);
-          if (response instanceof AppendEntriesResponse answer) {
-            PeerId follower = PeerIds.parse(heartbeat.getPeerId());
-            ForgottenReplicators.resumeIfStalled(replicators, follower);
-            group.quietFollowers().responded(replicators, follower, heartbeat, answer);
-          }
-        },
-        callback.executor());
+    return (response, error) -> {
+      if (response != null) {
+        group.heartbeatResponses().received(brokerId, response instanceof AppendEntriesResponse);
+      }
+      callback.complete(response, error);
+      if (response instanceof AppendEntriesResponse answer) {
+        PeerId follower = PeerIds.parse(heartbeat.getPeerId());
+        ForgottenReplicators.resumeIfStalled(replicators, follower);
+        group.quietFollowers().responded(replicators, follower, heartbeat, answer);
+      }
+    };
   }
 
   private static void fail(InvokeCallback callback, Throwable error) {

@@ -3,9 +3,11 @@ package io.millrace.broker.raft.transport;
 import com.alipay.sofa.jraft.error.RaftError;
 import com.google.protobuf.Message;
 import java.util.ArrayDeque;
+import java.util.LinkedHashSet;
+import java.util.List;
 import java.util.Queue;
+import java.util.Set;
 import java.util.concurrent.Executor;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -19,10 +21,18 @@ final class RaftGroupInbox {
   /** Number of tasks after which the thread is yielded to other groups. */
   private static final int RUN_LENGTH = 16;
 
+  private static final Message STOPPING =
+      RaftMessages.error(RaftError.EINVAL, "the replica is stopping");
+
   final RaftMessageHandler handler;
   private final Executor pool;
   private final Queue<Runnable> queue = new ArrayDeque<>();
   private boolean running;
+
+  /** The responders of the requests that the group is handling. */
+  private final Set<Consumer<Message>> unanswered = new LinkedHashSet<>();
+
+  private boolean closed;
 
   RaftGroupInbox(RaftMessageHandler handler, Executor pool) {
     this.handler = handler;
@@ -70,11 +80,14 @@ final class RaftGroupInbox {
 
   /** Passes a request to the group and ensures a single response. Call this from a queued task. */
   void dispatch(int sender, Message request, Consumer<Message> responder) {
+    if (!begin(responder)) {
+      responder.accept(STOPPING);
+      return;
+    }
     // A node that is shutting down can respond and then throw.
-    AtomicBoolean responded = new AtomicBoolean();
     Consumer<Message> once =
         response -> {
-          if (responded.compareAndSet(false, true)) {
+          if (end(responder)) {
             responder.accept(response);
           }
         };
@@ -82,10 +95,32 @@ final class RaftGroupInbox {
       handler.handle(sender, request, once);
     } catch (IllegalStateException e) {
       LOG.debug("Raft request for a replica that is shutting down", e);
-      once.accept(RaftMessages.error(RaftError.EINVAL, "the replica is stopping"));
+      once.accept(STOPPING);
     } catch (RuntimeException e) {
       LOG.error("Failed to handle a Raft request from broker {}", sender, e);
       once.accept(RaftMessages.error(RaftError.EINTERNAL, "the request failed: " + e));
     }
+  }
+
+  private synchronized boolean begin(Consumer<Message> responder) {
+    return !closed && unanswered.add(responder);
+  }
+
+  private synchronized boolean end(Consumer<Message> responder) {
+    return unanswered.remove(responder);
+  }
+
+  /**
+   * Rejects all current and later requests. A request with entries has no timeout, so one that a
+   * failed replica never answered would stay in its leader's send budget forever.
+   */
+  void close() {
+    List<Consumer<Message>> responders;
+    synchronized (this) {
+      closed = true;
+      responders = List.copyOf(unanswered);
+      unanswered.clear();
+    }
+    responders.forEach(responder -> responder.accept(STOPPING));
   }
 }

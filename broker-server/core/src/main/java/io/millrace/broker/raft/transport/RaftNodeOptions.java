@@ -6,7 +6,6 @@ import com.alipay.sofa.jraft.option.NodeOptions;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import io.millrace.broker.peer.PeerNetwork;
-import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.IntSupplier;
@@ -20,9 +19,17 @@ import java.util.function.Supplier;
  */
 public final class RaftNodeOptions extends NodeOptions {
 
-  /** Decides where and when the response to an AppendEntries request is handled. */
-  public interface AppendResponses {
-    Executor executorFor(int followerBrokerId, AppendEntriesRequest request);
+  /** Follows the requests to the followers, in order to limit how much their replicators read. */
+  public interface FlowControl {
+    /**
+     * Called before JRaft handles the outcome of a probe or of InstallSnapshot.
+     *
+     * @return false if the member's replicator is being stopped, and must not get the outcome
+     */
+    boolean probeEnded(String member);
+
+    /** Called for each request with entries. Returns an action to run when it has an outcome. */
+    Runnable sending(AppendEntriesRequest request);
   }
 
   /** Learns from the response to a heartbeat whether a broker is running the follower. */
@@ -35,6 +42,7 @@ public final class RaftNodeOptions extends NodeOptions {
    *
    * @param members supplies the current configuration
    * @param replicators receives the node's replicator group before the node can become leader
+   * @param afterAppend runs after JRaft has handled the outcome of a probe or of entries
    * @param campaigns observes each request for a vote or pre-vote that the replica sends
    * @param requiresFsync whether a leader makes its followers fsync
    */
@@ -44,7 +52,8 @@ public final class RaftNodeOptions extends NodeOptions {
       QuietFollowers quietFollowers,
       Supplier<Configuration> members,
       Consumer<ReplicatorGroup> replicators,
-      AppendResponses appendResponses,
+      FlowControl flowControl,
+      Runnable afterAppend,
       HeartbeatResponses heartbeatResponses,
       Consumer<RequestVoteRequest> campaigns,
       BooleanSupplier requiresFsync) {}

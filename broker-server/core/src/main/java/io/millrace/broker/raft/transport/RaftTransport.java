@@ -88,7 +88,7 @@ public final class RaftTransport implements AutoCloseable {
     this.heard = heard;
     this.links = links;
     this.controlLoop = controlLoop;
-    // The senders' replication windows bound the queue.
+    // The senders' budgets bound the queue.
     this.appendPool = RaftPools.newPool(MAX_THREADS);
     this.controlPool = RaftPools.newDedicatedPool("raft-in-" + brokerId, MAX_THREADS);
   }
@@ -131,9 +131,12 @@ public final class RaftTransport implements AutoCloseable {
     }
   }
 
-  /** Stops delivering messages to a Raft group. Queued requests still run. */
+  /** Stops delivering messages to a Raft group, and rejects those that still await a response. */
   public void remove(String groupId) {
-    inboxes.remove(groupId);
+    RaftGroupInbox inbox = inboxes.remove(groupId);
+    if (inbox != null) {
+      inbox.close();
+    }
   }
 
   /**

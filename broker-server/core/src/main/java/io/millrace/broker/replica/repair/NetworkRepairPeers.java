@@ -32,15 +32,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Sends the requests of one repair to other brokers. Entries and checkpoints use the data
- * connection, so they do not delay votes and heartbeats.
+ * Sends the requests of one repair to other brokers. Entries and checkpoints use the repair
+ * connection, so they delay neither heartbeats nor the responses of this broker's followers.
  */
 public final class NetworkRepairPeers implements RepairPeers {
 
   private static final Logger LOG = LoggerFactory.getLogger(NetworkRepairPeers.class);
 
   private static final long STATE_TIMEOUT_MILLIS = 3000;
-  private static final long DATA_TIMEOUT_MILLIS = 10_000;
 
   private final PeerClient client;
   private volatile CompletableFuture<?> inFlight = new CompletableFuture<>();
@@ -146,7 +145,7 @@ public final class NetworkRepairPeers implements RepairPeers {
       throws IOException, InterruptedException {
     return await(
         client.call(
-            broker, PeerChannel.PEER_DATA, kind, request, null, parser, DATA_TIMEOUT_MILLIS));
+            broker, PeerChannel.PEER_REPAIR, kind, request, null, parser, /* timeoutMillis= */ 0));
   }
 
   private <T> T await(CompletableFuture<T> response) throws IOException, InterruptedException {

@@ -55,12 +55,10 @@ class PeerRpcClientTest {
     assertThat(reported.join()).isInstanceOf(RemotingException.class);
   }
 
-  /** JRaft reads a lagging follower's next entries from disk in the response callback. */
+  /** A response callback takes its replicator's lock, whose holder may be reading from disk. */
   @Test
   void slowCallbackDoesNotDelayOtherBrokers() {
-    client.group =
-        new RaftNodeOptions.Group(
-            null, null, null, null, null, (id, request) -> Runnable::run, null, null, null);
+
     CompletableFuture<Void> read = new CompletableFuture<>();
     List<Integer> order = new CopyOnWriteArrayList<>();
     for (int i = 0; i < 20; i++) {
