@@ -103,8 +103,15 @@ final class PartitionLayer {
             FetchCoordinator.DEFAULT_MAX_WAITING,
             environment.metrics());
 
+    boolean balancing = config.get(BrokerConfig.LEADER_BALANCING_ENABLED);
     transfers =
-        new LeaderTransfers(executors, local, replicas, raft.peers::canLead, raft.network.links());
+        new LeaderTransfers(
+            executors,
+            local,
+            replicas,
+            raft.peers::canLead,
+            broker -> balancing && raft.network.lagging().contains(broker),
+            raft.network.links());
     raftGroups =
         new LocalRaftGroups(
             self.id(),

@@ -114,6 +114,27 @@ public final class RaftGroupView {
   }
 
   /**
+   * Estimates how many bytes of the leader's log a broker has yet to copy, from the number of
+   * missing entries and the average size of an entry. Returns 0 if either log is unknown.
+   */
+  public long missingBytes(int broker) {
+    ReplicaStatus replica = replicas.get(broker);
+    ReplicaStatus leader = leader().orElse(null);
+    // A corrupt replica copies only its damaged entries.
+    if (replica == null || leader == null || replica.getHealth() == ReplicaHealth.HEALTH_CORRUPT) {
+      return 0;
+    }
+    if (!replica.hasResync() && replica.getFirstIndex() == 0) {
+      return 0; // Its log is not open.
+    }
+    long next =
+        replica.hasResync() ? replica.getResync().getNextIndex() : replica.getLastIndex() + 1;
+    long entries = leader.getLastIndex() + 1 - leader.getFirstIndex();
+    long missing = Math.min(entries, leader.getLastIndex() + 1 - next);
+    return missing <= 0 ? 0 : Math.round((double) leader.getBytes() * missing / entries);
+  }
+
+  /**
    * Returns the problems that one round of responses can show.
    *
    * @param responding the brokers that reported their status

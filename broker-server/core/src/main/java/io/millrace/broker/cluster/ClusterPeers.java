@@ -135,6 +135,9 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
    * recovering and warming up, so a transfer to it would be slow.
    */
   public boolean isStable(int brokerId) {
+    if (network.lagging().contains(brokerId)) {
+      return false;
+    }
     return brokerId == self
         ? !network.disks().ownHangs()
         : canLead(brokerId) && upMillis(brokerId) >= STABLE_AFTER_MILLIS;

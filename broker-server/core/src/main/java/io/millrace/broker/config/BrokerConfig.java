@@ -298,8 +298,8 @@ public final class BrokerConfig {
   public static final ConfigKey<Boolean> LEADER_BALANCING_ENABLED =
       define(
           withDefault("leader.balancing.enabled", ConfigKey::parseBoolean, true),
-          "Transfers partition leaderships until they are spread evenly over the brokers."
-              + " Default: true.");
+          "Transfers partition leaderships until they are spread evenly over the brokers,"
+              + " and away from a broker that does not keep up as a follower. Default: true.");
 
   public static final ConfigKey<Long> CHECKPOINT_BYTES =
       define(
@@ -337,8 +337,8 @@ public final class BrokerConfig {
               size(64 * KIB),
               config -> 16L * MIB * Platform.current().processors()),
           "Rate at which this broker sends its backlog to lagging followers, in addition to new"
-              + " records. A follower that the quorum needs is exempt. Minimum: 64 KiB. Default:"
-              + " 16 MiB per processor.");
+              + " records. A follower that a commit waits for is exempt. Minimum: 64 KiB."
+              + " Default: 16 MiB per processor.");
   public static final ConfigKey<Long> RESYNC_BYTES_PER_SECOND =
       define(
           withDefault("resync.bytes.per.second", size(64 * KIB), 100L * MIB),

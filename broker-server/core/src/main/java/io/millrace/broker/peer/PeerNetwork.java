@@ -108,6 +108,7 @@ public final class PeerNetwork implements AutoCloseable {
 
   private final PeerDisks disks = new PeerDisks();
   private final PeerLinks links;
+  private final LaggingBrokers lagging;
   private final ClusterClock clock;
   private final Map<Integer, Peer> peers = new ConcurrentHashMap<>();
   private final List<IntConsumer> connectListeners = new CopyOnWriteArrayList<>();
@@ -148,6 +149,10 @@ public final class PeerNetwork implements AutoCloseable {
     this.controlLoop = eventLoops.next();
     this.clock = clock;
     this.links = new PeerLinks(identity.brokerId(), this::isUp);
+    this.lagging =
+        new LaggingBrokers(
+            identity.brokerId(),
+            () -> TimeUnit.NANOSECONDS.toMillis(Platform.current().nanoTime()));
   }
 
   public LocalIdentity identity() {
@@ -224,6 +229,10 @@ public final class PeerNetwork implements AutoCloseable {
     return disks;
   }
 
+  public LaggingBrokers lagging() {
+    return lagging;
+  }
+
   public PeerLinks links() {
     return links;
   }
@@ -235,6 +244,7 @@ public final class PeerNetwork implements AutoCloseable {
   /** Handles a ping from a peer. */
   public void pinged(int brokerId, PeerPingRequest ping) {
     disks.update(brokerId, ping.getDiskLow(), ping.getDiskHangs());
+    lagging.update(brokerId, ping.getLags());
     links.update(brokerId, ping.getReachableList());
     if (ping.getClockMillis() != 0) {
       clock.updatePeer(
@@ -334,6 +344,7 @@ public final class PeerNetwork implements AutoCloseable {
                 .setSeenNanos(seenNanos)
                 .setDiskLow(disks.ownIsLow())
                 .setDiskHangs(disks.ownHangs())
+                .setLags(lagging.contains(identity().brokerId()))
                 .addAllReachable(links.reachable())
                 .setClockMillis(time.localWallMillis())
                 .setElapsedMillis(time.elapsedMillis())

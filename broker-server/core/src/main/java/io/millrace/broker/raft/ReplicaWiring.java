@@ -6,6 +6,7 @@ import com.alipay.sofa.jraft.core.State;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
+import io.millrace.broker.peer.LaggingBrokers;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointSnapshotStorage;
 import io.millrace.broker.raft.storage.ReplicaFiles;
@@ -113,6 +114,7 @@ public final class ReplicaWiring {
       node.shutdown();
       throw new IOException("JRaft failed to start; set MILLRACE_RAFT_LOG_LEVEL=INFO for details");
     }
+    LaggingBrokers.ReplicaLag lag = context.network().lagging().newReplica();
     NodeMessages messages =
         new NodeMessages(
             spec.self(),
@@ -123,6 +125,7 @@ public final class ReplicaWiring {
             this::preVoteRequested,
             (request, response) -> elections.voteAnswered(replica, request, response),
             log::requireFsyncUpTo,
+            committed -> lag.observe(log.lastIndex(), committed),
             replica::onCaughtUp);
     context.requests().add(spec.groupId(), messages);
     LOG.info(

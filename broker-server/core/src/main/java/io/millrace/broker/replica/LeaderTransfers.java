@@ -9,6 +9,7 @@ import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.partition.Partition;
+import io.millrace.broker.peer.LaggingBrokers;
 import io.millrace.broker.peer.PeerLinks;
 import io.millrace.broker.raft.Replica;
 import java.util.ArrayList;
@@ -29,7 +30,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>Also transfers all leaderships while the local disk is hung. Raft would never depose such a
  * leader, because heartbeats need no disk. Likewise, it transfers the leadership of the metadata
- * away from a failed link; see {@link PeerLinks}.
+ * away from a failed link; see {@link PeerLinks}. A broker that does not keep up as a follower
+ * gives up its leaderships too; see {@link LaggingBrokers}.
  *
  * <p>Threading: thread-safe. Transfers take the node lock, so they run on a dedicated thread.
  */
@@ -45,11 +47,22 @@ public final class LeaderTransfers implements AutoCloseable {
 
   private static final long DISK_CHECK_MILLIS = 250;
 
+  /** Why this broker gives up all its leaderships. */
+  private enum Reason {
+    /** A shutdown or a command. */
+    REQUESTED,
+    /** This broker cannot vote for its successor, because a vote needs the disk. */
+    HUNG_DISK,
+    /** A successor that lags too would be no better. */
+    LAGGING
+  }
+
   private final int brokerId;
   private final LocalPartitions partitions;
   private final ReplicaManager replicas;
   private final IntPredicate canLead;
   private final PeerLinks links;
+  private final IntPredicate lags;
   private final ScheduledExecutorService worker;
 
   /** The result of the previous check. Worker thread only. */
@@ -60,12 +73,15 @@ public final class LeaderTransfers implements AutoCloseable {
 
   private long nextTransferNanos = Platform.current().nanoTime();
 
+  /** {@code lags} tells whether a broker should not lead because it does not keep up. */
   public LeaderTransfers(
       BrokerExecutors executors,
       LocalPartitions partitions,
       ReplicaManager replicas,
       IntPredicate canLead,
+      IntPredicate lags,
       PeerLinks links) {
+    this.lags = lags;
     this.links = links;
     this.brokerId = executors.brokerId();
     this.partitions = partitions;
@@ -79,6 +95,20 @@ public final class LeaderTransfers implements AutoCloseable {
         this::checkDisk, DISK_CHECK_MILLIS, DISK_CHECK_MILLIS, TimeUnit.MILLISECONDS);
     worker.scheduleWithFixedDelay(
         this::transferMetadataIfLinkFailed, CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
+    worker.scheduleWithFixedDelay(
+        this::transferIfLagging, CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
+  }
+
+  private void transferIfLagging() {
+    if (lags.test(brokerId) && !replicas.isDiskHung()) {
+      transferMetadata(Reason.LAGGING);
+      int led = beginTransfers(Reason.LAGGING).size();
+      if (led > 0) {
+        LOG.warn(
+            "This broker does not keep up as a follower; transferring leadership of {} partitions",
+            led);
+      }
+    }
   }
 
   /** Acts only if two checks in a row agree, because brokers notice a crash at different times. */
@@ -92,6 +122,7 @@ public final class LeaderTransfers implements AutoCloseable {
     for (int peer : betterConnected) {
       if (previous.contains(peer)
           && canLead.test(peer)
+          && !lags.test(peer)
           && metadata.canTransferTo(peer)
           && metadata.transferLeadership(peer)) {
         LOG.warn(
@@ -121,16 +152,16 @@ public final class LeaderTransfers implements AutoCloseable {
   }
 
   private void transferFromHungDisk() {
-    transferMetadata(false);
-    int led = beginTransfers(false).size();
+    transferMetadata(Reason.HUNG_DISK);
+    int led = beginTransfers(Reason.HUNG_DISK).size();
     if (led > 0) {
       LOG.warn("The disk is hung; transferring leadership of {} partitions", led);
     }
   }
 
-  private void transferMetadata(boolean canVote) {
+  private void transferMetadata(Reason reason) {
     Replica metadata = replicas.running(MetadataRaftGroup.NAME);
-    Integer to = metadata == null || !metadata.isLeader() ? null : successor(metadata, canVote);
+    Integer to = metadata == null || !metadata.isLeader() ? null : successor(metadata, reason);
     if (metadata != null && to != null) {
       metadata.transferLeadership(to);
     }
@@ -186,14 +217,14 @@ public final class LeaderTransfers implements AutoCloseable {
 
   /** Starts transferring the metadata and partition leaderships. Used for fault injection. */
   public void transferAllInBackground() {
-    worker.execute(() -> transferMetadata(true));
-    worker.execute(() -> beginTransfers(true));
+    worker.execute(() -> transferMetadata(Reason.REQUESTED));
+    worker.execute(() -> beginTransfers(Reason.REQUESTED));
   }
 
   /** Transfers all partition leaderships before shutdown, waiting up to {@code maxMillis}. */
   public void transferAll(long maxMillis) throws InterruptedException {
     long deadline = Platform.current().nanoTime() + TimeUnit.MILLISECONDS.toNanos(maxMillis);
-    List<Partition> led = beginTransfers(true);
+    List<Partition> led = beginTransfers(Reason.REQUESTED);
     while (led.stream().anyMatch(p -> p.leaderTerm() != 0)
         && Platform.current().nanoTime() < deadline) {
       Platform.current().sleep(TimeUnit.MILLISECONDS.toNanos(POLL_MILLIS));
@@ -205,13 +236,13 @@ public final class LeaderTransfers implements AutoCloseable {
   /**
    * Starts a transfer for every led partition that has a successor, and returns those partitions.
    */
-  private List<Partition> beginTransfers(boolean canVote) {
+  private List<Partition> beginTransfers(Reason reason) {
     List<Partition> led = new ArrayList<>();
     for (Partition partition : partitions.all()) {
       Replica replica =
           replicas.running(
               ReplicaId.raftGroupName(partition.id().topicId(), partition.id().partition()));
-      Integer to = replica == null || !replica.isLeader() ? null : successor(replica, canVote);
+      Integer to = replica == null || !replica.isLeader() ? null : successor(replica, reason);
       if (replica != null && to != null) {
         transfer(partition, replica, to);
         led.add(partition);
@@ -223,14 +254,18 @@ public final class LeaderTransfers implements AutoCloseable {
   /**
    * Picks a caught-up voter at random, which spreads the load and varies the choice on a retry.
    *
-   * @param canVote whether this broker can vote in the election
    * @return the broker id, or null if no voter could be elected
    */
-  private @Nullable Integer successor(Replica replica, boolean canVote) {
+  private @Nullable Integer successor(Replica replica, Reason reason) {
     List<Integer> members = replica.memberBrokers();
     List<Integer> voters = members.stream().filter(b -> b != brokerId && canLead.test(b)).toList();
-    List<Integer> candidates = voters.stream().filter(replica::canTransferTo).toList();
-    return candidates.isEmpty() || voters.size() + (canVote ? 1 : 0) <= members.size() / 2
+    List<Integer> candidates =
+        voters.stream()
+            .filter(replica::canTransferTo)
+            .filter(voter -> reason != Reason.LAGGING || !lags.test(voter))
+            .toList();
+    int ownVote = reason == Reason.HUNG_DISK ? 0 : 1;
+    return candidates.isEmpty() || voters.size() + ownVote <= members.size() / 2
         ? null
         : candidates.get(Platform.current().random().nextInt(candidates.size()));
   }

@@ -447,7 +447,10 @@ public final class ReplicaManager implements AutoCloseable {
 
   private RepairJob newRepair(ReplicaSpec spec, StateMachineFactory factory) {
     var listener = new ReplicaLogListener(hardState, spec, factory::segmentClosed, fsyncs);
-    var peers = new NetworkRepairPeers(new PeerClient(context.network()));
+    // A long copy is normal for a new replica, and does not show that this broker is slow.
+    boolean joining = hardState.state(spec.groupId()).isJoining();
+    Runnable onFetch = joining ? () -> {} : context.network().lagging().newRepair();
+    var peers = new NetworkRepairPeers(new PeerClient(context.network()), onFetch);
     return new RepairJob(repairContext, spec, listener, peers);
   }
 

@@ -35,6 +35,7 @@ import picocli.CommandLine.Option;
     description = {
       "Show the health of brokers and partitions, reached limits and injected network faults.",
       "LAG lists how many records each replica is behind its leader, in the order of REPLICAS.",
+      "REMAINING BYTES estimates how much a broker that is catching up has yet to copy.",
       "Exits with 0 only if all brokers are healthy, every replica is present, voting and in sync,",
       "and no partition has stopped committing."
     })
@@ -113,6 +114,7 @@ final class StatusCommand extends Subcommand {
           groups.stream().filter(group -> !view.problems(group).isEmpty()).limit(MAX_ROWS).toList();
     }
     fields.put("partitions", partitionRows(view, groups));
+    fields.put("catchingUp", catchUpRows(view));
     var rackMajorities = view.rackMajorities();
     fields.put("rackMajorities", rackRows(rackMajorities, summarize ? MAX_ROWS : Long.MAX_VALUE));
     fields.put("networkFaults", faultRows(view));
@@ -206,6 +208,29 @@ final class StatusCommand extends Subcommand {
           List.copyOf(countLeaders(groups).entrySet()),
           lags.filter(Objects::nonNull).max(Long::compare).orElse(null),
           groups.stream().filter(group -> !view.problems(group).isEmpty()).count());
+    }
+    return rows;
+  }
+
+  /**
+   * Sums up what each broker has yet to copy. A follower that only trails under load has no row.
+   */
+  private static Rows catchUpRows(ClusterHealth view) {
+    var rows = Rows.of("broker", "partitionsBehind", "remainingBytes");
+    for (ClusterHealth.Broker broker : view.brokers()) {
+      int id = broker.id();
+      var missing =
+          view.groups().stream()
+              .filter(
+                  group ->
+                      view.problems(group).stream()
+                          .anyMatch(problem -> RaftGroupView.isAbout(id, problem)))
+              .mapToLong(group -> group.missingBytes(id))
+              .filter(bytes -> bytes > 0)
+              .summaryStatistics();
+      if (missing.getCount() > 0) {
+        rows.add(id, missing.getCount(), missing.getSum());
+      }
     }
     return rows;
   }

@@ -208,6 +208,20 @@ class ClusterHealthTest {
   }
 
   @Test
+  void showsWhatRemainsToBeCopied() {
+    replica(2).setFirstIndex(101).setLastIndex(200).setCommitIndex(190).setBytes(100 << 20);
+    replica(3).setFirstIndex(101).setLastIndex(195).setCommitIndex(190);
+    replica(1).setFirstIndex(1).setLastIndex(170);
+    assertThat(table(false)).contains("1 1 30.0 MiB").doesNotContain("5.0 MiB");
+
+    replica(1).setLastIndex(50); // Retention has deleted the entries up to 100.
+    assertThat(table(false)).contains("1 1 100.0 MiB");
+
+    replica(1).setHealth(ReplicaHealth.HEALTH_JOINING).getResyncBuilder().setNextIndex(161);
+    assertThat(table(false)).contains("1 1 40.0 MiB");
+  }
+
+  @Test
   void baselineIsReplacedWhenAGroupGainsALeader() {
     replica(2).setRole(ReplicaRole.ROLE_FOLLOWER);
     baseline = view();

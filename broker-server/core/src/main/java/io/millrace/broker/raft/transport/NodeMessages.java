@@ -38,6 +38,7 @@ public record NodeMessages(
     PreVoteListener preVotes,
     BiConsumer<RequestVoteRequest, RequestVoteResponse> answeredVotes,
     LongConsumer fsyncUpTo,
+    LongConsumer leaderCommitIndex,
     Runnable onCaughtUp)
     implements RaftMessageHandler {
 
@@ -50,6 +51,7 @@ public record NodeMessages(
   public void handle(int sender, Message request, Consumer<Message> responder) {
     if (request instanceof AppendEntriesRequest append) {
       if (accepts(sender, append.getServerId(), append.getPeerId(), responder)) {
+        leaderCommitIndex.accept(append.getCommittedIndex());
         append(append, reportingCatchUp(append, responder));
       }
     } else if (request instanceof RequestVoteRequest vote) {

@@ -42,11 +42,14 @@ public final class NetworkRepairPeers implements RepairPeers {
   private static final long STATE_TIMEOUT_MILLIS = 3000;
 
   private final PeerClient client;
+  private final Runnable onFetch;
   private volatile CompletableFuture<?> inFlight = new CompletableFuture<>();
   private volatile boolean cancelled;
 
-  public NetworkRepairPeers(PeerClient client) {
+  /** {@code onFetch} runs before each request for entries. */
+  public NetworkRepairPeers(PeerClient client, Runnable onFetch) {
     this.client = client;
+    this.onFetch = onFetch;
   }
 
   /**
@@ -96,6 +99,7 @@ public final class NetworkRepairPeers implements RepairPeers {
   @Override
   public Entries fetch(int broker, ReplicaFetchRequest request)
       throws IOException, InterruptedException {
+    onFetch.run();
     var response = call(broker, ApiKind.REPLICA_FETCH, request, ReplicaFetchResponse.parser());
     ReplicaFetchResponse header = response.header();
     throwIfError(header.getContext());

@@ -87,6 +87,21 @@ class RaftTransportTest {
     }
   }
 
+  /** Entries have no timeout, so their leader would otherwise wait for the response forever. */
+  @Test
+  void rejectsTheUnansweredRequestsOfAStoppedReplica() throws IOException {
+    var responder = new CompletableFuture<Consumer<Message>>();
+    transport.add("g", (sender, request, respond) -> responder.complete(respond));
+    receive(false, append("g", 1, 1));
+    responder.join();
+
+    transport.remove("g");
+    responder.join().accept(success(1));
+
+    assertThat(sent).hasSize(1);
+    assertThat(sent.remove().responses().get(0).message()).isInstanceOf(ErrorResponse.class);
+  }
+
   @ParameterizedTest
   @CsvSource({"true, 42", "false, 0"})
   void leaderCanRequireAnFsyncOfItsEntries(boolean fsync, long expectedIndex) throws IOException {
