@@ -104,7 +104,12 @@ record ClusterApis(BrokerServices broker, TopicApis topics) {
     if (!broker.isCaughtUp()) {
       throw new CloseConnectionException("the broker has not reached the metadata leader yet");
     }
-    List<Integer> voters = broker.metadata().state().metadataGroup().voterBrokers();
+    // The target may name brokers that failed before they became voters, so it is only the
+    // fallback while the local replica is not running.
+    List<Integer> voters = broker.metadataGroup().memberBrokers();
+    if (voters.isEmpty()) {
+      voters = broker.metadata().state().metadataGroup().voterBrokers();
+    }
     if (voters.stream().filter(this::isUp).count() <= voters.size() / 2) {
       throw new CloseConnectionException("the broker cannot reach a majority of the cluster");
     }

@@ -151,6 +151,12 @@ class RecoveryIT {
         get(admin.createTopic(TopicSpec.of("orders", 1, 1)));
         Awaitility.await()
             .until(() -> cluster.broker(other).metadata().state().topic("orders") != null);
+
+        // It has rejoined as a learner. With two voters, its failure would stop the group.
+        cluster.kill(other);
+        try (MillraceClient remaining = connect(cluster, chosen)) {
+          get(remaining.admin().deleteTopic("orders"));
+        }
       }
     }
   }

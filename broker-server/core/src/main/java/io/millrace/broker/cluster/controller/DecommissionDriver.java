@@ -60,7 +60,9 @@ public final class DecommissionDriver {
     MetadataState state = metadataGroup.state();
     Map<RaftGroupId, List<Integer>> targets = targets(state);
     if (targets.isEmpty()) {
-      return IDLE_MILLIS; // Metadata changes trigger a pass earlier.
+      // A metadata change triggers a pass, but a future voter that comes up does not.
+      boolean awaitsVoter = ReassignmentPlanner.metadataVoters(state, id -> true).isPresent();
+      return awaitsVoter ? BUSY_MILLIS : IDLE_MILLIS;
     }
     // A full broker can reject the partitions' moves. That must not keep a metadata voter missing.
     List<Integer> voters = targets.remove(RaftGroupId.METADATA);

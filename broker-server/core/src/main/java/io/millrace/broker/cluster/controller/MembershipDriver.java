@@ -246,16 +246,17 @@ public final class MembershipDriver {
         }
       }
     }
+    var view =
+        new MembershipPlan.LeaderView(
+            leader.self(),
+            leader.committed(),
+            leader.voters(),
+            leader.learners(),
+            work.target(),
+            running,
+            current);
     MembershipPlan.Step next =
-        MembershipPlan.next(
-            new MembershipPlan.LeaderView(
-                leader.self(),
-                leader.committed(),
-                leader.voters(),
-                leader.learners(),
-                work.target(),
-                running,
-                current));
+        key.isMetadata() ? MembershipPlan.nextForMetadata(view) : MembershipPlan.next(view);
     if (next instanceof MembershipPlan.Wait wait) {
       progress.put(key, "waiting " + wait.reason());
     } else if (next instanceof MembershipPlan.Change change) {

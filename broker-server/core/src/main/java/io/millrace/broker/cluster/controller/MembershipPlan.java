@@ -19,7 +19,8 @@ import java.util.TreeSet;
  *       keeps the number of voters constant. A group of one grows to two instead. Surplus voters
  *       are removed together.
  *   <li>A group of one whose replication factor was raised gains two voters in one change. As a
- *       group of two it would stop when either broker fails, which is worse than before.
+ *       group of two it would stop when either broker fails, which is worse than before. So does
+ *       the metadata group; see {@link #nextForMetadata}.
  *   <li>A replica is added only after it has been resynced and is running.
  *   <li>A change starts only when all remaining voters have the previous configuration. A voter
  *       rejects pre-votes from unknown candidates, so one that is two changes behind could block an
@@ -49,7 +50,12 @@ final class MembershipPlan {
       Set<RaftMember> learners,
       PartitionEntry target,
       Set<RaftMember> running,
-      Set<RaftMember> current) {}
+      Set<RaftMember> current) {
+
+    LeaderView withTarget(PartitionEntry other) {
+      return new LeaderView(self, settled, voters, learners, other, running, current);
+    }
+  }
 
   sealed interface Step {}
 
@@ -85,6 +91,30 @@ final class MembershipPlan {
       }
     }
     return names;
+  }
+
+  /**
+   * Like {@link #next}, but the leader votes alone until three voters are running. The others are
+   * learners meanwhile, because their brokers need the metadata. A group that already has two
+   * voters goes back to one. Otherwise a second broker would make the cluster less available:
+   *
+   * <pre>
+   * voters {1}       brokers 2 and 3 have registered, and broker 3 fails
+   * voters {1, 2}    a majority is now both brokers
+   * broker 2 fails   no metadata leader, and so no consumer groups or new producers
+   * </pre>
+   */
+  static Step nextForMetadata(LeaderView view) {
+    Set<RaftMember> targetVoters = names(view.target(), Role.VOTER);
+    Set<RaftMember> available = with(targetVoters, view.self());
+    available.retainAll(view.running());
+    if (view.voters().size() >= 3 || targetVoters.size() < 3 || available.size() >= 3) {
+      return next(view);
+    }
+    Step step = next(view.withTarget(view.target().withOnlyVoter(view.self())));
+    return step instanceof Done || step instanceof Wait
+        ? new Wait("for three voters to be running, not only " + available)
+        : step;
   }
 
   static Step next(LeaderView view) {
@@ -174,10 +204,11 @@ final class MembershipPlan {
     List<RaftMember> remaining = new ArrayList<>(voters);
     remaining.retainAll(targetVoters);
 
+    if (voters.size() == 1 && ready.size() >= 2) {
+      return change(with(with(voters, ready.get(0)), ready.get(1)), view.learners());
+    }
     if (voters.size() == 1 && targetVoters.size() > 1 && view.target().isReassigning()) {
-      return ready.size() < 2
-          ? new Wait("for " + missing + " to resync")
-          : change(with(with(voters, ready.get(0)), ready.get(1)), view.learners());
+      return new Wait("for " + missing + " to resync");
     }
     if (!ready.isEmpty() && !toRemove.isEmpty()) {
       RaftMember added = ready.get(0);

@@ -84,7 +84,7 @@ public final class ReassignmentPlanner {
    * Returns new voters for the metadata group, or empty if no change is needed. Draining voters are
    * replaced if possible and dropped otherwise. A rack with a majority gives up one vote at a time.
    *
-   * @param up brokers to prefer as voters
+   * @param up brokers to prefer as voters. The group grows only by these.
    */
   static Optional<List<Integer>> metadataVoters(MetadataState state, IntPredicate up) {
     PartitionEntry raftGroup = state.metadataGroup();
@@ -94,7 +94,8 @@ public final class ReassignmentPlanner {
     List<Integer> present = raftGroup.voterBrokers();
     List<Integer> voters = new ArrayList<>(present);
     voters.removeIf(id -> state.broker(id) != null && state.existingBroker(id).draining());
-    if (voters.size() < present.size()) {
+    boolean replacing = voters.size() < present.size();
+    if (replacing) {
       // A target cannot name an initial voter that never registered.
       voters.removeIf(id -> state.broker(id) == null);
     } else if (raftGroup.isChanging()) {
@@ -103,6 +104,7 @@ public final class ReassignmentPlanner {
     state.brokers().stream()
         .filter(b -> !b.draining() && !present.contains(b.id()))
         .map(BrokerEntry::id)
+        .filter(id -> replacing || up.test(id))
         .sorted(Comparator.comparing(id -> !up.test(id)))
         .limit(Math.max(3, present.size()) - voters.size())
         .forEach(voters::add);

@@ -111,6 +111,14 @@ public record PartitionEntry(
     return isReassigning() && previousBrokers.size() != voters().size();
   }
 
+  /** Returns a target in which one member votes, and the other voters are learners. */
+  public PartitionEntry withOnlyVoter(RaftMember voter) {
+    List<ReplicaEntry> copy = new ArrayList<>(replicas);
+    copy.replaceAll(r -> r.isLeaving() ? r : r.withRole(ReplicaEntry.Role.LEARNER));
+    copy.replaceAll(r -> RaftMember.of(r).equals(voter) ? r.withRole(ReplicaEntry.Role.VOTER) : r);
+    return withReplicas(copy);
+  }
+
   PartitionEntry with(ReplicaEntry changed) {
     List<ReplicaEntry> copy = new ArrayList<>(replicas);
     copy.replaceAll(r -> r.broker() == changed.broker() && r.idx() == changed.idx() ? changed : r);

@@ -142,6 +142,18 @@ class DecommissionDriverTest {
   }
 
   @Test
+  void theMetadataGroupGrowsOnlyByTwoBrokersThatAreUp() {
+    brokers(1, 2);
+    assertThat(next()).isEmpty();
+    away.add(2);
+    register(3, 1);
+    assertThat(next()).isEmpty();
+    register(4, 1);
+    next();
+    assertThat(voters()).containsExactly(1, 3, 4);
+  }
+
+  @Test
   void shrinksTheMetadataGroupWithoutSpareBrokers() {
     brokers(5, 5);
     commit(MetadataCommands.setDraining(4, true));

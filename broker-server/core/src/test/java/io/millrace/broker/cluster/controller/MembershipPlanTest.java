@@ -88,6 +88,50 @@ class MembershipPlanTest {
         .isEqualTo(new MembershipPlan.Report(List.of()));
   }
 
+  /** Follows the plan of a metadata group that should have three voters, and lists its changes. */
+  private static List<Change> metadataChanges(
+      Set<RaftMember> voters, Set<RaftMember> learners, Set<RaftMember> running) {
+    PartitionEntry target = target(0, voter(1, 0), voter(2, 0), voter(3, 0));
+    List<Change> changes = new ArrayList<>();
+    while (MembershipPlan.nextForMetadata(
+            new LeaderView(B1, true, voters, learners, target, running, running))
+        instanceof Change change) {
+      assertThat(changes).doesNotContain(change);
+      changes.add(change);
+      voters = new TreeSet<>(change.voters());
+      learners = new TreeSet<>(change.learners());
+    }
+    return changes;
+  }
+
+  @Test
+  void theMetadataGroupGainsTwoVotersAtOnce() {
+    assertThat(metadataChanges(set(B1), set(B2, B3), set(B1, B2, B3)))
+        .extracting(change -> change.voters().size())
+        .containsExactly(1, 1, 3);
+  }
+
+  @Test
+  void theSecondBrokerIsAMetadataLearnerWhileTheThirdIsDown() {
+    assertThat(metadataChanges(set(B1), set(B2, B3), set(B1, B2))).isEmpty();
+    assertThat(metadataChanges(set(B1), set(), set(B1, B2)))
+        .as("broker 3 failed between the two steps of the promotion")
+        .containsExactly(new Change(List.of(B1), List.of(B2)));
+  }
+
+  @Test
+  void twoMetadataVotersBecomeOneOrThree() {
+    assertThat(metadataChanges(set(B1, B2), set(), set(B1, B2)))
+        .endsWith(new Change(List.of(B1), List.of(B2)));
+    assertThat(metadataChanges(set(B1, B2), set(), set(B1, B2, B3)))
+        .containsExactly(new Change(List.of(B1, B2, B3), List.of()));
+  }
+
+  @Test
+  void threeMetadataVotersStayWhileOneIsDown() {
+    assertThat(metadataChanges(INITIAL_VOTERS, set(), set(B1, B2))).isEmpty();
+  }
+
   @Test
   void aGroupAtItsTargetIsLeftAlone() {
     assertThat(next(B1, INITIAL_VOTERS, target(0, voter(1, 0), voter(2, 0), voter(3, 0))))
