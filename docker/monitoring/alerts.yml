@@ -51,6 +51,13 @@ groups:
           summary: "Broker {{ $labels.instance }} found a corrupt segment"
           description: "The broker repairs it from other replicas. Check the disk."
 
+      - alert: MillraceCertificateExpiring
+        expr: millrace_certificate_expiry_seconds < 30 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: "`millrace cluster status` names it. Renew it as in docs/guides/security.md."
+
       - alert: MillraceProducersThrottled
         expr: rate(millrace_produce_errors_total{error="THROTTLED"}[2m]) > 0
         for: 10m

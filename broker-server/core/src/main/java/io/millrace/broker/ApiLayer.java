@@ -88,6 +88,7 @@ final class ApiLayer {
             raft.peers::notUp,
             partitions.raftGroups::progress,
             context.reachedLimits,
+            context::certificates,
             context.meters);
     ByteBudget queued = new ByteBudget(context.config.get(BrokerConfig.APPEND_INFLIGHT_BYTES) / 2);
     decompression = new DecompressionQueue(context.decompressionPool, queued);

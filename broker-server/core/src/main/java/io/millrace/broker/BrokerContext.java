@@ -7,6 +7,7 @@ import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.ThreadScheduler;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.credentials.CertificateExpiry;
 import io.millrace.broker.credentials.PeerCredentials;
 import io.millrace.broker.credentials.ServerTls;
 import io.millrace.broker.datadir.DataDirectory;
@@ -21,6 +22,8 @@ import io.millrace.protocol.message.ReachedLimit;
 import io.netty.util.Timer;
 import java.io.IOException;
 import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutorService;
@@ -121,5 +124,17 @@ final class BrokerContext {
     decompressionPool.shutdownNow();
     scheduler.close();
     timer.stop();
+  }
+
+  /** Returns the certificates in use for clients and peers, with the first to expire first. */
+  List<CertificateExpiry> certificates() {
+    List<CertificateExpiry> all = new ArrayList<>();
+    if (tls != null) {
+      all.addAll(tls.expiries());
+    }
+    if (credentials.tls() != null) {
+      all.addAll(credentials.tls().expiries());
+    }
+    return all.stream().distinct().sorted(Comparator.comparing(CertificateExpiry::time)).toList();
   }
 }

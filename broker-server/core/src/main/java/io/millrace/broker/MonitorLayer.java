@@ -60,6 +60,7 @@ final class MonitorLayer {
             ::sample);
     trackTopics(raft.metadataGroup, partitions.environment.metrics());
     registerHealth(raft, context.diskSpace);
+    registerCertificates(context);
     registerMemory(cluster, partitions);
     context.reachedLimits.add(cluster.groups.memory()::reached);
     context.reachedLimits.add(partitions.environment.offsetMemory()::reached);
@@ -99,6 +100,16 @@ final class MonitorLayer {
     counter("millrace.scrub.bytes", "Bytes scanned", scrubber::checkedBytes);
     counter("millrace.scrub.corrupt.segments", "Corrupt segments found", scrubber::corruptSegments);
     counter("millrace.raft.messages", "Raft requests received", raft.transport::parsedCount);
+  }
+
+  private void registerCertificates(BrokerContext context) {
+    if (!context.certificates().isEmpty()) {
+      LongSupplier firstMillis = () -> context.certificates().get(0).time().toEpochMilli();
+      gauge(
+          "millrace.certificate.expiry.seconds",
+          "Time until the first certificate in use expires",
+          () -> (firstMillis.getAsLong() - context.clock.wallMillis()) / 1000);
+    }
   }
 
   private void registerMemory(ClusterLayer cluster, PartitionLayer partitions) {

@@ -12,6 +12,7 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -43,7 +44,7 @@ class ServerTlsTest {
             Files.copy(first.certificate(), directory.resolve("live.pem")),
             Files.copy(first.key(), directory.resolve("live.key")),
             null);
-    tls = new ServerTls(live, Instant.now());
+    tls = new ServerTls(live, null, Instant.now());
   }
 
   @Test
@@ -76,10 +77,42 @@ class ServerTlsTest {
   void rejectsAWrongOrExposedKeyAtStartup() throws IOException {
     assertThatThrownBy(
             () ->
-                new ServerTls(new TlsFiles(first.certificate(), second.key(), null), Instant.now()))
+                new ServerTls(
+                    new TlsFiles(first.certificate(), second.key(), null), null, Instant.now()))
         .hasMessageContaining("belongs to another certificate");
     Files.setPosixFilePermissions(live.key(), PosixFilePermissions.fromString("rw-r--r--"));
-    assertThatThrownBy(() -> new ServerTls(live, Instant.now())).hasMessageContaining("chmod 600");
+    assertThatThrownBy(() -> new ServerTls(live, null, Instant.now()))
+        .hasMessageContaining("chmod 600");
+  }
+
+  @Test
+  void asksForRenewalThirtyDaysBeforeTheChainOrItsCaExpires() throws IOException {
+    Path bundle = directory.resolve("bundle.pem");
+    String unrelated = Files.readString(second.certificate());
+    Files.writeString(bundle, unrelated + Files.readString(ca.certificate()));
+    tls = new ServerTls(live, bundle, Instant.now());
+
+    assertThat(toRenewAfter(699)).isEmpty();
+    assertThat(toRenewAfter(701)).containsExactly("O=Millrace,CN=first");
+    assertThat(toRenewAfter(3621)).containsExactly("O=Millrace,CN=first", "O=Millrace,CN=ca");
+  }
+
+  @Test
+  void reportsTheExpiryOfTheCertificateInUse() throws IOException {
+    Files.write(live.certificate(), Files.readAllBytes(second.certificate()));
+    tls.reload();
+    assertThat(toRenewAfter(701)).containsExactly("O=Millrace,CN=first");
+    Files.write(live.key(), Files.readAllBytes(second.key()));
+    tls.reload();
+    assertThat(toRenewAfter(701)).containsExactly("O=Millrace,CN=second");
+  }
+
+  private List<String> toRenewAfter(int days) {
+    Instant then = Instant.now().plus(Duration.ofDays(days));
+    return tls.expiries().stream()
+        .filter(each -> each.needsRenewal(then))
+        .map(CertificateExpiry::subject)
+        .toList();
   }
 
   private boolean reloads() {

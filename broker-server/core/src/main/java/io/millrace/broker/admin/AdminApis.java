@@ -59,6 +59,7 @@ public record AdminApis(
         .addAllUnreachablePeers(status.unreachedPeers())
         .setDisk(status.disk())
         .addAllReachedLimits(status.reachedLimits())
+        .addAllExpiringCertificates(status.expiringCertificates())
         .build();
   }
 

@@ -4,6 +4,7 @@ import com.alipay.sofa.jraft.core.State;
 import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
+import io.millrace.broker.credentials.CertificateExpiry;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -19,12 +20,14 @@ import io.millrace.broker.time.ClusterClock;
 import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.DiskLevel;
 import io.millrace.protocol.message.DiskStatus;
+import io.millrace.protocol.message.ExpiringCertificate;
 import io.millrace.protocol.message.Gauge;
 import io.millrace.protocol.message.ReachedLimit;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaRole;
 import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.protocol.message.SegmentStatus;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -46,6 +49,7 @@ public record StatusReport(
     Supplier<List<Integer>> downPeers,
     UnaryOperator<String> changes,
     List<Supplier<Stream<ReachedLimit>>> limits,
+    Supplier<List<CertificateExpiry>> certificates,
     MeterRegistry meters) {
 
   private static final int MAX_TERMS = 32;
@@ -205,6 +209,21 @@ public record StatusReport(
 
   public List<ReachedLimit> reachedLimits() {
     return limits.stream().flatMap(Supplier::get).toList();
+  }
+
+  /** Returns the certificates in use that have expired, or will within 30 days. */
+  public List<ExpiringCertificate> expiringCertificates() {
+    Instant now = Instant.ofEpochMilli(clock.wallMillis());
+    return certificates.get().stream()
+        .filter(each -> each.needsRenewal(now))
+        .map(
+            each ->
+                ExpiringCertificate.newBuilder()
+                    .setFile(each.file().toString())
+                    .setSubject(each.subject())
+                    .setExpiresAtMillis(each.time().toEpochMilli())
+                    .build())
+        .toList();
   }
 
   public DiskStatus disk() {

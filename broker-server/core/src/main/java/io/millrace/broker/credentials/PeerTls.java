@@ -10,6 +10,7 @@ import io.netty.handler.ssl.SslContextBuilder;
 import io.netty.handler.ssl.SslHandler;
 import io.netty.handler.ssl.SslProvider;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.security.PrivateKey;
 import java.security.cert.Certificate;
 import java.security.cert.CertificateException;
@@ -18,6 +19,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.stream.Stream;
 import javax.naming.InvalidNameException;
 import javax.naming.ldap.LdapName;
 import javax.net.ssl.SNIHostName;
@@ -44,8 +46,10 @@ public final class PeerTls {
 
   private final SslContext client;
   private final SslContext server;
+  private final List<CertificateExpiry> expiries;
 
-  private PeerTls(SslContext client, SslContext server) {
+  private PeerTls(List<CertificateExpiry> expiries, SslContext client, SslContext server) {
+    this.expiries = expiries;
     this.client = client;
     this.server = server;
   }
@@ -61,9 +65,14 @@ public final class PeerTls {
     if (error != null) {
       throw new IOException(files.certificate() + ": " + error);
     }
-    List<X509Certificate> trusted = Pem.certificates(requireNonNull(files.trust()));
+    Path trust = requireNonNull(files.trust());
+    List<X509Certificate> trusted = Pem.certificates(trust);
     PrivateKey key = Pem.privateKey(files, own.get(0));
     return new PeerTls(
+        Stream.concat(
+                CertificateExpiry.of(files.certificate(), own),
+                CertificateExpiry.ofIssuer(trust, trusted, own))
+            .toList(),
         SslContextBuilder.forClient()
             .sslProvider(SslProvider.JDK)
             .protocols(PROTOCOLS)
@@ -86,6 +95,11 @@ public final class PeerTls {
     parameters.setServerNames(List.of(new SNIHostName(SERVER_NAME)));
     handler.engine().setSSLParameters(parameters);
     return handler;
+  }
+
+  /** Returns when this broker's chain and its CA expire. */
+  public List<CertificateExpiry> expiries() {
+    return expiries;
   }
 
   public SslContext serverContext() {

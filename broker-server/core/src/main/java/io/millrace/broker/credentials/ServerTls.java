@@ -10,10 +10,12 @@ import io.netty.handler.ssl.SslContextBuilder;
 import io.netty.handler.ssl.SslHandler;
 import io.netty.handler.ssl.SslProvider;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
 import java.time.Instant;
 import java.util.List;
+import java.util.stream.Stream;
 import javax.naming.InvalidNameException;
 import javax.net.ssl.SSLPeerUnverifiedException;
 import org.jspecify.annotations.Nullable;
@@ -28,7 +30,10 @@ public final class ServerTls {
 
   private static final Logger LOG = LoggerFactory.getLogger(ServerTls.class);
 
-  private record Certificates(List<X509Certificate> chain, List<X509Certificate> clientCas) {
+  private record Certificates(
+      List<X509Certificate> chain,
+      List<X509Certificate> clientCas,
+      List<CertificateExpiry> expiries) {
     X509Certificate own() {
       return chain.get(0);
     }
@@ -39,12 +44,14 @@ public final class ServerTls {
   }
 
   private final TlsFiles files;
+  private final @Nullable Path issuers;
   private volatile SslContext context;
-  private Certificates current;
+  private volatile Certificates current;
   private String lastError = "";
 
-  ServerTls(TlsFiles files, Instant now) throws IOException {
+  ServerTls(TlsFiles files, @Nullable Path issuers, Instant now) throws IOException {
     this.files = files;
+    this.issuers = issuers;
     install(read());
     // The broker starts anyway, because replication does not need this certificate.
     if (current.expiry().isBefore(now)) {
@@ -64,7 +71,9 @@ public final class ServerTls {
             config.get(BrokerConfig.TLS_KEY),
             config.get(BrokerConfig.TLS_CLIENT_TRUST));
     try {
-      return files.certificate() == null ? null : new ServerTls(files, now);
+      return files.certificate() == null
+          ? null
+          : new ServerTls(files, config.get(BrokerConfig.TLS_TRUST), now);
     } catch (IOException e) {
       throw new ConfigException("tls: " + ClusterSecretFile.describe(e), e);
     }
@@ -73,6 +82,11 @@ public final class ServerTls {
   /** Returns the context for a new connection. */
   public SslContext context() {
     return context;
+  }
+
+  /** Returns when the chain in use, its CA and the CAs of client certificates expire. */
+  public List<CertificateExpiry> expiries() {
+    return current.expiries();
   }
 
   /**
@@ -98,9 +112,18 @@ public final class ServerTls {
   }
 
   private Certificates read() throws IOException {
-    return new Certificates(
-        Pem.certificates(files.certificate()),
-        files.trust() == null ? List.of() : Pem.certificates(files.trust()));
+    List<X509Certificate> chain = Pem.certificates(files.certificate());
+    Stream<CertificateExpiry> expiries = CertificateExpiry.of(files.certificate(), chain);
+    if (issuers != null) {
+      var issuer = CertificateExpiry.ofIssuer(issuers, Pem.certificates(issuers), chain);
+      expiries = Stream.concat(expiries, issuer);
+    }
+    List<X509Certificate> clientCas = List.of();
+    if (files.trust() != null) {
+      clientCas = Pem.certificates(files.trust());
+      expiries = Stream.concat(expiries, CertificateExpiry.of(files.trust(), clientCas));
+    }
+    return new Certificates(chain, clientCas, expiries.toList());
   }
 
   private void install(Certificates found) throws IOException {

@@ -100,7 +100,10 @@ class PrometheusIT extends MonitoringTestBase {
     Matcher metric =
         Pattern.compile("millrace_\\w+").matcher(Files.readString(FILES.resolve("alerts.yml")));
     while (metric.find()) {
-      assertHasData(metric.group());
+      // This cluster has no certificates. HttpSecurityIT checks that metric.
+      if (!metric.group().equals("millrace_certificate_expiry_seconds")) {
+        assertHasData(metric.group());
+      }
     }
 
     String killed = instance(3);

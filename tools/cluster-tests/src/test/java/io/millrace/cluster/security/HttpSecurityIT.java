@@ -215,6 +215,15 @@ class HttpSecurityIT {
   }
 
   @Test
+  void metricsSayWhenTheCertificateExpires() throws IOException {
+    var tls = TestTls.context(secure.caFile(), secure.issueClientCertificate("monitor"));
+    HttpClient client = HttpClient.newBuilder().sslContext(tls).build();
+    assertThat(get(client, "/metrics", null).body())
+        .as("two years are 63 million seconds")
+        .containsPattern("millrace_certificate_expiry_seconds 6[.]3\\d*E7");
+  }
+
+  @Test
   void certificateIsEnoughForMetricsButNotForTheConsole() throws IOException {
     var tls = TestTls.context(secure.caFile(), secure.issueClientCertificate("monitor"));
     HttpClient client = HttpClient.newBuilder().sslContext(tls).build();

@@ -9,6 +9,7 @@ import io.millrace.inspect.Formats;
 import io.millrace.inspect.ProcessState;
 import io.millrace.inspect.RaftGroupView;
 import io.millrace.protocol.message.BrokerStatusResponse;
+import io.millrace.protocol.message.ExpiringCertificate;
 import io.millrace.protocol.message.FlowFaults;
 import io.millrace.protocol.message.PossibleLoss;
 import io.millrace.protocol.message.ReachedLimit;
@@ -18,6 +19,7 @@ import io.millrace.tools.cli.Output;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.Subcommand;
 import java.io.IOException;
+import java.time.Instant;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -34,6 +36,7 @@ import picocli.CommandLine.Option;
     name = "status",
     description = {
       "Show the health of brokers and partitions, reached limits and injected network faults.",
+      "Warns of certificates that expire within 30 days.",
       "LAG lists how many records each replica is behind its leader, in the order of REPLICAS.",
       "REMAINING BYTES estimates how much a broker that is catching up has yet to copy.",
       "Exits with 0 only if all brokers are healthy, every replica is present, voting and in sync,",
@@ -119,6 +122,7 @@ final class StatusCommand extends Subcommand {
     fields.put("rackMajorities", rackRows(rackMajorities, summarize ? MAX_ROWS : Long.MAX_VALUE));
     fields.put("networkFaults", faultRows(view));
     fields.put("reachedLimits", limitRows(view));
+    fields.put("expiringCertificates", certificateRows(view));
     if (!view.acceptedLosses().isEmpty()) {
       fields.put("possibleLosses", lossRows(view));
     }
@@ -280,6 +284,22 @@ final class StatusCommand extends Subcommand {
             limit.getUsed(),
             limit.getMax(),
             limit.getRemedy());
+      }
+    }
+    return rows;
+  }
+
+  private static Rows certificateRows(ClusterHealth view) {
+    var rows = Rows.of("broker", "expiringCertificate", "file", "expires", "remedy");
+    for (ClusterHealth.Broker broker : view.brokers()) {
+      var status = view.status(broker.id()).orElse(BrokerStatusResponse.getDefaultInstance());
+      for (ExpiringCertificate certificate : status.getExpiringCertificatesList()) {
+        rows.add(
+            broker.id(),
+            certificate.getSubject(),
+            certificate.getFile(),
+            Instant.ofEpochMilli(certificate.getExpiresAtMillis()).toString(),
+            "renew it and restart the broker; see docs/guides/security.md");
       }
     }
     return rows;

@@ -108,6 +108,14 @@ class ClusterHealthTest {
   }
 
   @Test
+  void warnsOfAnExpiringCertificateWithoutFailing() {
+    statuses.get(3).addExpiringCertificatesBuilder().setSubject("CN=ca").setFile("ca.pem");
+    assertThat(table(false))
+        .anyMatch(line -> line.startsWith("3 CN=ca ca.pem 1970-01-01T00:00:00Z renew it"));
+    assertThat(view().problems()).isEmpty();
+  }
+
+  @Test
   void namesPartitionsThatOneRackCanStop() {
     metadata.getBrokersBuilder(0).setRack("east");
     assertThat(view().rackMajorities()).isEmpty();
