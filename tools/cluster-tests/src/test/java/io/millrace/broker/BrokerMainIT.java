@@ -3,6 +3,8 @@ package io.millrace.broker;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIOException;
 
+import com.alipay.sofa.jraft.Status;
+import com.alipay.sofa.jraft.rpc.RpcUtils;
 import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.broker.io.LocalDisk;
@@ -14,12 +16,14 @@ import io.millrace.protocol.message.ProduceRequest;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufUtil;
 import io.netty.buffer.UnpooledByteBufAllocator;
+import io.netty.util.concurrent.GlobalEventExecutor;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
+import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -28,6 +32,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests the output and exit status of a broker process. */
 class BrokerMainIT {
@@ -190,6 +196,15 @@ class BrokerMainIT {
     assertThat(errors).content().contains("Check the classpath");
   }
 
+  @ParameterizedTest
+  @ValueSource(strings = {"jraft", "netty"})
+  void haltsWhenALibraryCatchesTheError(String library) throws Exception {
+    Process broker = start(FailsInCallback.class, library, config(0).toString());
+    awaitReady(broker);
+    broker.getOutputStream().close();
+    ends(broker, 1, "millrace broker: java.lang.OutOfMemoryError");
+  }
+
   private static InetSocketAddress awaitReady(Process broker) {
     String ready =
         broker
@@ -199,6 +214,21 @@ class BrokerMainIT {
             .findFirst()
             .orElseThrow();
     return HostPort.parse(ready.substring(ready.lastIndexOf('=') + 1)).resolve();
+  }
+
+  /** Runs a broker. When standard input is closed, a library's callback exhausts direct memory. */
+  public static final class FailsInCallback {
+    public static void main(String[] arguments) throws IOException {
+      new Thread(() -> BrokerMain.main(new String[] {"--config", arguments[1]})).start();
+      System.in.readAllBytes();
+      List<ByteBuffer> held = new ArrayList<>();
+      Runnable exhaust = () -> held.add(ByteBuffer.allocateDirect(64 << 20));
+      if (arguments[0].equals("jraft")) {
+        RpcUtils.runClosureInExecutor(Runnable::run, status -> exhaust.run(), Status.OK());
+      } else {
+        GlobalEventExecutor.INSTANCE.newSucceededFuture("").addListener(done -> exhaust.run());
+      }
+    }
   }
 
   /** Runs a broker, plus a thread that fails when standard input is closed. */

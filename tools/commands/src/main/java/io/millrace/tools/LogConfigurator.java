@@ -47,6 +47,7 @@ public final class LogConfigurator extends ContextAwareBase implements Configura
 
   @Override
   public ExecutionStatus configure(LoggerContext loggers) {
+    FatalErrorFilter.install(loggers);
     String file = setting("MILLRACE_LOG_FILE", "");
     boolean test = getClass().getResource("/" + ClassicConstants.TEST_AUTOCONFIG_FILE) != null;
     if (System.getProperty(ClassicConstants.CONFIG_FILE_PROPERTY) != null

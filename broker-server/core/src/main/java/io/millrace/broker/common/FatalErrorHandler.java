@@ -1,6 +1,7 @@
 package io.millrace.broker.common;
 
 import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.message.ErrorInfo;
 import java.util.concurrent.CompletableFuture;
@@ -19,7 +20,15 @@ import org.slf4j.LoggerFactory;
  * is not enough: it covers neither direct memory nor thread creation (JDK-8318058, JDK-8155004).
  *
  * <p>This is the uncaught exception handler of every thread from {@link BrokerExecutors}, so most
- * code simply lets errors propagate. Thread-safe.
+ * code simply lets errors propagate. Two things keep an error from getting that far:
+ *
+ * <ul>
+ *   <li>JRaft and Netty catch it, log it and continue. The log passes it to {@link #reportLogged}.
+ *   <li>A future stores it. So a chain of futures that nobody waits for ends in {@link #watch} or
+ *       {@link #reportIfError(Object, Throwable)}.
+ * </ul>
+ *
+ * <p>Thread-safe.
  */
 public final class FatalErrorHandler implements Thread.UncaughtExceptionHandler {
 
@@ -74,7 +83,30 @@ public final class FatalErrorHandler implements Thread.UncaughtExceptionHandler 
         thread.getUncaughtExceptionHandler().uncaughtException(thread, cause);
         return;
       }
+      if (cause instanceof MillraceException e && e.code() == ErrorCode.UNSUPPORTED_COMPRESSION) {
+        return; // The cause is the LinkageError of an optional codec, which interrupted nothing.
+      }
       cause = cause.getCause();
+    }
+  }
+
+  /** The same, as an argument for {@code whenComplete}. The result is ignored. */
+  public static void reportIfError(@Nullable Object result, @Nullable Throwable failure) {
+    reportIfError(failure);
+  }
+
+  /**
+   * Stops the current thread's broker if a failure that is being logged is an {@code Error}. Does
+   * nothing on a thread of an application that embeds the broker.
+   *
+   * @param logger the name of the logger, by which this class ignores its own messages
+   */
+  public static void reportLogged(String logger, Throwable failure) {
+    boolean ownedByBroker =
+        Thread.currentThread().getUncaughtExceptionHandler() instanceof FatalErrorHandler
+            || Thread.getDefaultUncaughtExceptionHandler() instanceof FatalErrorHandler;
+    if (ownedByBroker && !logger.equals(FatalErrorHandler.class.getName())) {
+      reportIfError(failure);
     }
   }
 
