@@ -17,6 +17,7 @@ import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.EventLog;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
@@ -69,7 +70,8 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
               } else {
                 responder.fail(failure.getCause());
               }
-            });
+            })
+        .whenComplete(FatalErrorHandler::reportIfError);
   }
 
   private CompletableFuture<RestoreProgress> perform(

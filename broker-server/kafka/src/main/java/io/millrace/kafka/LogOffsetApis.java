@@ -5,6 +5,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import io.millrace.auth.Permission;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.api.PartitionWrites;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.log.OffsetAndTimestamp;
 import io.millrace.broker.log.PartitionLog;
@@ -263,7 +264,8 @@ record LogOffsetApis(BrokerServices broker, Partitions partitions) {
                 } else {
                   delete(topic, partition, latest.offset(), done);
                 }
-              });
+              })
+          .whenComplete(FatalErrorHandler::reportIfError);
       return;
     }
     if (offset < 0) {

@@ -449,7 +449,10 @@ final class Dispatcher implements PartitionChooser.Candidate {
     }
     copying = true;
     // A failed commit closes the dispatcher.
-    batcher.whenCommitted().thenRun(() -> thread.execute(() -> guarded(() -> copy(offsets))));
+    batcher
+        .whenCommitted()
+        .thenRun(() -> thread.execute(() -> guarded(() -> copy(offsets))))
+        .whenComplete(FatalErrorHandler::reportIfError);
   }
 
   private void copy(List<Long> committed) {
@@ -466,7 +469,8 @@ final class Dispatcher implements PartitionChooser.Candidate {
           .deadLetters
           .copy(queue, partition, offsets, log, state)
           .whenComplete(
-              (copied, failure) -> thread.execute(() -> guarded(() -> copyEnded(copied, failure))));
+              (copied, failure) -> thread.execute(() -> guarded(() -> copyEnded(copied, failure))))
+          .whenComplete(FatalErrorHandler::reportIfError);
     } catch (InvalidBatchException e) {
       if (!engine.hasOversized()) {
         LOG.warn("Keeping dead offset {} in {}: {}", offsets.get(0), this, e.getMessage());

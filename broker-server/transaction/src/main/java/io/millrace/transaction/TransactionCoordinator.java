@@ -456,7 +456,8 @@ public final class TransactionCoordinator {
                     ? forceAbort(state, true).thenCompose(this::awaitMarkers)
                     : completedFuture(state);
               })
-          .whenComplete((done, failure) -> timingOut.remove(overdue.getId()));
+          .whenComplete((done, failure) -> timingOut.remove(overdue.getId()))
+          .whenComplete(FatalErrorHandler::reportIfError);
     }
   }
 
@@ -464,7 +465,7 @@ public final class TransactionCoordinator {
   private void maintain(
       TransactionState state, Supplier<CompletableFuture<TransactionState>> change) {
     if (!queues.containsKey(state.getId())) {
-      runInTurn(state.getId(), change);
+      runInTurn(state.getId(), change).whenComplete(FatalErrorHandler::reportIfError);
     }
   }
 

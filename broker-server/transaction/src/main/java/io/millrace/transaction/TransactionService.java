@@ -266,7 +266,8 @@ public final class TransactionService implements CoordinatorRuntime.Coordinator 
           (partition, done) ->
               ((Participant) partition.transactions())
                   .end(request.getMarker())
-                  .thenAccept(status -> done.accept(toInfo(status))),
+                  .thenAccept(status -> done.accept(toInfo(status)))
+                  .whenComplete(FatalErrorHandler::reportIfError),
           Function.identity());
     }
     return writes

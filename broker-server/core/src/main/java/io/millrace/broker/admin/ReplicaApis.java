@@ -3,6 +3,7 @@ package io.millrace.broker.admin;
 import io.millrace.broker.api.RequestContext;
 import io.millrace.broker.api.Responder;
 import io.millrace.broker.api.Routes;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.replica.repair.ReplicaSource;
@@ -48,7 +49,8 @@ public record ReplicaApis(
     String raftGroup = request.header(ReplicaStateRequest.parser()).getGroup();
     confirm
         .apply(raftGroup)
-        .thenAccept(term -> read(responder, () -> responder.respond(state(raftGroup, term))));
+        .thenAccept(term -> read(responder, () -> responder.respond(state(raftGroup, term))))
+        .whenComplete(FatalErrorHandler::reportIfError);
   }
 
   /** A resync trusts a leader to have all committed entries, so only a confirmed one counts. */

@@ -3,6 +3,7 @@ package io.millrace.broker.api;
 import static java.util.Objects.requireNonNull;
 
 import com.google.protobuf.Message;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.common.ErrorCode;
 import io.netty.buffer.ByteBuf;
@@ -71,7 +72,8 @@ public interface Responder {
             failure -> {
               fail(requireNonNull(failure.getCause())); // thenAccept wraps every failure.
               return null;
-            });
+            })
+        .whenComplete(FatalErrorHandler::reportIfError);
   }
 
   /** Runs a task off the event loop, and responds with an error if the task throws. */

@@ -1,5 +1,6 @@
 package io.millrace.broker.fetch;
 
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Futures;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.common.SeededIdentity;
@@ -92,7 +93,9 @@ final class PendingFetch extends SeededIdentity implements FetchWaiter {
       return;
     }
     confirmed = ConcurrentHashMap.newKeySet();
-    Futures.inOrder(behindClient.stream().map(this::confirm).toList()).thenRun(this::firstAttempt);
+    Futures.inOrder(behindClient.stream().map(this::confirm).toList())
+        .thenRun(this::firstAttempt)
+        .whenComplete(FatalErrorHandler::reportIfError);
   }
 
   private CompletableFuture<Boolean> confirm(Partition partition) {

@@ -356,7 +356,8 @@ public final class GroupService implements CoordinatorRuntime.Coordinator {
                       perform(coordinator.onProposalResult(view(), name, end, nowMillis()));
                     }
                   });
-            });
+            })
+        .whenComplete(FatalErrorHandler::reportIfError);
   }
 
   /**

@@ -3,6 +3,7 @@ package io.millrace.broker.net;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.FileRange;
@@ -125,6 +126,7 @@ final class ResponseWriter {
     ChannelFuture last = channel.write(response.head());
     long sliceBytes = OutboundResponse.bytesOf(response.slices());
     if (sliceBytes > 0) {
+      last.addListener(head -> FatalErrorHandler.reportIfError(head.cause()));
       try {
         last = writeSlices(response, sliceBytes);
       } catch (RuntimeException unreadable) {

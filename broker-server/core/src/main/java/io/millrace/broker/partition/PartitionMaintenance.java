@@ -1,6 +1,7 @@
 package io.millrace.broker.partition;
 
 import io.millrace.broker.common.EventLog;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.log.LogPrefix.SegmentStats;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.RaftGroup;
@@ -62,7 +63,10 @@ public final class PartitionMaintenance {
       Callbacks.run(
           done, id.error(ErrorCode.MALFORMED_REQUEST, "offset %s is negative", beforeOffset));
     } else if (beforeOffset > partition.highWatermark()) {
-      partition.confirmLeader().thenAccept(status -> deleteAhead(beforeOffset, status, done));
+      partition
+          .confirmLeader()
+          .thenAccept(status -> deleteAhead(beforeOffset, status, done))
+          .whenComplete(FatalErrorHandler::reportIfError);
     } else if (beforeOffset <= partition.replicatedLogStartOffset()) {
       Callbacks.run(done, Status.OK);
     } else {

@@ -11,6 +11,7 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.alipay.sofa.jraft.rpc.RpcResponseClosureAdapter;
 import com.alipay.sofa.jraft.util.ThreadId;
 import com.alipay.sofa.jraft.util.Utils;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.peer.PeerNetwork;
 import io.millrace.broker.raft.message.ConfigurationAt;
 import io.millrace.broker.raft.storage.ConfigurationHistory;
@@ -158,7 +159,10 @@ public final class ReplicaMembers {
     }
     var tally =
         new HeartbeatTally(List.of(adopted.getPeers(), voters(), configurations.newestOldPeers()));
-    tally.confirmed.thenAccept(confirmed -> done.accept(confirmed ? startedTerm : 0));
+    tally
+        .confirmed
+        .thenAccept(confirmed -> done.accept(confirmed ? startedTerm : 0))
+        .whenComplete(FatalErrorHandler::reportIfError);
     for (PeerId peer : tally.voters()) {
       if (peer.equals(spec.self())) {
         tally.add(peer, true);

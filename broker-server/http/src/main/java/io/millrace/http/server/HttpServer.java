@@ -226,6 +226,7 @@ public final class HttpServer implements AutoCloseable {
           .writeAndFlush(response.encode(withBody))
           .addListener(
               sent -> {
+                FatalErrorHandler.reportIfError(sent.cause());
                 channel.shutdownOutput();
                 channel.config().setAutoRead(true);
               });

@@ -7,6 +7,7 @@ import io.millrace.broker.cluster.LeaderAnnouncer;
 import io.millrace.broker.cluster.MetadataForwarder;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.peer.PeerClient;
 import io.millrace.broker.peer.PeerNetwork;
@@ -81,7 +82,8 @@ public final class ClusterRpc implements MetadataForwarder, LeaderAnnouncer.Send
     // Announcements are repeated, so a failure can be ignored.
     new PeerClient(network)
         .callOrRelay(
-            brokerId, ApiKind.LEADER_ANNOUNCEMENT, announcement, null, ANNOUNCEMENT_TIMEOUT_MILLIS);
+            brokerId, ApiKind.LEADER_ANNOUNCEMENT, announcement, null, ANNOUNCEMENT_TIMEOUT_MILLIS)
+        .whenComplete(FatalErrorHandler::reportIfError);
   }
 
   @Override
