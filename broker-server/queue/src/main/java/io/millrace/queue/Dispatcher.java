@@ -49,7 +49,8 @@ import org.slf4j.LoggerFactory;
  * does a bounded amount of work, so a long scan does not hold up deliveries or other queues.
  *
  * <p>A dispatcher closes when leadership ends, or when a proposal, the log or the index fails.
- * Confined to its {@link QueueThread}, except for {@link #wake} and {@link #lastStats}.
+ * Confined to its {@link QueueThread}, except for {@link #wake}, {@link #isLoading} and {@link
+ * #lastStats}.
  */
 final class Dispatcher implements PartitionChooser.Candidate {
 
@@ -58,7 +59,6 @@ final class Dispatcher implements PartitionChooser.Candidate {
   private static final int MAX_POLLS = 10_000;
 
   private static final int MAX_RESPONSE_BYTES = 4 << 20;
-  private static final int SCAN_BYTES = 512 << 10;
   private static final int MAX_KEY_BYTES = 256;
   static final int MAX_DESCRIBED_RECORDS = 100;
   private static final int MAX_DESCRIBED_CONSUMERS = 100;
@@ -106,6 +106,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
   private QueueEngine engine;
 
   private QueueState state;
+  private DedupWindow dedup;
   private BarrierHold barrier;
   private Future<?> timer = CompletableFuture.completedFuture(null);
   private PartitionError closeReason;
@@ -121,6 +122,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
 
   private String deadLetterProblem = "";
   private String oversizedProblem = "";
+  private volatile boolean loading = true;
   private volatile QueueService.Stats lastStats;
 
   Dispatcher(
@@ -181,6 +183,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
       return;
     }
     state = owner.copyOfState(queue.getId());
+    dedup = owner.openDedupWindow(queue, state);
     engine = newEngine();
     engine.renewLeases(service.clock.elapsedMillis());
     tick();
@@ -191,8 +194,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
         queue,
         state,
         service.store,
-        windowStart(state.firstUnfinished()),
-        backlog().getEnd(),
+        dedup,
         new SplittableRandom(Platform.current().random().nextLong()),
         batcher::add);
   }
@@ -224,12 +226,14 @@ final class Dispatcher implements PartitionChooser.Candidate {
         queue.getSettings(), state.startOffset(), offset, service.clock.elapsedMillis());
   }
 
-  private void trimDuplicates() {
+  private void forgetOldIds() {
+    dedup.forgetBelow(owner.dedupStart(queue.getId()), QueueEngine.STEP_RECORDS);
     long maxBytes = service.memory.available() > 0 ? DUPLICATES_BYTES : SCARCE_INDEX_BYTES;
-    if (engine.trimDuplicates(this::windowStart, maxBytes)) {
+    if (engine.advanceDedupStart(this::windowStart, QueueEngine.STEP_RECORDS, maxBytes)) {
       LOG.warn(
-          "The duplicates of {} take over {} bytes, so its next leader will not know the message ids"
-              + " below offset {}. Use a shorter deduplication window or more partitions",
+          "The duplicates of {} take over {} bytes, so a replica that loses its index will not"
+              + " know the message ids below offset {}. Use a shorter deduplication window or more"
+              + " partitions",
           this,
           maxBytes,
           state.dedupStart());
@@ -238,7 +242,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
 
   /** Accounts for memory and publishes the statistics. */
   private void tick() {
-    trimDuplicates();
+    forgetOldIds();
     long indexBytes = engine.compressIndex();
     bitmapBytes = indexBytes + state.compressFinished();
     indexFull = indexBytes >= (service.memory.available() > 0 ? MEMORY_BYTES : SCARCE_INDEX_BYTES);
@@ -298,27 +302,25 @@ final class Dispatcher implements PartitionChooser.Candidate {
     engine.advance(service.clock.now());
   }
 
-  /**
-   * Indexes the next records. Every filter pattern reads each record again, so a queue with many
-   * patterns takes smaller steps. Otherwise, a request would wait behind one long step of each such
-   * queue on this thread.
-   */
+  /** Indexes the next records. */
   private void scan() {
-    int passes = Math.max(1, QueueDefinitions.patternCount(queue.getSettings()));
-
-    for (Span span : engine.unindexed(stableEnd())) {
-      long from = Math.max(span.from(), partition.logStartOffset());
-      long end = Math.min(span.end(), from + QueueEngine.STEP_RECORDS / passes);
-      if (from < end && !indexFull) {
-        engine.index(log.scan(from, end, SCAN_BYTES / passes));
+    for (Span span : engine.unindexed(log.stableEnd())) {
+      long from = Math.max(span.from(), log.start());
+      if (from < span.end() && !indexFull) {
+        engine.index(log.scan(queue.getSettings(), from, span.end(), engine::nextToIndex));
         wake.run();
       }
     }
     engine.saveResumeOffset(RESUME_DISTANCE);
+    loading =
+        !indexFull
+            && engine.scanPosition() < Math.min(openHighWatermark, log.stableEnd())
+            && !PartitionChooser.hasReadyFrom(QueuePriority.PRIORITY_NONE, List.of(this));
   }
 
-  private long stableEnd() {
-    return Math.min(partition.lastStableOffset(), partition.readableEnd());
+  /** Returns whether deliveries wait for the scan of the records that this leader has inherited. */
+  boolean isLoading() {
+    return loading;
   }
 
   // Delivery
@@ -574,7 +576,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
   QueueDescribeResponse describe(int maxWaiting) {
     var response = QueueDescribeResponse.newBuilder().setStats(stats());
     engine.failed(MAX_DESCRIBED_RECORDS).forEach(offset -> response.addDead(where(offset)));
-    engine.awaitingDelivery(maxWaiting, stableEnd()).stream()
+    engine.awaitingDelivery(maxWaiting, log.stableEnd()).stream()
         .map(this::where)
         .filter(info -> info.getState() != QueueRecordState.RECORD_ABSENT)
         .filter(info -> info.getState() != QueueRecordState.RECORD_DEAD)
@@ -595,7 +597,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
     QueueRecordInfo.Builder info = engine.describe(offset);
     info.setUntilMillis(service.clock.toWallMillis(info.getUntilMillis()));
     if (!state.isFinished(offset) && offset < partition.readableEnd()) {
-      QueueRecord record = log.scan(offset, offset + 1, 1).get(0);
+      QueueRecord record = log.recordAt(offset);
       info.setTimestampMillis(record.view().timestamp());
       ByteBuffer key = record.view().key();
       if (key != null) {
@@ -630,6 +632,10 @@ final class Dispatcher implements PartitionChooser.Candidate {
     } else if (indexFull) {
       stats.setProblem(
           "the index is at its memory limit; new records wait until older ones finish");
+    } else if (loading) {
+      stats.setProblem(
+          "cannot deliver yet: the leader is building its index, and is at offset %d of %d"
+              .formatted(engine.scanPosition(), openHighWatermark));
     } else if (queue.getSettings().getOrdered() && !barrier.describe().isEmpty()) {
       stats.setProblem(barrier.describe());
     } else {
@@ -677,6 +683,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
       return;
     }
     closeReason = reason;
+    loading = false;
     lastStats = null;
     batcher.close(reason.message());
     allPolls().forEach(poll -> poll.fail(reason.code(), reason.message()));

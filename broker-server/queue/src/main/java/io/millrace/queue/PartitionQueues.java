@@ -47,6 +47,7 @@ final class PartitionQueues implements PartitionExtension {
   final Partition partition;
   final QueueThread thread;
   final QueueLog log;
+  final DedupFollower follower;
 
   private final QueueService service;
   private final Runnable reconcile;
@@ -66,6 +67,7 @@ final class PartitionQueues implements PartitionExtension {
     this.partition = partition;
     thread = service.threadOf(partition.id().topicId());
     log = new QueueLog(partition, thread.cache);
+    follower = new DedupFollower(service, this);
     reconcile = thread.coalesce(this::reconcile);
   }
 
@@ -127,6 +129,21 @@ final class PartitionQueues implements PartitionExtension {
     return new QueueState(states.get(queueId).toImage());
   }
 
+  /** Returns null if the queue has no state yet, its dispatcher adds the ids, or after a stop. */
+  synchronized QueueState stateToFollow(long queueId) {
+    boolean follows = !stopped && states.containsKey(queueId) && !dispatchers.containsKey(queueId);
+    return follows ? states.get(queueId).copyForDedup() : null;
+  }
+
+  DedupWindow openDedupWindow(QueueInfo queue, QueueState state) {
+    return new DedupWindow(queue, partition.id().partition(), state, service.store, log);
+  }
+
+  /** Returns the committed {@link QueueState#dedupStart}. */
+  synchronized long dedupStart(long queueId) {
+    return states.containsKey(queueId) ? states.get(queueId).dedupStart() : 0;
+  }
+
   /** Returns the heap usage of one copy of a queue's committed deliveries. */
   synchronized long deliveryBytes(long queueId) {
     return states.containsKey(queueId) ? states.get(queueId).deliveryBytes() : 0;
@@ -167,6 +184,7 @@ final class PartitionQueues implements PartitionExtension {
   @Override
   public void recordsArrived() {
     dispatchers.values().forEach(dispatcher -> dispatcher.wake.run());
+    follower.recordsArrived();
   }
 
   @Override
@@ -230,7 +248,24 @@ final class PartitionQueues implements PartitionExtension {
     Dispatcher dispatcher = dispatchers.remove(id);
     if (dispatcher != null) {
       dispatcher.close(reason);
+      releaseCacheIfIdle();
     }
+  }
+
+  /** Must be called on the queue thread. */
+  void releaseCacheIfIdle() {
+    if (dispatchers.isEmpty()) {
+      log.releaseCache();
+    }
+  }
+
+  /** Returns whether this leader cannot deliver yet, or this follower lacks many message ids. */
+  boolean isLoading(QueueInfo queue) {
+    if (!partition.checkLeader().isOk()) {
+      return DedupWindow.isUsedBy(queue) && follower.isBehind();
+    }
+    Dispatcher dispatcher = dispatchers.get(queue.getId());
+    return dispatcher == null || dispatcher.isLoading();
   }
 
   /** Returns a dispatcher that can serve requests, or throws {@link RejectedException}. */

@@ -99,7 +99,7 @@ final class QueueEngine implements AutoCloseable {
   private final QueueInfo queue;
   private final QueueState state;
   private final IndexStore store;
-  private final long dedupStart;
+  private final DedupWindow dedup;
   private final RandomGenerator random;
   private final Consumer<Change> changes;
 
@@ -124,28 +124,22 @@ final class QueueEngine implements AutoCloseable {
   private long maxDeliveryBytes = Long.MAX_VALUE;
   private Moment now = new Moment(0, 0);
 
-  /**
-   * Creates an engine with an empty index.
-   *
-   * @param indexStart the first unfinished offset, less the records of one deduplication window
-   * @param dedupStart the first offset to deduplicate; lower ones hold restored records
-   */
+  /** Creates an engine with an empty index. The window must have the same {@code state}. */
   QueueEngine(
       QueueInfo queue,
       QueueState state,
       IndexStore store,
-      long indexStart,
-      long dedupStart,
+      DedupWindow dedup,
       RandomGenerator random,
       Consumer<Change> changes) {
     this.queue = queue;
     this.settings = queue.getSettings();
     this.state = state;
     this.store = store;
-    this.dedupStart = dedupStart;
+    this.dedup = dedup;
     this.random = random;
     this.changes = changes;
-    index = new QueueIndex(queue, state, due, store, indexStart, state.resumeOffset(), dedupStart);
+    index = new QueueIndex(queue, state, due, store, dedup, state.resumeOffset());
     state.deliveries().forEach(this::track);
   }
 
@@ -173,6 +167,16 @@ final class QueueEngine implements AutoCloseable {
     return index.unindexed(logEnd);
   }
 
+  /** Returns the first offset from here on that {@link #index} needs. A scan skips the others. */
+  long nextToIndex(long from) {
+    return index.nextToAdd(from);
+  }
+
+  /** Returns the offset at which the scan of the newest records continues. */
+  long scanPosition() {
+    return index.scanPosition();
+  }
+
   /** Indexes the first records of a range, and finishes those that are filtered or duplicates. */
   void index(List<QueueRecord> records) {
     index.addAll(records, now).forEach((disposition, offsets) -> finish(offsets, disposition));
@@ -184,8 +188,8 @@ final class QueueEngine implements AutoCloseable {
    * or of a delivery up to {@code distance} below it, whose worker may be about to return it.
    */
   void saveResumeOffset(long distance) {
-    if (index.needsLogOrder()) {
-      return;
+    if (settings.getOrdered()) {
+      return; // A record waits for the earlier ones with its key, so the scan must see those first.
     }
     long fresh = index.firstFresh();
     Long delivered = state.deliveries().ceilingKey(fresh - distance);
@@ -203,25 +207,27 @@ final class QueueEngine implements AutoCloseable {
    */
   void stopSkipping() {
     if (index.hasSkippedRecords()) {
-      rebuildIndex(state.firstUnfinished(), 0);
+      rebuildIndex(0);
     }
   }
 
   /**
-   * Shrinks the replicated set of duplicates; see {@link DedupWindow}. It drops those that are over
-   * a window older than the next record to index. If the rest is too large, it drops their older
-   * half, and the next leader does not know the message ids of that half.
+   * Tells the replicas that they need no message id that is over a window older than the next
+   * record to index; see {@link DedupWindow}. It does so if that drops a duplicate from the state,
+   * or saves {@code distance} records. If the remaining duplicates are too large, it drops their
+   * older half, and a replica that has lost its table does not learn the message ids of that half.
    *
    * @param windowStart returns the first offset within one window before the given offset
    * @return whether duplicates within the window were dropped
    */
-  boolean trimDuplicates(LongUnaryOperator windowStart, long maxBytes) {
-    long end = index.endOffset();
-    if (state.firstDuplicate() >= end) {
+  boolean advanceDedupStart(LongUnaryOperator windowStart, long distance, long maxBytes) {
+    long end = Math.max(index.scanPosition(), state.firstUnfinished());
+    long worthPassing = Math.min(state.firstDuplicate(), state.dedupStart() + distance - 1);
+    if (!DedupWindow.isUsedBy(queue) || worthPassing >= end) {
       return false;
     }
     long start = windowStart.applyAsLong(end);
-    if (state.firstDuplicate() < start) {
+    if (worthPassing < start) {
       emit(Change.newBuilder().setDedupStart(start));
     }
     boolean tooLarge = state.firstDuplicate() < end && state.compressDuplicates() > maxBytes;
@@ -231,9 +237,9 @@ final class QueueEngine implements AutoCloseable {
     return tooLarge;
   }
 
-  private void rebuildIndex(long startOffset, long resumeOffset) {
+  private void rebuildIndex(long resumeOffset) {
     index.close();
-    index = new QueueIndex(queue, state, due, store, startOffset, resumeOffset, dedupStart);
+    index = new QueueIndex(queue, state, due, store, dedup, resumeOffset);
   }
 
   /** Sets the time, and ends the leases, delays and TTLs that have run out. */
@@ -605,7 +611,7 @@ final class QueueEngine implements AutoCloseable {
     if (endOffset > state.firstUnfinished()) {
       state.deliveries().headMap(endOffset).keySet().forEach(this::untrack);
       emit(Change.newBuilder().addOffsets(endOffset).setTruncated(disposition));
-      rebuildIndex(endOffset, state.resumeOffset());
+      rebuildIndex(state.resumeOffset());
     }
   }
 
@@ -613,7 +619,7 @@ final class QueueEngine implements AutoCloseable {
   void reset(long offset) {
     state.deliveries().keySet().forEach(this::untrack);
     emit(Change.newBuilder().setResetOffset(offset));
-    rebuildIndex(offset, 0);
+    rebuildIndex(0);
   }
 
   /** Returns the first records that count as dead. */

@@ -4,7 +4,6 @@ import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Extension;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.config.ConfigKey;
-import io.millrace.broker.datadir.DataLayout;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.QueueInfo;
 import java.util.List;
@@ -46,15 +45,10 @@ public final class QueueExtension implements Extension {
             report(broker.events(), "Deleted", Queues.of(before), Queues.of(after));
           }
         });
-    queues =
-        new QueueService(
-            broker.executors(),
-            DataLayout.queueIndex(broker.dataDirectory()),
-            broker.config(),
-            broker.metadata(),
-            broker.leaderCaller(),
-            broker.partitions(),
-            broker.clock());
+    queues = new QueueService(broker);
+    broker
+        .readiness()
+        .waitAtStartup("queues are building their indexes (see queue describe)", queues::isLoading);
     broker.reportLimits(queues::reachedLimits);
     broker.extendPartitions(ControlType.QUEUE, partition -> new PartitionQueues(queues, partition));
     broker.metadataGroup().addListener(queues::metadataChanged);

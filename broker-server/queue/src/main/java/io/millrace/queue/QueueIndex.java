@@ -1,16 +1,12 @@
 package io.millrace.queue;
 
 import io.millrace.broker.time.Moment;
-import io.millrace.common.QueueHeaders;
-import io.millrace.protocol.message.QueueFilter;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueRecordState;
 import io.millrace.queue.message.Delivery;
 import io.millrace.queue.message.Delivery.Phase;
 import io.millrace.queue.message.Disposition;
 import java.nio.ByteBuffer;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.List;
@@ -22,8 +18,9 @@ import java.util.stream.Stream;
  * by an earlier record with its key, expired or invalid.
  *
  * <p>The index is a function of the records, the {@link QueueState} and the time, so only the
- * leader has one and can rebuild it at any moment. The heap holds only bitmaps. Times, keys and
- * message ids are in the {@link IndexStore}, which plain records never touch. Not thread-safe.
+ * leader has one and can rebuild it at any moment. The heap holds only bitmaps. Times and keys are
+ * in the {@link IndexStore}, which plain records never touch. A rebuild reads a finished record
+ * only if the {@link DedupWindow} lacks it. Not thread-safe.
  *
  * <p>A rebuild that only went from the oldest record to the newest would keep ready records waiting
  * behind all delayed ones, for ten seconds behind five million. So it also starts at the resume
@@ -40,26 +37,10 @@ final class QueueIndex implements AutoCloseable {
   /** The offsets from {@code from} up to, but not including, {@code end}. */
   record Span(long from, long end) {}
 
-  private record Filter(String header, List<WordPattern> patterns) {
-
-    Filter(QueueFilter filter) {
-      this(filter.getHeader(), filter.getPatternsList().stream().map(WordPattern::new).toList());
-    }
-
-    boolean matches(QueueRecord record) {
-      ByteBuffer text = header.isEmpty() ? record.view().key() : record.header(header);
-      return text != null && patterns.stream().anyMatch(pattern -> pattern.matches(text));
-    }
-  }
-
-  /** Allows for a scan that began before the record was appended. */
-  private static final long MAX_LOG_TIME_LEAD_MILLIS = 60_000;
-
   private final QueueInfo queue;
   private final QueueState state;
   private final OffsetSet due;
-  private final List<Filter> filters;
-  private final MessageDigest sha256;
+  private final RecordFilter filter;
 
   private final ReadyRecords ready = new ReadyRecords();
   private final OffsetSet delayed = new OffsetSet();
@@ -72,7 +53,6 @@ final class QueueIndex implements AutoCloseable {
 
   private final KeyChains chains;
   private final DedupWindow dedup;
-  private final long dedupStart;
 
   // Durations, in elapsed time.
   private final TimerTable delayEnds;
@@ -94,28 +74,23 @@ final class QueueIndex implements AutoCloseable {
       QueueState state,
       OffsetSet due,
       IndexStore store,
-      long startOffset,
-      long resumeOffset,
-      long dedupStart) {
+      DedupWindow dedup,
+      long resumeOffset) {
     this.due = due;
-    this.dedupStart = Math.max(dedupStart, state.dedupStart());
+    this.dedup = dedup;
     this.queue = queue;
     this.state = state;
-    skippedFrom = startOffset;
-    skippedEnd = Math.max(startOffset, resumeOffset);
+    dedup.lead();
+    skippedFrom = nextToAdd(0);
+    // Message ids are added in the order of the log, so only the newer scan may reach missing ones.
+    skippedEnd = Math.max(skippedFrom, Math.min(resumeOffset, dedup.end()));
     endOffset = skippedEnd;
-    filters = queue.getSettings().getFiltersList().stream().map(Filter::new).toList();
+    filter = new RecordFilter(queue);
     chains = new KeyChains(store);
-    dedup = new DedupWindow(store, queue.getSettings());
     delayEnds = new TimerTable(store);
     ttlEnds = new Expiries(store);
     dueTimes = new TimerTable(store);
     expiryTimes = new Expiries(store);
-    try {
-      sha256 = MessageDigest.getInstance("SHA-256");
-    } catch (NoSuchAlgorithmException e) {
-      throw new IllegalStateException("every JVM has SHA-256", e);
-    }
   }
 
   /**
@@ -135,21 +110,13 @@ final class QueueIndex implements AutoCloseable {
     return nextToAdd(skippedFrom) < skippedEnd;
   }
 
-  private long nextToAdd(long from) {
-    // Finished records matter only for their message ids.
-    return deduplicates() ? from : state.nextUnfinished(from);
+  /** Returns the first offset from here on that is unfinished, or whose message id is missing. */
+  long nextToAdd(long from) {
+    return Math.min(state.nextUnfinished(from), Math.max(from, dedup.end()));
   }
 
   private boolean isIndexed(long offset) {
     return offset < skippedFrom || (offset >= skippedEnd && offset < endOffset);
-  }
-
-  /**
-   * Returns whether records must be added in the order of the log. In an ordered queue a record
-   * waits for earlier ones with its key, and with deduplication an earlier id makes it a duplicate.
-   */
-  boolean needsLogOrder() {
-    return queue.getSettings().getOrdered() || deduplicates();
   }
 
   /** Returns the lowest offset that was never delivered and is ready, or the end of the index. */
@@ -157,20 +124,17 @@ final class QueueIndex implements AutoCloseable {
     return Math.min(ready.firstFresh(), endOffset);
   }
 
-  /** Returns the offset after the newest record that was added. */
-  long endOffset() {
-    return endOffset;
-  }
-
-  private boolean deduplicates() {
-    return queue.getSettings().getDedupWindowMillis() > 0;
+  /** Returns the offset at which the scan of the newest records continues. */
+  long scanPosition() {
+    return nextToAdd(endOffset);
   }
 
   /** Adds the next records. Returns the offsets that the caller must finish without a delivery. */
   Map<Disposition, List<Long>> addAll(List<QueueRecord> records, Moment now) {
     Map<Disposition, List<Long>> skipped = new EnumMap<>(Disposition.class);
+    OffsetSet duplicates = dedup.add(records, now);
     for (QueueRecord record : records) {
-      Disposition disposition = add(record, now);
+      Disposition disposition = add(record, duplicates.contains(record.offset()), now);
       if (disposition != null) {
         skipped.computeIfAbsent(disposition, key -> new ArrayList<>()).add(record.offset());
       }
@@ -182,22 +146,24 @@ final class QueueIndex implements AutoCloseable {
     return skipped;
   }
 
-  private Disposition add(QueueRecord record, Moment now) {
+  private Disposition add(QueueRecord record, boolean duplicate, Moment now) {
     long offset = record.offset();
     if (offset < skippedEnd) {
       skippedFrom = offset + 1;
     } else {
       endOffset = offset + 1;
     }
-    Disposition skipped = screen(record, now);
     if (state.isFinished(offset)) {
       return null;
     }
+    Disposition skipped = duplicate ? Disposition.DUPLICATE : screen(record);
     if (skipped != null && state.delivery(offset) == null) {
       return skipped;
     }
     ByteBuffer key = record.view().key();
-    if (queue.getSettings().getOrdered() && key != null && chains.append(hash(key), offset)) {
+    if (queue.getSettings().getOrdered()
+        && key != null
+        && chains.append(IndexStore.hash(key), offset)) {
       blocked.add(offset);
     }
     if (record.isValid(now)) {
@@ -210,35 +176,11 @@ final class QueueIndex implements AutoCloseable {
     return null;
   }
 
-  private Disposition screen(QueueRecord record, Moment now) {
+  private Disposition screen(QueueRecord record) {
     if (record.aborted()) {
-      return Disposition.ABORTED; // First, so that its retry is not taken for a duplicate.
+      return Disposition.ABORTED;
     }
-    if (state.isDuplicate(record.offset())) {
-      return Disposition.DUPLICATE; // An earlier scan found it, so it must not open a window.
-    }
-    String redrivenTo = record.text(QueueHeaders.REDRIVE_GROUP);
-    if (redrivenTo != null) {
-      return redrivenTo.equals(queue.getName()) ? null : Disposition.FILTERED;
-    }
-    for (Filter filter : filters) {
-      if (!filter.matches(record)) {
-        return Disposition.FILTERED;
-      }
-    }
-    // Log time stands still while it is ahead of the cluster, so no window would end.
-    boolean hasTime = record.logTime() - now.elapsed() <= MAX_LOG_TIME_LEAD_MILLIS;
-
-    boolean checksId = deduplicates() && hasTime && record.offset() >= dedupStart;
-    ByteBuffer id = checksId ? record.header(QueueHeaders.MESSAGE_ID) : null;
-    return id != null && dedup.repeats(hash(id), record.logTime()) ? Disposition.DUPLICATE : null;
-  }
-
-  /** Returns a 128-bit hash, which keeps rows small and makes collisions negligible. */
-  private long[] hash(ByteBuffer bytes) {
-    sha256.update(bytes);
-    ByteBuffer digest = ByteBuffer.wrap(sha256.digest());
-    return new long[] {digest.getLong(), digest.getLong()};
+    return filter.matches(record) ? null : Disposition.FILTERED;
   }
 
   private void startTimers(QueueRecord record, Moment now) {
@@ -390,7 +332,6 @@ final class QueueIndex implements AutoCloseable {
   @Override
   public void close() {
     chains.close();
-    dedup.close();
     delayEnds.close();
     ttlEnds.close();
     dueTimes.close();

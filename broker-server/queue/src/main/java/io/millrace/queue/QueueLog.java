@@ -16,12 +16,15 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
+import java.util.function.LongUnaryOperator;
 
 /**
  * Reads individual records of a partition, through a cache of batches. Failures are thrown as
- * {@link UncheckedIOException}. Only the methods that deal with time are thread-safe.
+ * {@link UncheckedIOException}. Only the methods that read no record are thread-safe.
  */
-final class QueueLog {
+final class QueueLog implements DedupWindow.Log {
+
+  private static final int SCAN_BYTES = 512 << 10;
 
   /** The recently used batches of all logs that one thread reads. */
   static final class Cache {
@@ -40,10 +43,13 @@ final class QueueLog {
 
     private void trim(int minBatches) {
       while (bytes > MAX_BYTES && owners.size() > minBatches) {
-        IndexedBatch eldest = owners.keySet().iterator().next();
-        owners.remove(eldest).cached.remove(eldest.header().baseOffset());
-        bytes -= eldest.heapBytes();
+        remove(owners.keySet().iterator().next());
       }
+    }
+
+    private void remove(IndexedBatch batch) {
+      owners.remove(batch).cached.remove(batch.header().baseOffset());
+      bytes -= batch.heapBytes();
     }
   }
 
@@ -59,25 +65,74 @@ final class QueueLog {
     this.cache = cache;
   }
 
+  /** Drops this log's batches from the cache, through which they keep the partition on the heap. */
+  void releaseCache() {
+    List.copyOf(cached.values()).forEach(cache::remove);
+  }
+
+  @Override
+  public long start() {
+    return partition.logStartOffset();
+  }
+
+  @Override
+  public long stableEnd() {
+    return Math.min(partition.lastStableOffset(), partition.readableEnd());
+  }
+
+  @Override
+  public QueueRecord recordAt(long offset) {
+    return new QueueRecord(read(offset), exactTimeOf(offset), isAborted(offset));
+  }
+
+  @Override
+  public long fingerprint(long offset) {
+    BatchHeader header = batchAt(offset).header();
+    return ((long) header.partitionLeaderEpoch() << Integer.SIZE) + header.crc();
+  }
+
   /**
-   * Returns consecutive records. The last one may exceed the byte limit. The records keep their
-   * batches on the heap, so the scan also ends when those would fill the cache.
+   * Returns the records for one step of a scan. Every filter pattern reads each record again, so a
+   * queue with many patterns takes smaller steps. Otherwise, a request would wait behind one long
+   * step of each such queue on this thread. The records keep their batches on the heap, so a step
+   * also ends when those would fill the cache.
+   *
+   * @param nextWanted returns the first offset to read, from the given one on
    */
-  List<QueueRecord> scan(long from, long end, int maxBytes) {
+  List<QueueRecord> scan(
+      QueueSettings settings, long from, long end, LongUnaryOperator nextWanted) {
+    int passes = Math.max(1, QueueDefinitions.patternCount(settings));
     List<QueueRecord> records = new ArrayList<>();
-    long offset = from;
+    long bytes = 0;
     long heapBytes = 0;
-    for (long bytes = 0; offset < end && bytes < maxBytes && heapBytes < Cache.MAX_BYTES; ) {
+    for (long offset = from; offset < end && heapBytes < Cache.MAX_BYTES; ) {
       IndexedBatch batch = batchAt(offset);
       heapBytes += batch.heapBytes();
-      long logTime = timeOf(offset);
-      boolean aborted = partition.transactions().aborted().contains(offset);
-      for (; offset < Math.min(end, batch.header().nextOffset()) && bytes < maxBytes; offset++) {
+      boolean aborted = isAborted(offset);
+      long logTime = exactTimeOf(offset);
+      while (offset < Math.min(end, batch.header().nextOffset())) {
         records.add(new QueueRecord(record(batch, offset), logTime, aborted));
         bytes += batch.sizeOf(offset);
+        if (bytes >= SCAN_BYTES / passes || records.size() >= QueueEngine.STEP_RECORDS / passes) {
+          return records;
+        }
+        offset = nextWanted.applyAsLong(offset + 1);
       }
     }
     return records;
+  }
+
+  private boolean isAborted(long offset) {
+    return partition.transactions().aborted().contains(offset);
+  }
+
+  /** Fails for a deleted record that is still cached. The latest time would reopen its window. */
+  private long exactTimeOf(long offset) {
+    long time = timeOf(offset);
+    if (offset < start()) {
+      throw failure(offset, new IOException("it was deleted"));
+    }
+    return time;
   }
 
   RecordCursor read(long offset) {
@@ -122,8 +177,8 @@ final class QueueLog {
   }
 
   /**
-   * Returns the first offset that a rebuild of the index needs. With deduplication, that is one
-   * window before the first unfinished record.
+   * Returns the first offset that a queue may have to read. With deduplication, that is one window
+   * before the first unfinished record.
    */
   long indexStart(QueueSettings settings, long startOffset, long firstUnfinished, long now) {
     if (settings.getDedupWindowMillis() == 0) {

@@ -1,13 +1,14 @@
 package io.millrace.queue;
 
-import io.millrace.broker.cluster.LeaderCaller;
+import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.MetadataService;
-import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.config.BrokerConfig;
+import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
@@ -21,7 +22,10 @@ import io.millrace.protocol.message.QueuePartitionStats;
 import io.millrace.protocol.message.ReachedLimit;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Objects;
 import java.util.UUID;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
@@ -36,6 +40,9 @@ public final class QueueService implements AutoCloseable {
   /** Each thread can keep one large batch in its cache, so the heap limits their number. */
   private static final int MAX_THREADS =
       Math.min(4, BatchPermit.countFor(Platform.current().maxHeapBytes()));
+
+  private static final long DEDUP_TICK_MILLIS = 1000;
+  private static final int TICKS_PER_SAVE = 5;
 
   final MetadataService metadata;
   final ClusterClock clock;
@@ -63,24 +70,22 @@ public final class QueueService implements AutoCloseable {
 
   private final PartitionLookup partitions;
   private final List<QueueThread> threads;
+  private final BrokerServices broker;
+  private final AtomicBoolean dedupStarted = new AtomicBoolean();
 
-  public QueueService(
-      BrokerExecutors executors,
-      Path indexDirectory,
-      BrokerConfig config,
-      MetadataService metadata,
-      LeaderCaller leaders,
-      PartitionLookup partitions,
-      ClusterClock clock) {
-    this.metadata = metadata;
-    this.partitions = partitions;
-    this.clock = clock;
+  QueueService(BrokerServices broker) {
+    this.broker = broker;
+    metadata = broker.metadata();
+    partitions = broker.partitions();
+    clock = broker.clock();
+    BrokerConfig config = broker.config();
+    Path indexDirectory = DataLayout.queueIndex(broker.dataDirectory());
     memory = new ByteBudget(config.get(QueueExtension.MEMORY_BYTES));
     ledDeliveries = new ByteBudget(memory.limit());
     store = new IndexStore(indexDirectory, config.get(QueueExtension.INDEX_MEMORY_BYTES));
-    deadLetters = new DeadLetterWriter(metadata, partitions, leaders);
+    deadLetters = new DeadLetterWriter(metadata, partitions, broker.leaderCaller());
     int count = Math.min(MAX_THREADS, Platform.current().processors());
-    threads = Stream.generate(() -> new QueueThread(executors)).limit(count).toList();
+    threads = Stream.generate(() -> new QueueThread(broker.executors())).limit(count).toList();
   }
 
   /** Describes the memory for deliveries if it is full, which pauses first deliveries. */
@@ -96,6 +101,59 @@ public final class QueueService implements AutoCloseable {
   /** Starts and stops queues to match the metadata. Does not block. */
   public void metadataChanged() {
     led().forEach(PartitionQueues::reconcileIfUsed);
+    if (definitions(metadata.state()).anyMatch(DedupWindow::isUsedBy)
+        && !dedupStarted.getAndSet(true)) {
+      threads.get(0).execute(() -> dedupTick(0));
+    }
+  }
+
+  /** Lets the followers add new message ids, and now and then saves those of all replicas. */
+  private void dedupTick(long count) {
+    if (broker.isCaughtUp() && clock.isSynchronized()) {
+      MetadataState state = metadata.state();
+      definitions(state)
+          .filter(DedupWindow::isUsedBy)
+          .flatMap(queue -> localReplicas(state, queue))
+          .forEach(replica -> replica.follower.wake.run());
+      if (count % TICKS_PER_SAVE == 0) {
+        store.saveOnly(this::dedupTables);
+      }
+    }
+    threads.get(0).schedule(DEDUP_TICK_MILLIS, () -> dedupTick(count + 1));
+  }
+
+  private Stream<String> dedupTables() {
+    MetadataState state = metadata.state();
+    return definitions(state)
+        .filter(DedupWindow::isUsedBy)
+        .flatMap(
+            queue -> assigned(state, queue).map(number -> DedupWindow.tableName(queue, number)));
+  }
+
+  /** See {@link PartitionQueues#isLoading}. Does not block. */
+  boolean isLoading() {
+    MetadataState state = metadata.state();
+    return definitions(state)
+        .anyMatch(queue -> localReplicas(state, queue).anyMatch(each -> each.isLoading(queue)));
+  }
+
+  private static Stream<QueueInfo> definitions(MetadataState state) {
+    return Queues.of(state).byName().values().stream();
+  }
+
+  /** Returns the partitions that this broker replicates, also while a replica is not running. */
+  private Stream<Integer> assigned(MetadataState state, QueueInfo queue) {
+    var all = state.topic(queue.getTopic()).partitions();
+    return IntStream.range(0, all.size())
+        .filter(number -> all.get(number).onBroker(broker.identity().id()) != null)
+        .boxed();
+  }
+
+  private Stream<PartitionQueues> localReplicas(MetadataState state, QueueInfo queue) {
+    return assigned(state, queue)
+        .map(number -> partitions.find(Uuids.of(queue.getTopicId()), number))
+        .filter(Objects::nonNull)
+        .map(partition -> (PartitionQueues) partition.extension(ControlType.QUEUE));
   }
 
   /** Returns statistics, about a second old, for the partitions led here. Does not block. */

@@ -180,7 +180,7 @@ final class QueueState {
     return offset < firstUnfinished || finished.contains(offset);
   }
 
-  /** Returns the first offset whose message id a rebuild of the index may use. */
+  /** Returns the first offset whose message id a replica needs. */
   long dedupStart() {
     return dedupStart;
   }
@@ -235,6 +235,16 @@ final class QueueState {
 
   QueueTotals totals() {
     return totals.build();
+  }
+
+  /** Returns a copy of only those parts that a {@link DedupWindow} reads. */
+  QueueState copyForDedup() {
+    return new QueueState(
+        QueueImage.newBuilder()
+            .setStartOffset(startOffset)
+            .setDedupStart(dedupStart)
+            .addAllDuplicates(duplicates.toImage())
+            .build());
   }
 
   QueueImage toImage() {

@@ -8,6 +8,7 @@ import java.util.function.Predicate;
 import org.rocksdb.AbstractNativeReference;
 import org.rocksdb.BlockBasedTableConfig;
 import org.rocksdb.BloomFilter;
+import org.rocksdb.FlushOptions;
 import org.rocksdb.IndexType;
 import org.rocksdb.InfoLogLevel;
 import org.rocksdb.LRUCache;
@@ -25,22 +26,24 @@ final class RocksRows implements SortedRows {
 
   private static final int BLOOM_BITS_PER_KEY = 10;
   private static final int MAX_OPEN_FILES = 128;
+  private static final long BASE_LEVEL_BYTES = 32 << 20;
 
   private final Deque<AbstractNativeReference> resources = new ArrayDeque<>();
   private RocksDB database;
   private WriteOptions unlogged;
 
-  /** Creates an empty database in a directory whose parent exists. */
-  RocksRows(Path directory, long memoryBytes) throws IOException {
+  /** Opens or creates a database in a directory whose parent exists. */
+  RocksRows(Path directory, long memoryBytes, boolean erase) throws IOException {
     try {
-      open(directory, memoryBytes / 3); // The block cache and two memtables.
+      open(directory, memoryBytes / 3, erase); // The block cache and two memtables.
     } catch (RocksDBException e) {
       close();
       throw new IOException(e);
     }
   }
 
-  private void open(Path directory, long bufferBytes) throws RocksDBException, IOException {
+  private void open(Path directory, long bufferBytes, boolean erase)
+      throws RocksDBException, IOException {
     // By default, RocksDB extracts its library to a new temporary file, which a crash would leak.
     NativeLibraryLoader.getInstance()
         .loadLibrary(
@@ -58,14 +61,17 @@ final class RocksRows implements SortedRows {
     Options options =
         own(new Options())
             .setCreateIfMissing(true)
-            .setErrorIfExists(true)
             .setTableFormatConfig(tables)
             .setWriteBufferSize(bufferBytes)
             .setMaxOpenFiles(MAX_OPEN_FILES)
-            .setAvoidFlushDuringShutdown(true)
+            // Every few flushes rewrite this level, and a flush can be small.
+            .setMaxBytesForLevelBase(BASE_LEVEL_BYTES)
+            .setKeepLogFileNum(1)
             .setInfoLogLevel(InfoLogLevel.ERROR_LEVEL);
     unlogged = own(new WriteOptions()).setDisableWAL(true);
-    RocksDB.destroyDB(directory.toString(), options);
+    if (erase) {
+      RocksDB.destroyDB(directory.toString(), options);
+    }
     database = own(RocksDB.open(options, directory.toString()));
   }
 
@@ -120,6 +126,15 @@ final class RocksRows implements SortedRows {
         rows.next();
       }
       rows.status(); // Otherwise corruption would look like the end of the table.
+    } catch (RocksDBException e) {
+      throw new IOException(e);
+    }
+  }
+
+  @Override
+  public void startFlush() throws IOException {
+    try (FlushOptions options = new FlushOptions()) {
+      database.flush(options.setWaitForFlush(false).setAllowWriteStall(true));
     } catch (RocksDBException e) {
       throw new IOException(e);
     }

@@ -22,6 +22,10 @@ interface SortedRows {
   /** Passes the keys of such a range to a visitor, in order, until it returns false. */
   void scan(byte[] from, byte[] end, Predicate<byte[]> visitor) throws IOException;
 
+  /** Starts to write the rows to disk, and does not wait for that. */
+  default void startFlush() throws IOException {}
+
+  /** Writes the rows to disk if possible, and frees their memory. */
   void close();
 
   /** For the brokers of {@code millrace-test}, which come without RocksDB. It has no size limit. */

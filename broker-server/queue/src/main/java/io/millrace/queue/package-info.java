@@ -7,8 +7,10 @@
  *
  * <ol>
  *   <li>{@code QueueState} is replicated: the finished offsets and the current deliveries.
- *   <li>{@code QueueIndex} is derived from the records on the leader: delays, expiry, priorities,
- *       key order and message ids. It keeps per-record data in {@code IndexStore} (RocksDB).
+ *   <li>{@code QueueIndex} is derived from the records on the leader: delays, expiry, priorities
+ *       and key order. It keeps per-record data in {@code IndexStore} (RocksDB).
+ *   <li>{@code DedupWindow} has the message ids. Every replica derives it from the records, and
+ *       keeps it across restarts.
  *   <li>{@code QueueEngine} makes the decisions. It has no clock, thread or network.
  *   <li>{@code Dispatcher} connects an engine to the log, to long polls and, through {@code
  *       ChangeBatcher}, to Raft. A {@code Poll} can wait at several dispatchers, and {@code

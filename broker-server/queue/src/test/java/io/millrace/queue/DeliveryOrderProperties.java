@@ -32,16 +32,21 @@ class DeliveryOrderProperties {
   private static final class Partition implements PartitionChooser.Candidate {
     final List<Job> jobs = new ArrayList<>();
 
+    final QueueInfo queue =
+        QueueInfo.newBuilder()
+            .setSettings(QueueSettings.newBuilder().setMaxAttempts(Integer.MAX_VALUE))
+            .build();
+    final QueueState state = new QueueState(1, 0);
+
     /** Plain records never open the store. */
+    final IndexStore store = new IndexStore(Path.of("unused"), 0);
+
     final QueueEngine engine =
         new QueueEngine(
-            QueueInfo.newBuilder()
-                .setSettings(QueueSettings.newBuilder().setMaxAttempts(Integer.MAX_VALUE))
-                .build(),
-            new QueueState(1, 0),
-            new IndexStore(Path.of("unused"), 0),
-            0,
-            0,
+            queue,
+            state,
+            store,
+            new DedupWindow(queue, 0, state, store, new TestRecords.Log(List.of())),
             new Random(1),
             change -> {});
 

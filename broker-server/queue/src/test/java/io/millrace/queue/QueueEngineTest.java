@@ -51,6 +51,12 @@ class QueueEngineTest {
   private QueueState leader;
   private QueueState follower;
   private QueueEngine engine;
+  private DedupWindow ids;
+
+  /** The replicas share a store, in which their tables differ by the partition number. */
+  private int leadingReplica;
+
+  private long lastQueueId;
   private long lastLease;
   private long wallError;
   private boolean stepsClock;
@@ -101,11 +107,15 @@ class QueueEngineTest {
         case 14 -> intervene();
         default -> failOverAndWorkOnAPartialIndex();
       }
+      if (random.nextInt(4) == 0) {
+        follow((leadingReplica + 1 + random.nextInt(2)) % 3, 1 + random.nextInt(8));
+      }
       catchUp();
+      ids.forgetBelow(follower.dedupStart(), 1);
       model.runTimers();
       compare();
       engine.saveResumeOffset(1 + random.nextInt(3));
-      engine.trimDuplicates(this::windowStart, Long.MAX_VALUE);
+      engine.advanceDedupStart(this::windowStart, 1, Long.MAX_VALUE);
     }
     assertThat(follower.toImage()).isEqualTo(leader.toImage());
   }
@@ -193,10 +203,13 @@ class QueueEngineTest {
   }
 
   private void failOverAndWorkOnAPartialIndex() {
-    failOver();
+    if (random.nextInt(3) == 0) {
+      failOver();
+    } else {
+      failOverTo(random.nextInt(3));
+    }
     for (Span span : engine.unindexed(log.size())) {
-      engine.index(
-          log.subList((int) span.from(), (int) random.nextLong(span.from(), span.end() + 1)));
+      scan(span.from(), random.nextLong(span.from(), span.end() + 1));
     }
     long unindexed =
         model.jobs.stream()
@@ -305,7 +318,7 @@ class QueueEngineTest {
   }
 
   @Example
-  void queuesWithKeyOrderOrDeduplicationAreRescannedInOrder() {
+  void queuesWithKeyOrderOrLostMessageIdsAreRescannedInOrder() {
     for (var settings :
         List.of(
             QueueSettings.newBuilder().setOrdered(true),
@@ -318,6 +331,128 @@ class QueueEngineTest {
 
       assertThat(engine.unindexed(1003)).containsExactly(new Span(0, 1003));
     }
+  }
+
+  @Example
+  void followerAndRestartedLeaderReadOnlyUnfinishedRecords() {
+    finishJobsBehindADelayedOne();
+    follow(1, log.size());
+    reopenStore();
+
+    for (int replica : List.of(1, 0)) {
+      failOverTo(replica);
+      assertThat(offsetsToScan(0, 100)).containsExactly(0L);
+      appendJob("id99");
+      catchUp();
+      assertThat(peek(1)).isEmpty();
+    }
+  }
+
+  @Example
+  void lostTableCostsOneWindowHoweverOldTheDelayedJobIs() {
+    finishJobsBehindADelayedOne();
+
+    failOver();
+
+    assertThat(offsetsToScan(0, 100)).containsExactly(0L, 96L, 97L, 98L, 99L);
+  }
+
+  @Example
+  void oldIdsAreDeletedAndAResetReadsThemAgain() {
+    finishJobsBehindADelayedOne();
+    var table = store.persistentTable(DedupWindow.tableName(queue, 0));
+    assertThat(table.keys(new long[] {0}, key -> true, 100)).hasSizeBetween(3, 9);
+
+    engine.reset(0);
+    catchUp();
+
+    assertThat(peek(100)).hasSize(98).doesNotContain(2L);
+  }
+
+  /** One job arrives per second, and the one at offset 2 is a duplicate. */
+  private void finishJobsBehindADelayedOne() {
+    start(QueueSettings.newBuilder().setDedupWindowMillis(2000));
+    append(null, Map.of(QueueHeaders.DELAY, QueueHeaders.MAX_DELAY.toMillis()));
+    for (int i = 1; i < 100; i++) {
+      model.now += 1000;
+      appendJob("id" + (i == 2 ? 1 : i));
+      catchUp();
+    }
+    lease(100)
+        .forEach(offset -> engine.settle(settlement(SettleAction.SETTLE_ACK, offset).build()));
+    engine.advanceDedupStart(this::windowStart, 1, Long.MAX_VALUE);
+    ids.forgetBelow(follower.dedupStart(), 1);
+  }
+
+  @Example
+  void followerThatIsAheadOfTheLeaderFindsTheSameDuplicates() {
+    start(QueueSettings.newBuilder().setDedupWindowMillis(2000));
+    for (int i = 0; i < 10; i++, model.now += 1000) {
+      appendJob("refresh");
+    }
+    follow(1, 10);
+
+    failOverTo(1);
+    catchUp();
+
+    assertThat(peek(10)).containsExactly(0L, 3L, 6L, 9L);
+  }
+
+  @Example
+  void idOfAJobThatTheLogHasLostSuppressesNothing() {
+    start(QueueSettings.newBuilder().setDedupWindowMillis(2000));
+    appendJob("lost");
+    List.of(0, 1, 2).forEach(replica -> follow(replica, 1));
+    log.clear();
+    failOverTo(0);
+    appendJob("other");
+    appendJob("lost");
+    follow(1, 2);
+
+    for (int replica : List.of(0, 1, 2)) {
+      failOverTo(replica);
+      catchUp();
+      assertThat(peek(2)).containsExactly(0L, 1L);
+    }
+  }
+
+  @Example
+  void restartKeepsOnlyThePersistentTablesThatAreInUse() {
+    store.newTable().put(new long[] {1}, 1);
+    store.persistentTable("kept").put(new long[] {1}, 2);
+    store.persistentTable("deleted").put(new long[] {1}, 3);
+    reopenStore();
+    var scratch = store.newTable();
+    scratch.put(new long[] {2}, 4);
+
+    store.saveOnly(() -> Stream.of("kept"));
+
+    assertThat(scratch.get(1)).isNull();
+    assertThat(store.persistentTable("kept").get(1)).containsExactly(2);
+    assertThat(store.persistentTable("deleted").get(1)).isNull();
+  }
+
+  @Example
+  void storeStartsOverWhenAFileWasDamagedWhileItWasClosed() throws IOException {
+    for (String glob : List.of("*.sst", "MANIFEST*", "CURRENT")) {
+      store.persistentTable("ids").put(new long[] {1}, 1);
+      reopenStore();
+      try (var files = Files.newDirectoryStream(directory.resolve("index"), glob)) {
+        for (Path file : files) {
+          Files.write(file, new byte[(int) Files.size(file)]);
+        }
+      }
+      assertThat(store.persistentTable("ids").get(1)).isNull();
+    }
+  }
+
+  private void reopenStore() {
+    store.close();
+    store = new IndexStore(directory.resolve("index"), 48 << 20);
+  }
+
+  private void appendJob(String messageId) {
+    append(null, Map.of(QueueHeaders.MESSAGE_ID, messageId));
   }
 
   private void appendDelayedAndThenReady(int delayed, int ready) {
@@ -441,7 +576,7 @@ class QueueEngineTest {
         delivered.add(offset);
         engine.settle(settlement(SettleAction.SETTLE_ACK, offset).build());
       }
-      engine.trimDuplicates(this::windowStart, Long.MAX_VALUE);
+      engine.advanceDedupStart(this::windowStart, 1, Long.MAX_VALUE);
     }
     assertThat(delivered).containsExactly(0L, 6L, 12L, 18L, 24L);
     assertThat(follower.firstDuplicate()).isEqualTo(19);
@@ -464,7 +599,7 @@ class QueueEngineTest {
     for (int i = 0; i < 2; i++, model.now += 4000) {
       append(null, Map.of(QueueHeaders.MESSAGE_ID, "refresh"));
       catchUp();
-      assertThat(engine.trimDuplicates(this::windowStart, 0)).isEqualTo(i == 1);
+      assertThat(engine.advanceDedupStart(this::windowStart, 1, 0)).isEqualTo(i == 1);
     }
     assertThat(follower.isDuplicate(1)).isFalse();
     lease(1);
@@ -550,7 +685,8 @@ class QueueEngineTest {
   }
 
   private void start(QueueSettings.Builder settings) {
-    queue = QueueInfo.newBuilder().setName("jobs").setSettings(settings).build();
+    queue =
+        QueueInfo.newBuilder().setName("jobs").setId(++lastQueueId).setSettings(settings).build();
     model = new QueueModel(queue.getSettings());
     log.clear();
     wallError = 0;
@@ -560,20 +696,42 @@ class QueueEngineTest {
 
   /** Starts a new engine from nothing but the replicated state. */
   private void failOver() {
+    store.persistentTable(DedupWindow.tableName(queue, leadingReplica)).close();
+    failOverTo(leadingReplica);
+  }
+
+  /** Starts a new engine from the replicated state and a replica's message ids. */
+  private void failOverTo(int replica) {
     if (engine != null) {
       engine.close();
     }
     leader = new QueueState(follower.toImage());
-    engine =
-        new QueueEngine(
-            queue,
-            leader,
-            store,
-            windowStart(leader.firstUnfinished()),
-            0,
-            random,
-            follower::apply);
+    leadingReplica = replica;
+    ids = new DedupWindow(queue, replica, leader, store, new TestRecords.Log(log));
+    engine = new QueueEngine(queue, leader, store, ids, random, follower::apply);
     engine.advance(now());
+  }
+
+  /** Like a step of {@link DedupFollower}. */
+  private void follow(int replica, int maxRecords) {
+    var window =
+        new DedupWindow(queue, replica, follower.copyForDedup(), store, new TestRecords.Log(log));
+    if (window.follow()) {
+      window.add(log.stream().skip(window.end()).limit(maxRecords).toList(), now());
+      window.forgetBelow(follower.dedupStart(), 1);
+    }
+  }
+
+  private List<Long> offsetsToScan(long from, long end) {
+    return LongStream.range(from, end)
+        .filter(offset -> engine.nextToIndex(offset) == offset)
+        .boxed()
+        .toList();
+  }
+
+  private void scan(long from, long end) {
+    engine.index(
+        offsetsToScan(from, end).stream().map(offset -> log.get(offset.intValue())).toList());
   }
 
   private Moment now() {
@@ -590,7 +748,7 @@ class QueueEngineTest {
 
   private void catchUp() {
     for (Span span : engine.unindexed(log.size())) {
-      engine.index(log.subList((int) span.from(), (int) span.end()));
+      scan(span.from(), span.end());
     }
     do {
       engine.advance(now());

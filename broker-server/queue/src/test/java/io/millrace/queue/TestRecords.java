@@ -14,6 +14,29 @@ import java.util.List;
 final class TestRecords {
   private TestRecords() {}
 
+  /** A log that follows the changes of a list, in which a record's index is its offset. */
+  record Log(List<QueueRecord> records) implements DedupWindow.Log {
+    @Override
+    public long start() {
+      return 0;
+    }
+
+    @Override
+    public long stableEnd() {
+      return records.size();
+    }
+
+    @Override
+    public QueueRecord recordAt(long offset) {
+      return records.get((int) offset);
+    }
+
+    @Override
+    public long fingerprint(long offset) {
+      return recordAt(offset).view().content().hashCode();
+    }
+  }
+
   static RecordCursor at(long offset, long timestamp, byte[] key, List<Header> headers) {
     var writer = new BatchWriter(Compression.NONE, BatchHeader.SIZE);
     writer.tryAppend(timestamp, key, null, headers);

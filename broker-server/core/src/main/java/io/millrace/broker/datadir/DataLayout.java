@@ -23,7 +23,7 @@ import java.util.regex.Pattern;
  * raft/meta/                 metadata log and checkpoints
  * topics/UUID-PARTITION/     replica.id, log and checkpoints of one replica
  * topics/restore/            replicas that a restore has uploaded, until their topic exists
- * queue-index/, librocksdb*  scratch data of queue groups, and the library that manages it
+ * queue-index/, librocksdb*  a rebuildable index of queues, and the library that manages it
  * </pre>
  */
 public final class DataLayout {

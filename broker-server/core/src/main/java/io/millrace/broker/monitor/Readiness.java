@@ -3,6 +3,8 @@ package io.millrace.broker.monitor;
 import io.millrace.broker.io.DiskSpace;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.function.BooleanSupplier;
 
 /** Decides whether this broker can serve clients. Thread-safe, and does no I/O. */
@@ -13,6 +15,7 @@ public final class Readiness {
   private final BooleanSupplier hasMetadataLeader;
   private final BooleanSupplier diskHangs;
   private final DiskSpace diskSpace;
+  private final Map<String, BooleanSupplier> startupWork = new ConcurrentSkipListMap<>();
   private volatile boolean started;
   private volatile boolean shuttingDown;
 
@@ -49,7 +52,15 @@ public final class Readiness {
       } else if (!caughtUp.getAsBoolean()) {
         problems.add("replicas are catching up (see cluster status)");
       } else {
-        started = true;
+        startupWork.forEach(
+            (problem, isPending) -> {
+              if (isPending.getAsBoolean()) {
+                problems.add(problem);
+              }
+            });
+        if (problems.isEmpty()) {
+          started = true;
+        }
       }
     }
     if (shuttingDown) {
@@ -65,6 +76,16 @@ public final class Readiness {
       problems.add("the disk does not respond");
     }
     return problems;
+  }
+
+  /**
+   * Keeps a starting broker unready until a module has done some work.
+   *
+   * @param problem the reason to report meanwhile, without names or numbers
+   * @param isPending must be thread-safe and must not block
+   */
+  public void waitAtStartup(String problem, BooleanSupplier isPending) {
+    startupWork.put(problem, isPending);
   }
 
   public void beginShutdown() {

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.broker.datadir.DataLayout;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.CleanupPolicy;
@@ -25,6 +26,9 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.TopicPartition;
 import io.millrace.embedded.ClusterFixture;
 import java.io.IOException;
+import java.net.HttpURLConnection;
+import java.net.URI;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -62,6 +66,7 @@ class QueueBrokerIT {
     cluster =
         ClusterFixture.builder()
             .brokers(3)
+            .http()
             .directory(directory)
             .setting("retention.check.interval.millis", 100)
             .start();
@@ -120,6 +125,32 @@ class QueueBrokerIT {
     admin.queues().retry(name, 0, 1).join();
     assertThat(receiveAndAck(consumer).value()).isEqualTo("b1");
     assertThat(receiveAndAck(consumer).value()).isEqualTo("b2");
+  }
+
+  @Test
+  void readyFollowerKnowsTheMessageIdsWithoutReadingTheirRecords() throws IOException {
+    create(queue().dedupWindow(Duration.ofHours(1)));
+    int jobs = 10_000;
+    int follower = cluster.leaderOf(name, 0) % 3 + 1;
+    for (int i = 0; i < jobs; i++) {
+      producer.send(
+          ProducerRecord.of(name, "key", "job")
+              .withMessageId("id" + i)
+              .withTtl(Duration.ofMillis(1)));
+    }
+    awaitCounts(counts -> counts.expired() == jobs);
+    cluster.stop(follower);
+    Files.deleteIfExists(DataLayout.queueIndex(cluster.dataDirectory(follower)).resolve("CURRENT"));
+    cluster.start(follower);
+    var ready = URI.create(cluster.httpUrl(follower) + "/health/ready").toURL();
+    await().until(() -> ((HttpURLConnection) ready.openConnection()).getResponseCode() == 200);
+
+    admin.deleteRecords(new TopicPartition(name, 0), 1).join();
+    cluster.moveLeader(name, 0, follower);
+    producer.send(ProducerRecord.of(name, "key", "again").withMessageId("id0")).join();
+    producer.send(ProducerRecord.of(name, "key", "new").withMessageId("new")).join();
+
+    assertThat(receiveAndAck(consumer()).value()).isEqualTo("new");
   }
 
   @Test
