@@ -134,7 +134,7 @@ groups:
 
       - alert: MillraceStateNearLimit
         expr: |
-          millrace_budget_used_bytes{budget=~"groups|offsets|producers|queues|transactional_ids|transactions"}
+          millrace_budget_used_bytes{budget=~"groups|offsets|producers|queues|transactional_ids|transactions|.*_led"}
           / millrace_budget_limit_bytes > 0.7
         for: 5m
         labels: {severity: warning}

@@ -118,6 +118,8 @@ final class MonitorLayer {
     cluster.groups.memory().total().register(meters, "groups");
     partitions.environment.offsetMemory().total().register(meters, "offsets");
     partitions.environment.producerMemory().total().register(meters, "producers");
+    partitions.environment.offsetMemory().registerLeaderShare(meters, "offsets_led");
+    partitions.environment.producerMemory().registerLeaderShare(meters, "producers_led");
 
     Meters.budget(meters, "fetch", partitions.fetches.responseBudget());
     gauge("millrace.fetches.waiting", "Long polls in progress", partitions.fetches::waiting);

@@ -36,6 +36,7 @@ import java.util.EnumMap;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
+import java.util.function.IntSupplier;
 
 /** Wires the local partitions and the background tasks that keep them in line with the metadata. */
 final class PartitionLayer {
@@ -66,6 +67,7 @@ final class PartitionLayer {
     LocalBroker self = context.self;
     ReplicaManager replicas = raft.replicas;
     ClusterMetadata metadata = cluster.metadata;
+    IntSupplier leaderCount = cluster.leaders::leaderCount;
     environment =
         new PartitionEnvironment(
             raft.network.clock(),
@@ -73,8 +75,8 @@ final class PartitionLayer {
             context.diskSpace,
             new ByteBudget(config.get(BrokerConfig.APPEND_INFLIGHT_BYTES)),
             new SharedBudget(config.get(BrokerConfig.APPEND_INFLIGHT_BYTES) / 2, 0),
-            new Quota(Limit.OFFSET_MEMORY, config),
-            new Quota(Limit.PRODUCER_MEMORY, config),
+            new Quota(Limit.OFFSET_MEMORY, Limit.OFFSET_MEMORY.max(config), leaderCount),
+            new Quota(Limit.PRODUCER_MEMORY, Limit.PRODUCER_MEMORY.max(config), leaderCount),
             () -> producerOwners,
             new PartitionMetrics(context.meters),
             context.events,

@@ -5,6 +5,7 @@ import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.growth.BarrierHold;
@@ -70,13 +71,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
   /** The heap for deliveries, which fits about 100,000, and again for the index. */
   private static final long MEMORY_BYTES = 18 << 20;
 
-  /**
-   * The allowance while the broker's budget is exhausted, for about 50 deliveries. It keeps healthy
-   * queues running, and must be small because every queue has it in every partition.
-   */
-  private static final long SCARCE_MEMORY_BYTES = 8 << 10;
-
-  /** The same for the index, whose bitmaps grow in steps of 8 KiB. */
+  /** The index's allowance while the broker's budget is exhausted. Bitmaps grow in 8 KiB steps. */
   private static final long SCARCE_INDEX_BYTES = 32 << 10;
 
   /** The heap for the duplicates within a window, which fits about 500,000 scattered ones. */
@@ -94,7 +89,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
   private final QueueService service;
   private final PartitionQueues owner;
   private final Partition partition;
-  private volatile int replicas;
+  private final Quota.Charge memory;
   private final QueueThread thread;
   private final QueueLog log;
   private final ChangeBatcher batcher;
@@ -111,8 +106,6 @@ final class Dispatcher implements PartitionChooser.Candidate {
   private Future<?> timer = CompletableFuture.completedFuture(null);
   private PartitionError closeReason;
   private long openHighWatermark;
-  private long chargedBytes;
-  private long chargedOnAllReplicas;
   private long bitmapBytes;
   private boolean indexFull;
   private boolean copying;
@@ -125,9 +118,8 @@ final class Dispatcher implements PartitionChooser.Candidate {
   private volatile boolean loading = true;
   private volatile QueueService.Stats lastStats;
 
-  Dispatcher(
-      QueueInfo queue, int replicas, QueueService service, PartitionQueues owner, long term) {
-    this.replicas = replicas;
+  Dispatcher(QueueInfo queue, QueueService service, PartitionQueues owner, long term) {
+    this.memory = service.memory.open(Quota.ANONYMOUS);
     this.queue = queue;
     this.service = service;
     this.owner = owner;
@@ -228,7 +220,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
 
   private void forgetOldIds() {
     dedup.forgetBelow(owner.dedupStart(queue.getId()), QueueEngine.STEP_RECORDS);
-    long maxBytes = service.memory.available() > 0 ? DUPLICATES_BYTES : SCARCE_INDEX_BYTES;
+    long maxBytes = service.memory.total().available() > 0 ? DUPLICATES_BYTES : SCARCE_INDEX_BYTES;
     if (engine.advanceDedupStart(this::windowStart, QueueEngine.STEP_RECORDS, maxBytes)) {
       LOG.warn(
           "The duplicates of {} take over {} bytes, so a replica that loses its index will not"
@@ -245,7 +237,8 @@ final class Dispatcher implements PartitionChooser.Candidate {
     forgetOldIds();
     long indexBytes = engine.compressIndex();
     bitmapBytes = indexBytes + state.compressFinished();
-    indexFull = indexBytes >= (service.memory.available() > 0 ? MEMORY_BYTES : SCARCE_INDEX_BYTES);
+    indexFull =
+        indexBytes >= (service.memory.total().available() > 0 ? MEMORY_BYTES : SCARCE_INDEX_BYTES);
     if (indexFull) {
       engine.stopSkipping();
     }
@@ -256,28 +249,14 @@ final class Dispatcher implements PartitionChooser.Candidate {
 
   /**
    * Charges what the replicated state does not count yet, and lets the deliveries grow by an eighth
-   * of the broker's free memory. The rest is left for their copies and for the other queues.
+   * of this leader's free memory. The rest is left for their copies and for the other queues.
    */
   private void limitDeliveries() {
     long uncommitted = Math.max(0, state.deliveryBytes() - owner.deliveryBytes(queue.getId()));
-    charge(
-        bitmapBytes + engine.leaseBytes() + PartitionQueues.COPIES * uncommitted,
-        replicas * PartitionQueues.COPIES * state.deliveryBytes());
-    long free = Math.min(service.memory.available(), service.ledDeliveries.available() / replicas);
-    long allowance = state.deliveryBytes() + free / 8;
-    engine.setMaxDeliveryBytes(Math.max(SCARCE_MEMORY_BYTES, Math.min(MEMORY_BYTES, allowance)));
-  }
-
-  /** Follows a change of the replication factor, since each replica stores the deliveries. */
-  void setReplicas(int replicas) {
-    this.replicas = replicas;
-  }
-
-  private void charge(long localBytes, long bytesOnAllReplicas) {
-    service.memory.charge(localBytes - chargedBytes);
-    chargedBytes = localBytes;
-    service.ledDeliveries.charge(bytesOnAllReplicas - chargedOnAllReplicas);
-    chargedOnAllReplicas = bytesOnAllReplicas;
+    memory.set(bitmapBytes + engine.leaseBytes() + PartitionQueues.COPIES * uncommitted);
+    long guaranteed = (service.guaranteedBytes - engine.leaseBytes()) / PartitionQueues.COPIES;
+    long allowance = Math.max(guaranteed, state.deliveryBytes() + memory.room() / 8);
+    engine.setMaxDeliveryBytes(Math.max(1, Math.min(MEMORY_BYTES, allowance)));
   }
 
   private void step() {
@@ -690,7 +669,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
     if (engine != null) {
       engine.close();
     }
-    charge(0, 0);
+    memory.set(0);
     owner.reconcileLater();
   }
 

@@ -4,8 +4,8 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Parser;
 import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionExtension;
@@ -50,6 +50,7 @@ final class PartitionQueues implements PartitionExtension {
   final DedupFollower follower;
 
   private final QueueService service;
+  private final Quota.Charge memory;
   private final Runnable reconcile;
   private final Map<Long, Dispatcher> dispatchers = new ConcurrentHashMap<>();
   private final Map<Long, QueueState> states = new TreeMap<>();
@@ -59,12 +60,12 @@ final class PartitionQueues implements PartitionExtension {
 
   private long appliedEntries;
   private long bitmapBytes;
-  private long chargedBytes;
   private boolean stopped;
 
   PartitionQueues(QueueService service, Partition partition) {
     this.service = service;
     this.partition = partition;
+    memory = partition.viewOf(service.memory).open(Quota.ANONYMOUS);
     thread = service.threadOf(partition.id().topicId());
     log = new QueueLog(partition, thread.cache);
     follower = new DedupFollower(service, this);
@@ -97,9 +98,7 @@ final class PartitionQueues implements PartitionExtension {
       bitmapBytes = states.values().stream().mapToLong(QueueState::compressFinished).sum();
     }
     long deliveryBytes = states.values().stream().mapToLong(QueueState::deliveryBytes).sum();
-    long bytes = stopped ? 0 : bitmapBytes + COPIES * deliveryBytes;
-    service.memory.charge(bytes - chargedBytes);
-    chargedBytes = bytes;
+    memory.set(stopped ? 0 : bitmapBytes + COPIES * deliveryBytes);
   }
 
   @Override
@@ -213,7 +212,7 @@ final class PartitionQueues implements PartitionExtension {
       dispatchers.keySet().forEach(id -> stopDispatcher(id, notLeader));
     } else if (term != 0 && metadata.index() >= minMetadataIndex) {
       Map<Long, QueueInfo> defined = definitions(metadata);
-      defined.values().forEach(queue -> ensureRunning(queue, term, metadata));
+      defined.values().forEach(queue -> ensureRunning(queue, term));
       // A queue's id is the metadata index of its creation, so a higher id is merely not known yet.
       Stream.concat(queueIds().stream(), dispatchers.keySet().stream())
           .distinct()
@@ -222,18 +221,15 @@ final class PartitionQueues implements PartitionExtension {
     }
   }
 
-  private void ensureRunning(QueueInfo queue, long term, MetadataState metadata) {
-    TopicEntry topic = metadata.topic(queue.getTopic());
-    int replicas = topic.existingPartition(partition.id().partition()).replicas().size();
+  private void ensureRunning(QueueInfo queue, long term) {
     Dispatcher current = dispatchers.get(queue.getId());
     if (current == null || !current.isRunningIn(term)) {
       stopDispatcher(
           queue.getId(), new PartitionError(ErrorCode.NOT_READY, "a new term has begun"));
-      Dispatcher dispatcher = new Dispatcher(queue, replicas, service, this, term);
+      Dispatcher dispatcher = new Dispatcher(queue, service, this, term);
       dispatchers.put(queue.getId(), dispatcher);
       dispatcher.start();
     } else {
-      current.setReplicas(replicas);
       current.setDefinition(queue);
     }
   }

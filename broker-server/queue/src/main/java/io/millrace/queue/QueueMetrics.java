@@ -29,7 +29,8 @@ public final class QueueMetrics {
     acks = sampler.metric(COUNTER, "millrace.queue.acks", "Records acknowledged");
     redeliveries = sampler.metric(COUNTER, "millrace.queue.redeliveries", "Repeated deliveries");
     deadLetters = sampler.metric(COUNTER, "millrace.queue.dead.letters", "Records dead-lettered");
-    Meters.budget(meters, "queues", service.memory);
+    Meters.budget(meters, "queues", service.memory.total()::used, () -> service.maxMemoryBytes);
+    service.memory.registerLeaderShare(meters, "queues_led");
     Meters.budget(meters, "queue_responses", service.responses);
   }
 

@@ -10,6 +10,7 @@ import io.millrace.broker.common.Uuids;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionLookup;
 import io.millrace.broker.time.ClusterClock;
@@ -44,25 +45,31 @@ public final class QueueService implements AutoCloseable {
   private static final long DEDUP_TICK_MILLIS = 1000;
   private static final int TICKS_PER_SAVE = 5;
 
+  private static final Limit MEMORY =
+      new Limit(
+          "bytes of leased, retrying and dead records of queues",
+          QueueExtension.MEMORY_BYTES,
+          "Let the consumers finish them, purge queues");
+
   final MetadataService metadata;
   final ClusterClock clock;
   final IndexStore store;
   final DeadLetterWriter deadLetters;
 
-  /** The heap for replicated states and for the leaders' copies and indexes. */
-  final ByteBudget memory;
+  /** The value of {@code queue.memory.bytes}. */
+  final long maxMemoryBytes;
 
   /**
-   * The deliveries of the partitions that this broker leads, counted once for each replica. It has
-   * the same limit as {@link #memory}, which learns of other leaders' deliveries only when their
-   * entries are applied here. With that budget alone, three leaders would each spend all of it:
-   *
-   * <pre>
-   * brokers 1, 2 and 3 each see 16 MiB free, and each lease records that take 16 MiB
-   * the entries reach the followers, and each broker holds 48 MiB
-   * </pre>
+   * The heap for replicated states and for the leaders' copies and indexes. Its limit is three
+   * quarters of {@link #maxMemoryBytes}, and the rest is set aside for {@link #guaranteedBytes}.
    */
-  final ByteBudget ledDeliveries;
+  final Quota memory;
+
+  /**
+   * The heap for deliveries that each queue has in each partition even while {@link #memory} is
+   * exhausted. It keeps healthy queues running when others are stuck.
+   */
+  final long guaranteedBytes;
 
   /** The heap for leased records that are not yet sent. */
   final ByteBudget responses =
@@ -80,8 +87,11 @@ public final class QueueService implements AutoCloseable {
     clock = broker.clock();
     BrokerConfig config = broker.config();
     Path indexDirectory = DataLayout.queueIndex(broker.dataDirectory());
-    memory = new ByteBudget(config.get(QueueExtension.MEMORY_BYTES));
-    ledDeliveries = new ByteBudget(memory.limit());
+    maxMemoryBytes = MEMORY.max(config);
+    long setAside = maxMemoryBytes / 4;
+    memory = new Quota(MEMORY, maxMemoryBytes - setAside, broker.leaders()::leaderCount);
+    // max.partitions also limits the replicas when each is counted once for every queue.
+    guaranteedBytes = setAside / config.get(BrokerConfig.MAX_PARTITIONS);
     store = new IndexStore(indexDirectory, config.get(QueueExtension.INDEX_MEMORY_BYTES));
     deadLetters = new DeadLetterWriter(metadata, partitions, broker.leaderCaller());
     int count = Math.min(MAX_THREADS, Platform.current().processors());
@@ -90,12 +100,7 @@ public final class QueueService implements AutoCloseable {
 
   /** Describes the memory for deliveries if it is full, which pauses first deliveries. */
   Stream<ReachedLimit> reachedLimits() {
-    var limit =
-        new Limit(
-            "bytes of leased, retrying and dead records of queues",
-            QueueExtension.MEMORY_BYTES,
-            "Let the consumers finish them, purge queues");
-    return limit.reached("", Math.max(memory.used(), ledDeliveries.used()), memory.limit(), 0);
+    return memory.reached();
   }
 
   /** Starts and stops queues to match the metadata. Does not block. */

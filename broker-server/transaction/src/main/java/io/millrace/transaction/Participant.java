@@ -78,7 +78,10 @@ final class Participant implements PartitionTransactions {
     this.service = service;
     this.partition = partition;
     memory =
-        new TableMemory(service.partitionMemory, service.offsetMemory, partition.id().topicName());
+        new TableMemory(
+            partition.viewOf(service.partitionMemory),
+            partition.viewOf(service.offsetMemory),
+            partition.id().topicName());
     table = new TransactionTable(command -> partition.groups().applyStaged(command), memory);
   }
 

@@ -204,27 +204,10 @@ class LimitsIT {
           }
           return request.build();
         };
-    // A burst is a fifth of the budget, so the last one would clearly exceed an unenforced limit.
-    fill("offsets", () -> commitAtOneBrokerAtATime(generate(100, commit)));
+    // A burst is two fifths of the budget, so all leaders compete for the rest during the third.
+    fill("offsets", () -> sendToAll(ApiKind.COMMIT, generate(200, commit), new byte[0]));
     var partition = new TopicPartition(TOPICS.get(1), 0);
     untilRejected(i -> admin.markProcessed("flood-last" + i, partition, 0, List.of()));
-  }
-
-  /**
-   * Waits after each broker until the others have applied its commits. Until then they do not count
-   * those commits, and would give the same free memory to their own.
-   */
-  private Void commitAtOneBrokerAtATime(List<Message> commits) throws IOException {
-    for (int broker = 1; broker <= 3; broker++) {
-      sendTo(broker, ApiKind.COMMIT, commits, new byte[0]);
-      await()
-          .untilAsserted(
-              () ->
-                  assertThat(usage(1, "offsets"))
-                      .isEqualTo(usage(2, "offsets"))
-                      .isEqualTo(usage(3, "offsets")));
-    }
-    return null;
   }
 
   /** Mixes long subscriptions, many partitions and many small groups. */
@@ -307,23 +290,27 @@ class LimitsIT {
               return highestUsage(budget) > 0.9;
             });
     burst.call();
-    assertThat(highestUsage(budget)).as(budget).isLessThan(budget.equals("queues") ? 1.75 : 1.05);
+    assertThat(highestUsage(budget)).as(budget).isLessThanOrEqualTo(1);
   }
 
   private List<Message> generate(int count, IntFunction<Message> request) {
     return IntStream.range(0, count).mapToObj(i -> request.apply(counter++)).toList();
   }
 
-  /** Sends the requests to every broker, of which only the leader acts on each. */
+  /** Sends the requests to all brokers at once. Only the leader acts on each. */
   private static Void sendToAll(ApiKind kind, List<Message> requests, byte[] payload)
-      throws IOException {
-    for (int broker = 1; broker <= 3; broker++) {
-      sendTo(broker, kind, requests, payload);
+      throws Exception {
+    List<Future<Void>> floods = new ArrayList<>();
+    for (int broker : List.of(1, 2, 3)) {
+      floods.add(Threads.start("flood", () -> sendTo(broker, kind, requests, payload)));
+    }
+    for (Future<Void> flood : floods) {
+      flood.get();
     }
     return null;
   }
 
-  private static void sendTo(int broker, ApiKind kind, List<Message> requests, byte[] payload)
+  private static Void sendTo(int broker, ApiKind kind, List<Message> requests, byte[] payload)
       throws IOException {
     var address = new InetSocketAddress("127.0.0.1", CLUSTER.basePort() + broker - 1);
     try (var raw = new RawClient(address)) {
@@ -335,6 +322,7 @@ class LimitsIT {
         raw.read();
       }
     }
+    return null;
   }
 
   private ByteString idOf(int topic) throws Exception {

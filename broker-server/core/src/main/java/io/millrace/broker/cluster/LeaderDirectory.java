@@ -62,6 +62,10 @@ public final class LeaderDirectory {
 
   private final int self;
   private final Map<RaftGroupId, Entry> entries = new ConcurrentHashMap<>();
+
+  /** The number of entries that name each broker. It has no zeros. */
+  private final Map<Integer, Integer> entriesByBroker = new ConcurrentHashMap<>();
+
   private final TreeMap<RaftGroupId, Long> local = new TreeMap<>();
   private final List<Listener> listeners = new CopyOnWriteArrayList<>();
   private Set<UUID> previouslyMissing = Set.of();
@@ -84,6 +88,15 @@ public final class LeaderDirectory {
       return Leader.UNKNOWN;
     }
     return new Leader(entry.leads() ? entry.broker() : 0, entry.term());
+  }
+
+  /** Returns how many brokers are the last known leader of a partition. Takes no lock. */
+  public int leaderCount() {
+    return entriesByBroker.size();
+  }
+
+  private void uncount(Entry entry) {
+    entriesByBroker.computeIfPresent(entry.broker(), (id, count) -> count == 1 ? null : count - 1);
   }
 
   /** Records that a local replica has become the leader. */
@@ -160,6 +173,10 @@ public final class LeaderDirectory {
     }
     Entry entry = new Entry(broker, term, true);
     entries.put(key, entry);
+    entriesByBroker.merge(broker, 1, Integer::sum);
+    if (known != null) {
+      uncount(known);
+    }
     if (known == null || known.term() < term) {
       listeners.forEach(listener -> listener.elected(key, new Leader(broker, term), known == null));
     }
@@ -202,10 +219,13 @@ public final class LeaderDirectory {
         unknown.add(key.topicId());
       }
     }
-    entries
-        .keySet()
-        .removeIf(
-            key -> unknown.contains(key.topicId()) && previouslyMissing.contains(key.topicId()));
+    entries.forEach(
+        (key, entry) -> {
+          if (unknown.contains(key.topicId()) && previouslyMissing.contains(key.topicId())) {
+            entries.remove(key);
+            uncount(entry);
+          }
+        });
     previouslyMissing = unknown;
   }
 

@@ -6,6 +6,7 @@ import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import java.time.Duration;
+import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import java.util.function.ToDoubleFunction;
 import java.util.stream.DoubleStream;
@@ -64,13 +65,14 @@ public final class Meters {
 
   /** Registers the usage and the limit of a memory budget. */
   public static void budget(MeterRegistry registry, String name, ByteBudget budget) {
-    budget(registry, name, budget::used, budget.limit());
+    budget(registry, name, budget::used, budget::limit);
   }
 
-  /** Registers a memory budget that is not a {@link ByteBudget}. The supplier must not block. */
+  /** Exports the use and the limit of a budget, both in bytes. */
   public static void budget(
-      MeterRegistry registry, String name, Supplier<Number> used, long limit) {
-    gauge(registry, "millrace.budget.used.bytes", "Memory in use", used, "budget", name);
-    gauge(registry, "millrace.budget.limit.bytes", "Memory limit", () -> limit, "budget", name);
+      MeterRegistry registry, String name, LongSupplier used, LongSupplier limit) {
+    gauge(registry, "millrace.budget.used.bytes", "Memory in use", used::getAsLong, "budget", name);
+    gauge(
+        registry, "millrace.budget.limit.bytes", "Memory limit", limit::getAsLong, "budget", name);
   }
 }

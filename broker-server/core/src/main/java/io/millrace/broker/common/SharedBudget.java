@@ -78,11 +78,17 @@ public final class SharedBudget {
   }
 
   /** Returns the amount that an account may still acquire, which is negative above its share. */
-  public synchronized long room(Account account) {
+  public long room(Account account) {
+    return room(account, limit());
+  }
+
+  /** Like {@link #room(Account)}, if the accounts had to share a different limit. */
+  public synchronized long room(Account account, long limit) {
+    long available = limit - total.used();
     if (account.administrator()) {
-      return total.available() + reserve;
+      return available + reserve;
     }
-    long leftByOthers = Math.max(0, total.available() + heldBy(account));
+    long leftByOthers = Math.max(0, available + heldBy(account));
     return (long) Math.ceil(leftByOthers * share) - heldBy(account);
   }
 

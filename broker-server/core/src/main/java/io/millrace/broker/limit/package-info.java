@@ -18,7 +18,8 @@
  *
  * <ol>
  *   <li><b>The leader checks before it proposes,</b> and counts the proposals in flight. Otherwise
- *       a burst of requests would all see the same free space.
+ *       a burst of requests would all see the same free space. For the same reason, the leaders of
+ *       partitions divide a limit among them ({@code LeaderShares}).
  *   <li><b>Applying an entry never checks.</b> Limits differ between brokers, so replicas would
  *       diverge. It also means that state above a limit still opens.
  *   <li><b>Only growth is rejected.</b> Existing consumers and producers continue at a limit, and

@@ -5,6 +5,7 @@ import static java.util.Objects.requireNonNull;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
@@ -31,6 +32,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -74,6 +76,7 @@ public final class Partition implements ReplicaStateMachine {
   private final PartitionMaintenance maintenance;
   private final Map<ControlType, PartitionExtension> extensions;
   private final PartitionTransactions transactions;
+  private final List<Quota> quotas = new CopyOnWriteArrayList<>();
   private final Set<FetchWaiter> waiters = ConcurrentHashMap.newKeySet();
   private volatile @Nullable PartitionError stopReason;
 
@@ -103,10 +106,10 @@ public final class Partition implements ReplicaStateMachine {
         new PartitionState<>(
             new ProducerTable<>(
                 new ProducerMemory(
-                    environment.producerMemory(),
+                    viewOf(environment.producerMemory()),
                     environment.producerOwners().get(),
                     id.topicName())),
-            new ConsumerGroupTable(environment.offsetMemory()));
+            new ConsumerGroupTable(viewOf(environment.offsetMemory())));
     this.extensions = environment.extensions().apply(this);
     this.transactions =
         (PartitionTransactions) requireNonNull(extensions.get(ControlType.TRANSACTION));
@@ -120,6 +123,16 @@ public final class Partition implements ReplicaStateMachine {
     this.groups = new GroupOffsetManager(this, state.groups(), sequencer, environment);
     this.maintenance = new PartitionMaintenance(this, sequencer, raft, environment);
     log.onAppend(this::logAppended);
+  }
+
+  /**
+   * Returns a view of a broker's quota whose charges count against this partition's current leader.
+   * Call it only while the partition and its extensions are being created.
+   */
+  public Quota viewOf(Quota quota) {
+    Quota view = quota.forReplica();
+    quotas.add(view);
+    return view;
   }
 
   // Writes
@@ -369,6 +382,7 @@ public final class Partition implements ReplicaStateMachine {
 
   @Override
   public void leaderStarted(long term) {
+    quotas.forEach(quota -> quota.setLeader(Quota.THIS_BROKER));
     sequencer.leaderStarted(term);
     leaderTerm = term;
     extensions.values().forEach(PartitionExtension::leadershipChanged);
@@ -385,7 +399,9 @@ public final class Partition implements ReplicaStateMachine {
 
   @Override
   public void leaderChanged(int leaderBrokerId, long term) {
-    // Leader hints are read from the Raft group when they are needed.
+    if (leaderBrokerId != 0) { // During an election, the state stays in the last leader's share.
+      quotas.forEach(quota -> quota.setLeader(leaderBrokerId));
+    }
   }
 
   @Override

@@ -26,7 +26,7 @@ public final class SendBudgets {
   public SendBudgets(long maxHeapBytes, Scheduler scheduler, MeterRegistry meters) {
     this.limitBytes = Math.max(MIN_BYTES, Math.min(MAX_BYTES, maxHeapBytes / HEAP_DIVISOR));
     this.scheduler = scheduler;
-    Meters.budget(meters, "replication", this::maxUsedBytes, limitBytes);
+    Meters.budget(meters, "replication", this::maxUsedBytes, () -> limitBytes);
   }
 
   SendBudget of(int brokerId) {

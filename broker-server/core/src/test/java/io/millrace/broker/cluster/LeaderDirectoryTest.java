@@ -42,6 +42,25 @@ class LeaderDirectoryTest {
   }
 
   @Test
+  void brokerCountsAsALeaderUntilItsPartitionsAreTakenOverOrDeleted() {
+    var leaders = new LeaderDirectory(1);
+    var topic = new UUID(1, 1);
+    var other = LeaderAnnouncement.newBuilder().setBrokerId(2);
+    leaders.announced(
+        other.addLed(LeaderDirectory.toMessage(new RaftGroupId(topic, 0), 1)).build());
+    leaders.localStarted(topic, 1, 1);
+    leaders.localStopped(topic, 1);
+    assertThat(leaders.leaderCount()).isEqualTo(2);
+
+    leaders.localStarted(topic, 0, 2);
+    assertThat(leaders.leaderCount()).isEqualTo(1);
+
+    leaders.forgetTopics(id -> false);
+    leaders.forgetTopics(id -> false);
+    assertThat(leaders.leaderCount()).isZero();
+  }
+
+  @Test
   void startsEmpty() {
     assertThat(leader(0)).isEqualTo(new Leader(0, 0));
   }

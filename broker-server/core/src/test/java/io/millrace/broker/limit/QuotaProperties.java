@@ -11,6 +11,7 @@ import net.jqwik.api.Example;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
+import net.jqwik.api.constraints.Size;
 
 class QuotaProperties {
   private static final long LIMIT = 1600;
@@ -40,6 +41,42 @@ class QuotaProperties {
           .isEqualTo(accounts.stream().mapToLong(Quota.Charge::bytes).sum())
           .isLessThanOrEqualTo(LIMIT);
     }
+  }
+
+  /** No leader sees what the others accept, as if all followers lagged. */
+  @Property
+  void leadersThatAcceptAtOnceFillTheLimitWithoutExceedingIt(
+      @ForAll @Size(min = 1, max = 5) List<@IntRange(max = 900) Integer> ledBytes) {
+    long before = ledBytes.stream().mapToLong(Integer::longValue).sum();
+    long after = before;
+    for (int broker = 0; broker < ledBytes.size(); broker++) {
+      Quota local = new Quota(Limit.OFFSET_MEMORY, LIMIT, ledBytes::size);
+      for (int leader = 0; leader < ledBytes.size(); leader++) {
+        Quota replica = local.forReplica();
+        replica.charge(Quota.ANONYMOUS, ledBytes.get(leader));
+        replica.setLeader(leader == broker ? Quota.THIS_BROKER : leader + 1);
+      }
+      after += Math.max(0, local.open(Quota.ANONYMOUS).room());
+    }
+    assertThat(after).isBetween(LIMIT - ledBytes.size(), Math.max(before, LIMIT));
+  }
+
+  @Example
+  void ownersDivideTheLeadersShareWhichIsFreedWhenTheLeadershipMoves() {
+    Quota local = new Quota(Limit.OFFSET_MEMORY, LIMIT, () -> 4);
+    Quota replica = local.forReplica();
+    replica.setLeader(Quota.THIS_BROKER);
+    replica.open("billing").resize(300);
+
+    assertThatThrownBy(() -> replica.open("billing").resize(1))
+        .hasMessageContaining("for billing alone in the partitions that this broker leads is 300");
+    assertThat(local.open("audit").room()).isEqualTo(75);
+    assertThat(local.ownersOverHalf(0)).containsExactly("billing");
+    assertThat(local.reached().map(ReachedLimit::getMax)).containsExactly(300L);
+
+    replica.setLeader(2);
+    assertThat(local.open("billing").room()).isEqualTo(300);
+    assertThat(local.ownersOverHalf(0)).isEmpty();
   }
 
   @Example

@@ -33,7 +33,7 @@ class GroupExpiryIT {
         ClusterFixture.builder()
             .brokers(brokers)
             .kafka()
-            .setting(scarceMemory, "64KiB")
+            .setting(scarceMemory, 64 * brokers + "KiB") // Each leader's share is 64 KiB.
             .setting("offset.retention.millis", retentionMillis)
             .start();
     client = cluster.connect();
