@@ -78,6 +78,7 @@ final class ApiLayer {
             context.credentials.tls(),
             ByteBufAllocator.DEFAULT);
     server.requireTls(context.tls);
+    context.reachedLimits.add(server::reachedLimits);
     status =
         new StatusReport(
             context.clock,

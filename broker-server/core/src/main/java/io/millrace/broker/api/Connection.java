@@ -43,6 +43,9 @@ public interface Connection {
   /** Returns the remote broker's id, or 0 unless the role is PEER. */
   int peerBrokerId();
 
+  /** Notes that the client wants the cluster's status, so that no limit keeps it out. */
+  void markAsStatusClient();
+
   /** Like {@link #acceptUser}, for a broker without logins. The connection has its own account. */
   void acceptClient();
 

@@ -12,6 +12,7 @@ import io.millrace.broker.credentials.PeerTranscript;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.ClientIds;
 import io.millrace.protocol.frame.FrameFormat;
 import io.millrace.protocol.message.HelloRequest;
 import io.millrace.protocol.message.HelloResponse;
@@ -67,6 +68,9 @@ public record HandshakeApis(
     }
     if (!hello.getDialedHost().isEmpty()) {
       request.connection().setDialedAddress(dialedAddress(hello));
+    }
+    if (hello.getContext().getClientId().equals(ClientIds.STATUS)) {
+      request.connection().markAsStatusClient();
     }
     if (!loginRequired) {
       try {

@@ -60,6 +60,9 @@ public interface Platform {
 
   long maxHeapBytes();
 
+  /** Returns how many files and sockets may be open, or {@code Long.MAX_VALUE} without a limit. */
+  long maxFileDescriptors();
+
   // Threads and sockets. BrokerExecutors describes the executors.
 
   ExecutorService newPool(String name, int threads, FatalErrorHandler handler);

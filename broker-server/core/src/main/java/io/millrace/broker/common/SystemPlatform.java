@@ -1,5 +1,6 @@
 package io.millrace.broker.common;
 
+import com.sun.management.UnixOperatingSystemMXBean;
 import io.netty.channel.Channel;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.IoEventLoop;
@@ -16,6 +17,7 @@ import io.netty.util.TimerTask;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import io.netty.util.concurrent.RejectedExecutionHandlers;
 import io.netty.util.concurrent.ScheduledFuture;
+import java.lang.management.ManagementFactory;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -70,6 +72,15 @@ final class SystemPlatform implements Platform {
   @Override
   public int processors() {
     return Runtime.getRuntime().availableProcessors();
+  }
+
+  @Override
+  public long maxFileDescriptors() {
+    long max =
+        ManagementFactory.getOperatingSystemMXBean() instanceof UnixOperatingSystemMXBean unix
+            ? unix.getMaxFileDescriptorCount()
+            : -1;
+    return max > 0 ? max : Long.MAX_VALUE;
   }
 
   @Override

@@ -104,9 +104,13 @@ public final class BrokerConfig {
 
   public static final ConfigKey<Integer> AUTH_MAX_PENDING_CONNECTIONS =
       define(
-          withDefault("auth.max.pending.connections", integer(1, 10_000), 256),
+          derived(
+              "auth.max.pending.connections",
+              integer(1, 10_000),
+              config -> (int) Math.min(256, Platform.current().maxFileDescriptors() / 16)),
           "Maximum native and Kafka connections that have not completed their handshake or login,"
-              + " 1 to 10000. Above it, the address with the most loses its oldest. Default: 256.");
+              + " 1 to 10000. Above it, the address with the most loses its oldest. Default: 256,"
+              + " but at most 1/16 of the limit on open files.");
 
   public static final ConfigKey<Path> DATA_DIR =
       define(
@@ -191,10 +195,12 @@ public final class BrokerConfig {
           derived(
               "max.connections",
               integer(1, 1_000_000),
-              config -> (int) Math.max(100, Math.min(1000, config.maxHeapBytes / (512 * KIB)))),
+              config ->
+                  defaultConnections(config.maxHeapBytes, Platform.current().maxFileDescriptors())),
           "Maximum number of native and Kafka client connections, 1 to 1000000. A user may hold"
               + " half of what the others have left. Administrators may exceed it by 32."
-              + " Default: two per MiB of heap, between 100 and 1000.");
+              + " Default: two per MiB of heap and at least 100, but at most half of the limit on"
+              + " open files (ulimit -Hn).");
 
   public static final ConfigKey<Long> NETWORK_REQUEST_BYTES =
       define(
@@ -525,6 +531,14 @@ public final class BrokerConfig {
 
   long maxHeapBytes() {
     return maxHeapBytes;
+  }
+
+  /**
+   * An idle connection takes 4 KiB, but a hostile one can hold 200 KiB of buffers. Half of the file
+   * descriptors are left for other uses, because a replica fails if it cannot open a segment.
+   */
+  static int defaultConnections(long heapBytes, long fileDescriptors) {
+    return (int) Math.min(Math.max(100, heapBytes / (512 * KIB)), fileDescriptors / 2);
   }
 
   /** A {@link ConfigKey} without its description. */

@@ -4,9 +4,12 @@ import io.millrace.broker.common.Account;
 import io.millrace.broker.common.ConnectionEviction;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.SharedBudget;
+import io.millrace.broker.limit.Limit;
 import io.millrace.common.ErrorCode;
+import io.millrace.protocol.message.ReachedLimit;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.Stream;
 
 /**
  * Limits the connections of all ports of a server, and the memory of their requests.
@@ -15,12 +18,19 @@ import java.util.List;
  * broker or an administrator. Instead, connections that stay in the handshake are evicted. A client
  * is counted against {@code max.connections} when its handshake completes, and a broker never is.
  *
+ * <p>A status client is never rejected either. The administrators' reserve alone would not ensure
+ * that, because applications that log in as an administrator fill it too. Status clients that do
+ * not fit have a few further places, from which newer ones evict them.
+ *
  * <p>Thread-safe.
  */
 final class ConnectionAdmission {
 
   /** Enough for several commands and consoles at once. */
   static final int RESERVED_CONNECTIONS = 32;
+
+  private static final String REMEDY =
+      "Close some, or raise max.connections (its default follows the heap size and ulimit -Hn)";
 
   /** The heap of the client requests that have no response yet. */
   final SharedBudget requests;
@@ -31,6 +41,9 @@ final class ConnectionAdmission {
 
   /** Connections that may still be in their handshake, oldest first. Guarded by this. */
   private final List<NettyConnection> pending = new ArrayList<>();
+
+  /** The status clients that did not fit into the limit, oldest first. Guarded by this. */
+  private final List<NettyConnection> extraStatusClients = new ArrayList<>();
 
   ConnectionAdmission(NetworkConfig config, NetworkMetrics metrics) {
     this.requests = new SharedBudget(config.requestBytes(), config.requestBytes() / 8);
@@ -59,13 +72,29 @@ final class ConnectionAdmission {
    * @throws RejectedException if the account may not have another connection
    */
   void admit(NettyConnection connection, Account account) {
-    if (!clients.tryAcquire(account, 1)) {
-      String text =
-          "Too many connections: %s. Close some, or raise max.connections"
-              .formatted(clients.describeUse(account));
+    if (clients.tryAcquire(account, 1)) {
+      connection.onFinished(() -> clients.release(account, 1));
+    } else if (connection.isStatusClient()) {
+      admitExtraStatusClient(connection);
+    } else {
+      String text = "Too many connections: %s. %s".formatted(clients.describeUse(account), REMEDY);
       metrics.errors.recordEvent("max.connections", text);
       throw new RejectedException(ErrorCode.REJECTED, "%s", text);
     }
-    connection.onFinished(() -> clients.release(account, 1));
+  }
+
+  private synchronized void admitExtraStatusClient(NettyConnection connection) {
+    extraStatusClients.removeIf(each -> !each.channel().isOpen());
+    extraStatusClients.add(connection);
+    if (extraStatusClients.size() > RESERVED_CONNECTIONS) {
+      ConnectionEviction.evict(extraStatusClients, NettyConnection::address)
+          .close(CloseReason.TOO_MANY_CONNECTIONS);
+    }
+  }
+
+  /** Describes the limit if clients have filled it. */
+  Stream<ReachedLimit> reached() {
+    return new Limit("client connections", clients.limit(), REMEDY)
+        .reached("", clients.used(), clients.limit(), 0);
   }
 }

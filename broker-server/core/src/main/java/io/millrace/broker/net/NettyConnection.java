@@ -76,6 +76,7 @@ final class NettyConnection implements Connection {
   private volatile Role role = Role.NEW;
   private @Nullable HostPort dialedAddress;
   private volatile Account account = Account.NEW_CONNECTIONS;
+  private volatile boolean statusClient;
   private volatile boolean overLimit;
   private volatile int peerBrokerId;
   private volatile boolean closing;
@@ -165,8 +166,18 @@ final class NettyConnection implements Connection {
   }
 
   @Override
+  public void markAsStatusClient() {
+    statusClient = true;
+  }
+
+  boolean isStatusClient() {
+    return statusClient;
+  }
+
+  @Override
   public void acceptClient() {
-    acceptUser(new Account("the client at " + remote, false));
+    // Without logins, a status client stands in for the administrator and may use the reserves.
+    acceptUser(new Account("the client at " + remote, statusClient));
   }
 
   @Override
@@ -362,11 +373,13 @@ final class NettyConnection implements Connection {
   /**
    * Pausing reads does not stop responses to requests that are already in flight. Without a hard
    * limit, clients that never read could exhaust direct memory, which is fatal. An administrator
-   * who reads the responses is exempt, or such clients could keep it from listing what to delete.
+   * who reads the responses is exempt, or such clients could keep it from listing what to delete. A
+   * status client without a login is not, because anybody can claim to be one.
    */
   private boolean exceedsHardLimit(OutboundResponse response) {
+    boolean trusted = account.administrator() && (requiresLogin || !statusClient);
     return role != Role.PEER
-        && !(account.administrator() && writer.pendingBytes() < config.outBytesPerConnection())
+        && !(trusted && writer.pendingBytes() < config.outBytesPerConnection())
         && (shared.metrics.bufferedBytesOut.get() - config.maxFrameBytes()) / 2 > config.outBytes()
         && writer.pendingBytes() + response.bufferedBytes() > InboundGate.SMALL_FRAME_BYTES;
   }

@@ -13,6 +13,7 @@ import io.millrace.broker.credentials.ServerTls;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.PeerFaultHandler;
 import io.millrace.protocol.frame.FrameDecoder;
+import io.millrace.protocol.message.ReachedLimit;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.channel.AdaptiveRecvByteBufAllocator;
@@ -37,6 +38,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import jdk.net.ExtendedSocketOptions;
 import org.jspecify.annotations.Nullable;
 
@@ -222,6 +224,11 @@ public final class NettyServer implements AutoCloseable {
   /** Returns the budget that an {@link OrderedProtocol} must charge its decoded requests to. */
   public SharedBudget requestBudget() {
     return shared.admission.requests;
+  }
+
+  /** Describes {@code max.connections} if clients have filled it. */
+  public Stream<ReachedLimit> reachedLimits() {
+    return shared.admission.reached();
   }
 
   public int connectionCount() {

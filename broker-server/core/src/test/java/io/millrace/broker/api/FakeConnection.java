@@ -71,6 +71,9 @@ public final class FakeConnection implements Connection {
   }
 
   @Override
+  public void markAsStatusClient() {}
+
+  @Override
   public void acceptClient() {
     role = Role.CLIENT;
   }

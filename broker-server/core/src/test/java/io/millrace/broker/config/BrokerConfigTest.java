@@ -92,6 +92,13 @@ class BrokerConfigTest {
   }
 
   @Test
+  void connectionsFollowTheHeapAndTheFileDescriptors() {
+    assertThat(BrokerConfig.defaultConnections(256L << 20, 100_000)).isEqualTo(512);
+    assertThat(BrokerConfig.defaultConnections(4L << 30, 100_000)).isEqualTo(8192);
+    assertThat(BrokerConfig.defaultConnections(4L << 30, 1024)).isEqualTo(512);
+  }
+
+  @Test
   void budgetsFollowTheHeapAndAlwaysHoldTwoFrames() {
     BrokerConfig small = BrokerConfig.of(valid(), 64L << 20, List.of());
     assertThat(small.get(BrokerConfig.NETWORK_IN_BYTES)).isEqualTo(40L << 20);

@@ -27,6 +27,7 @@ import io.millrace.broker.peer.NetworkFaults.Flow;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.ClientIds;
 import io.millrace.protocol.frame.FrameFormat;
 import io.millrace.protocol.message.BrokerStatusRequest;
 import io.millrace.protocol.message.FetchPartition;
@@ -800,6 +801,29 @@ class NettyServerTest {
     assertThat(metrics.closed(CloseReason.TOO_MANY_CONNECTIONS).count()).isEqualTo(1);
     await().until(() -> server.connectionCount() == 0);
     connect().close();
+  }
+
+  @Test
+  void statusClientIsAdmittedEvenIfOthersHaveFilledTheLimitAndTheReserve() throws IOException {
+    start(config(1, 64 << 20, 64 << 20, 4 << 20, 100));
+    var hello = HelloRequest.newBuilder().setMinVersion(1).setMaxVersion(1);
+    hello.getContextBuilder().setClientId(ClientIds.STATUS);
+    int places = 1 + 2 * ConnectionAdmission.RESERVED_CONNECTIONS;
+    List<RawClient> clients = new ArrayList<>(List.of(connect()));
+    try {
+      while (clients.size() < places + 10) {
+        RawClient status = new RawClient(address);
+        clients.add(status);
+        status.send(ApiKind.HELLO, 1, hello.build());
+        assertThat(status.read().error().getCode()).isZero();
+      }
+      await().until(() -> server.connectionCount() == places);
+      assertThat(server.reachedLimits()).hasSize(1);
+    } finally {
+      for (RawClient each : clients) {
+        each.close();
+      }
+    }
   }
 
   @Test

@@ -25,6 +25,9 @@ import picocli.CommandLine.Option;
 
 /** The options of every command that connects to brokers. */
 public final class ConnectOptions {
+  /** The client id of commands, unless they read the status. */
+  public static final String CLIENT_ID = "millrace-tools";
+
   private static final String VARIABLE = "MILLRACE_BOOTSTRAP";
   private static final String DEFAULT = "127.0.0.1:19801,127.0.0.1:19802,127.0.0.1:19803";
   private static final Duration MAX_TIMEOUT = Duration.ofHours(24);
@@ -79,6 +82,11 @@ public final class ConnectOptions {
    * @throws CommandException if no broker responds in time
    */
   public MillraceClient connect(CommandContext context) {
+    return connect(context, CLIENT_ID);
+  }
+
+  /** Like {@link #connect(CommandContext)}, with another client id. */
+  public MillraceClient connect(CommandContext context, String clientId) {
     Duration timeout = requestTimeout();
     ClientConfig.Builder config;
     Supplier<String> hint;
@@ -103,7 +111,7 @@ public final class ConnectOptions {
       config = new Ownership(context.home()).restrict(config(homeAddresses, credentials), "");
       hint = context.home()::noClusterMessage;
     }
-    MillraceClient client = connect(config, timeout);
+    MillraceClient client = connect(config, clientId, timeout);
     try {
       awaitConnected(client, context.progress());
       return client;
@@ -166,10 +174,11 @@ public final class ConnectOptions {
   }
 
   /** Creates a client without waiting for a connection. */
-  public static MillraceClient connect(ClientConfig.Builder config, Duration requestTimeout) {
+  public static MillraceClient connect(
+      ClientConfig.Builder config, String clientId, Duration requestTimeout) {
     long millis = Math.max(1, Math.min(requestTimeout.toMillis(), MAX_TIMEOUT.toMillis()));
     return MillraceClient.connect(
-        config.clientId("millrace-tools").requestTimeout(Duration.ofMillis((int) millis)).build());
+        config.clientId(clientId).requestTimeout(Duration.ofMillis((int) millis)).build());
   }
 
   private void awaitConnected(MillraceClient client, Progress progress) {

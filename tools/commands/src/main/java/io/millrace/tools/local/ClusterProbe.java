@@ -4,6 +4,7 @@ import io.millrace.client.MillraceClient;
 import io.millrace.inspect.Calls;
 import io.millrace.inspect.ClusterHealth;
 import io.millrace.inspect.ProcessState;
+import io.millrace.protocol.frame.ClientIds;
 import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Stopwatch;
@@ -61,7 +62,7 @@ public final class ClusterProbe {
       LocalCluster cluster, Duration timeout, Function<ClusterHealth, List<String>> problems)
       throws IOException, InterruptedException {
     var elapsed = Stopwatch.start();
-    try (MillraceClient client = cluster.connect(REQUEST_TIMEOUT)) {
+    try (MillraceClient client = cluster.connect(ClientIds.STATUS, REQUEST_TIMEOUT)) {
       var probe = new ClusterProbe(client, brokersOf(cluster));
       ClusterHealth view = probe.await(timeout, each -> problems.apply(each).isEmpty());
       List<String> remaining = problems.apply(view);

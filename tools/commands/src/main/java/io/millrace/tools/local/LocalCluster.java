@@ -206,13 +206,17 @@ public final class LocalCluster {
 
   /** Creates a client for the running brokers, or throws {@link CommandException} if none runs. */
   public MillraceClient connect(Duration requestTimeout) throws IOException {
+    return connect(ConnectOptions.CLIENT_ID, requestTimeout);
+  }
+
+  MillraceClient connect(String clientId, Duration requestTimeout) throws IOException {
     List<String> addresses =
         brokersIn(ProcessState.RUNNING).stream().map(id -> file.member(id).address()).toList();
     if (addresses.isEmpty()) {
       requireNoOtherCluster();
       throw new CommandException("no broker is running; start them with: bin/millrace cluster up");
     }
-    return ConnectOptions.connect(clientConfig(addresses), requestTimeout);
+    return ConnectOptions.connect(clientConfig(addresses), clientId, requestTimeout);
   }
 
   /** Returns the default client settings, with credentials if the cluster is secure. */

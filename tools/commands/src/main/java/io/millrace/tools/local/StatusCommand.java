@@ -8,6 +8,7 @@ import io.millrace.inspect.ClusterHealth;
 import io.millrace.inspect.Formats;
 import io.millrace.inspect.ProcessState;
 import io.millrace.inspect.RaftGroupView;
+import io.millrace.protocol.frame.ClientIds;
 import io.millrace.protocol.message.BrokerStatusResponse;
 import io.millrace.protocol.message.ExpiringCertificate;
 import io.millrace.protocol.message.FlowFaults;
@@ -72,7 +73,7 @@ final class StatusCommand extends Subcommand {
     if (brokers.stream().noneMatch(broker -> broker.state() == ProcessState.RUNNING)) {
       return new ClusterHealth(brokers, Map.of(), Map.of(), Map.of(), null);
     }
-    try (MillraceClient client = cluster.connect(ClusterProbe.REQUEST_TIMEOUT)) {
+    try (MillraceClient client = cluster.connect(ClientIds.STATUS, ClusterProbe.REQUEST_TIMEOUT)) {
       if (cluster.file().secure()) {
         awaitLogin(client);
       }
@@ -95,7 +96,7 @@ final class StatusCommand extends Subcommand {
   }
 
   private ClusterHealth probeRemote(ConnectOptions connect) throws InterruptedException {
-    try (MillraceClient client = connect.connect(context)) {
+    try (MillraceClient client = connect.connect(context, ClientIds.STATUS)) {
       var cluster = Calls.await(client.admin().describeCluster(), connect.requestTimeout());
       return probe(client, ClusterHealth.brokersOf(cluster));
     }

@@ -197,7 +197,9 @@ final class PartitionsBench extends Subcommand {
     Stopwatch sinceRestart;
     try (var survivors =
         ConnectOptions.connect(
-            cluster.clientConfig(cluster.file().without(victim).addresses()), limit)) {
+            cluster.clientConfig(cluster.file().without(victim).addresses()),
+            ConnectOptions.CLIENT_ID,
+            limit)) {
       survivors.awaitConnected(limit);
       var sinceKill = Stopwatch.start();
       cluster.broker(victim).kill();

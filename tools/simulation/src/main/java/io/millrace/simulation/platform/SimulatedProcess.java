@@ -294,6 +294,11 @@ public final class SimulatedProcess implements Platform {
   }
 
   @Override
+  public long maxFileDescriptors() {
+    return Long.MAX_VALUE;
+  }
+
+  @Override
   public long maxHeapBytes() {
     return 512L << 20;
   }
