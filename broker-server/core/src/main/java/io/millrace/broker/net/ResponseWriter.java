@@ -21,6 +21,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.LongConsumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,6 +34,9 @@ final class ResponseWriter {
 
   /** Payloads up to this size are copied, which is cheaper than a separate sendfile call. */
   static final int COPY_BYTES = 16 * 1024;
+
+  /** The steps in which a large buffer reports its progress. */
+  static final int PART_BYTES = 256 * 1024;
 
   private final Channel channel;
   private final ByteBudget budget;
@@ -122,8 +126,22 @@ final class ResponseWriter {
     connection.pendingChanged();
   }
 
+  /**
+   * Writes a buffer, and reports each part but the last when the socket has taken it. A single
+   * write would show no progress until its end, so a steady reader on a slow link would count as
+   * stalled.
+   */
+  static ChannelFuture writeInParts(Channel channel, ByteBuf buffer, LongConsumer onProgress) {
+    while (buffer.readableBytes() > PART_BYTES) {
+      channel
+          .write(buffer.readRetainedSlice(PART_BYTES))
+          .addListener(written -> onProgress.accept(PART_BYTES));
+    }
+    return channel.write(buffer);
+  }
+
   private void write(OutboundResponse response) {
-    ChannelFuture last = channel.write(response.head());
+    ChannelFuture last = writeInParts(channel, response.head(), this::transferred);
     long sliceBytes = OutboundResponse.bytesOf(response.slices());
     if (sliceBytes > 0) {
       last.addListener(head -> FatalErrorHandler.reportIfError(head.cause()));

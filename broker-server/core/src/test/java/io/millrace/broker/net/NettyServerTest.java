@@ -49,6 +49,7 @@ import io.netty.buffer.ByteBufAllocator;
 import io.netty.buffer.Unpooled;
 import io.netty.buffer.UnpooledByteBufAllocator;
 import io.netty.channel.Channel;
+import io.netty.channel.embedded.EmbeddedChannel;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -931,6 +932,21 @@ class NettyServerTest {
       admin.send(ApiKind.METADATA, 2, MetadataRequest.getDefaultInstance());
       assertThat(admin.read().payload()).hasSize(1 << 20);
     }
+  }
+
+  @Test
+  void largeResponseReportsProgressBeforeItsEnd() {
+    var channel = new EmbeddedChannel();
+    List<Long> progress = new ArrayList<>();
+    var response = Unpooled.wrappedBuffer(new byte[2 * ResponseWriter.PART_BYTES + 1]);
+
+    ResponseWriter.writeInParts(channel, response, progress::add);
+    assertThat(progress).isEmpty();
+    channel.flush();
+
+    assertThat(progress).hasSize(2);
+    channel.finishAndReleaseAll();
+    assertThat(response.refCnt()).isZero();
   }
 
   @Test

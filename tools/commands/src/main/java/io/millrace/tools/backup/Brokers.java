@@ -12,6 +12,7 @@ import io.millrace.protocol.message.RestoreRequest;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
@@ -69,7 +70,10 @@ record Brokers(Admin admin, Duration timeout) {
         await(ClusterOperations.of(admin).repeat("the restore", attempt)));
   }
 
+  /**
+   * Waits for a call. The client fails it after the timeout, unless its transfer makes progress.
+   */
   <T> T await(Future<T> call) throws InterruptedException {
-    return Calls.await(call, timeout);
+    return Calls.await(call, ChronoUnit.YEARS.getDuration());
   }
 }

@@ -31,6 +31,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Queue;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -54,6 +55,9 @@ final class BrokerConnection {
 
   /** A response that takes longer than this to arrive indicates a slow network. */
   private static final long SLOW_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
+
+  private static final Set<Api<?>> TRANSFERS =
+      Set.of(Api.FETCH, Api.QUEUE_RECEIVE, Api.BACKUP, Api.RESTORE);
 
   /** Opens a channel that delivers frames to the handler. Tests supply one without a socket. */
   interface Connector {
@@ -294,11 +298,11 @@ final class BrokerConnection {
       request.failConnection(address, "no connection within " + request.timeoutMillis + " ms");
       return;
     }
-    // A large fetch response may outlast its timeout on a slow network, and a retry would be no
-    // faster. Other requests still time out, because their callers may have to retry elsewhere.
-    long remainingNanos = liveness.remainingNanos(request.timeoutMillis);
-    boolean carriesRecords = request.api == Api.FETCH || request.api == Api.QUEUE_RECEIVE;
-    if (carriesRecords && remainingNanos > 0 && isResponseArrivingSlowly()) {
+    // On a slow network, a transfer of records may outlast its timeout or wait behind another one,
+    // and a retry would be no faster. So its timeout counts from the last progress. Other requests
+    // still time out, because their callers may have to retry elsewhere.
+    long remainingNanos = liveness.remainingTransferNanos(request.timeoutMillis);
+    if (TRANSFERS.contains(request.api) && remainingNanos > 0) {
       startTimer(request, remainingNanos);
       return;
     }
@@ -317,6 +321,7 @@ final class BrokerConnection {
 
   private boolean isResponseArrivingSlowly() {
     return isSilent(SLOW_NANOS)
+        && channel.isActive()
         && channel.pipeline().get(FrameDecoder.class).pendingFrameBytes() > 0;
   }
 
@@ -337,6 +342,9 @@ final class BrokerConnection {
     ResponseContext context = Api.contextOf(response);
     pending.remove(request.correlation);
     liveness.responseRead(!pending.isEmpty());
+    if (request.api == Api.RESTORE) {
+      liveness.transferAdvanced(); // Only its response shows that an upload has arrived.
+    }
     if (isReady()) {
       failures = 0;
     }
@@ -479,6 +487,9 @@ final class BrokerConnection {
     public void channelReadComplete(ChannelHandlerContext ctx) {
       if (ctx.channel() == channel) {
         liveness.bytesRead();
+        if (isResponseArrivingSlowly()) {
+          liveness.transferAdvanced();
+        }
       }
     }
 

@@ -20,6 +20,18 @@ final class LivenessTracker {
   /** When the wait for the next complete response began, or NEVER if none is expected. */
   private volatile long sinceNanos = Ticks.NEVER;
 
+  /** When a slow transfer of records last made progress, or NEVER. */
+  private long lastTransferNanos = Ticks.NEVER;
+
+  void transferAdvanced() {
+    lastTransferNanos = Ticks.now();
+  }
+
+  /** Returns how much longer a request may wait for a slow transfer to make more progress. */
+  long remainingTransferNanos(long timeoutMillis) {
+    return lastTransferNanos == Ticks.NEVER ? 0 : remainingNanos(lastTransferNanos, timeoutMillis);
+  }
+
   void bytesRead() {
     lastReadNanos = Ticks.now();
   }
@@ -43,10 +55,9 @@ final class LivenessTracker {
     return since != Ticks.NEVER && Ticks.now() - since > nanos;
   }
 
-  /** Returns how much longer the connection may receive nothing before it is considered dead. */
-  long remainingNanos(long timeoutMillis) {
+  private static long remainingNanos(long fromNanos, long timeoutMillis) {
     long limitMillis = Math.max(timeoutMillis, MIN_SILENCE_MILLIS);
-    return lastReadNanos + TimeUnit.MILLISECONDS.toNanos(limitMillis) - Ticks.now();
+    return fromNanos + TimeUnit.MILLISECONDS.toNanos(limitMillis) - Ticks.now();
   }
 
   /** Returns true if a request that just timed out should also close the connection. */
@@ -54,6 +65,6 @@ final class LivenessTracker {
     boolean waitedLongEnough =
         timeoutMillis >= MIN_SILENCE_MILLIS
             || isSilentFor(TimeUnit.MILLISECONDS.toNanos(MIN_SILENCE_MILLIS));
-    return waitedLongEnough && remainingNanos(timeoutMillis) <= 0;
+    return waitedLongEnough && remainingNanos(lastReadNanos, timeoutMillis) <= 0;
   }
 }

@@ -10,10 +10,13 @@ import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.Frames;
+import io.millrace.protocol.message.BackupRequest;
+import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
 import io.millrace.protocol.message.HelloResponse;
 import io.millrace.protocol.message.MetadataRequest;
+import io.millrace.protocol.message.RestoreRequest;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.Unpooled;
 import io.netty.channel.embedded.EmbeddedChannel;
@@ -110,7 +113,7 @@ class BrokerConnectionTest {
   }
 
   @Test
-  void onlyFetchesOutliveTimeoutOnSlowNetwork() {
+  void onlyTransfersOutliveTimeoutOnSlowNetwork() {
     ByteBuf first = large(fetch("first", 60_000));
     ByteBuf second = large(fetch("second", 60_000));
     send(Api.METADATA, MetadataRequest.getDefaultInstance(), "other", 60_000);
@@ -125,6 +128,32 @@ class BrokerConnectionTest {
     channel.writeInbound(first, second);
     assertThat(outcomes).endsWith("first succeeded", "second succeeded");
     assertThat(channel.isOpen()).isTrue();
+  }
+
+  @Test
+  void backupThatWaitedBehindASlowResponseDoesNotTimeOut() {
+    ByteBuf slow = large(fetch("slow", 60_000));
+    send(Api.BACKUP, BackupRequest.getDefaultInstance(), "next", 60_000);
+    await().until(() -> connection.isSilent(TimeUnit.MILLISECONDS.toNanos(300)));
+    channel.writeInbound(slow.readRetainedSlice(PART_BYTES));
+    channel.writeInbound(slow);
+
+    channel.advanceTimeBy(61, TimeUnit.SECONDS);
+    channel.runPendingTasks();
+
+    assertThat(outcomes).containsExactly("slow succeeded");
+  }
+
+  @Test
+  void uploadDoesNotTimeOutWhileEarlierOnesArrive() {
+    int first = send(Api.RESTORE, RestoreRequest.getDefaultInstance(), "first", 60_000);
+    send(Api.RESTORE, RestoreRequest.getDefaultInstance(), "second", 60_000);
+    channel.writeInbound(responseFrame(Api.RESTORE, first, BareResponse.getDefaultInstance(), 0));
+
+    channel.advanceTimeBy(61, TimeUnit.SECONDS);
+    channel.runPendingTasks();
+
+    assertThat(outcomes).containsExactly("first succeeded");
   }
 
   @Test
