@@ -107,10 +107,10 @@ public final class BrokerConfig {
           derived(
               "auth.max.pending.connections",
               integer(1, 10_000),
-              config -> (int) Math.min(256, Platform.current().maxFileDescriptors() / 16)),
+              config -> (int) Math.min(256, Platform.current().maxFileDescriptors() / 8)),
           "Maximum native and Kafka connections that have not completed their handshake or login,"
               + " 1 to 10000. Above it, the address with the most loses its oldest. Default: 256,"
-              + " but at most 1/16 of the limit on open files.");
+              + " but at most 1/8 of the limit on open files.");
 
   public static final ConfigKey<Path> DATA_DIR =
       define(

@@ -19,8 +19,9 @@ import java.util.stream.Stream;
  * is counted against {@code max.connections} when its handshake completes, and a broker never is.
  *
  * <p>A status client is never rejected either. The administrators' reserve alone would not ensure
- * that, because applications that log in as an administrator fill it too. Status clients that do
- * not fit have a few further places, from which newer ones evict them.
+ * that, because applications that log in as an administrator fill it too. From its HELLO until it
+ * is counted, a status client has one of a few separate places. Only other status clients can evict
+ * it from there, so clients that keep reconnecting do not interrupt its login.
  *
  * <p>Thread-safe.
  */
@@ -42,8 +43,8 @@ final class ConnectionAdmission {
   /** Connections that may still be in their handshake, oldest first. Guarded by this. */
   private final List<NettyConnection> pending = new ArrayList<>();
 
-  /** The status clients that did not fit into the limit, oldest first. Guarded by this. */
-  private final List<NettyConnection> extraStatusClients = new ArrayList<>();
+  /** The status clients that are not counted in the limit, oldest first. Guarded by this. */
+  private final List<NettyConnection> statusClients = new ArrayList<>();
 
   ConnectionAdmission(NetworkConfig config, NetworkMetrics metrics) {
     this.requests = new SharedBudget(config.requestBytes(), config.requestBytes() / 8);
@@ -56,6 +57,12 @@ final class ConnectionAdmission {
   synchronized void opened(NettyConnection connection) {
     pending.removeIf(each -> each.role().isAdmitted() || !each.channel().isOpen());
     pending.add(connection);
+    if (pending.size() > maxPending) {
+      // Rejected connections go first. They stay open only until their client has read the error.
+      List<NettyConnection> rejected = pending.stream().filter(NettyConnection::isClosing).toList();
+      rejected.forEach(each -> each.close(CloseReason.TOO_MANY_CONNECTIONS));
+      pending.removeAll(rejected);
+    }
     if (pending.size() > maxPending) {
       NettyConnection evicted = ConnectionEviction.evict(pending, NettyConnection::address);
       evicted.close(CloseReason.TOO_MANY_CONNECTIONS);
@@ -71,23 +78,24 @@ final class ConnectionAdmission {
    *
    * @throws RejectedException if the account may not have another connection
    */
-  void admit(NettyConnection connection, Account account) {
+  synchronized void admit(NettyConnection connection, Account account) {
     if (clients.tryAcquire(account, 1)) {
       connection.onFinished(() -> clients.release(account, 1));
-    } else if (connection.isStatusClient()) {
-      admitExtraStatusClient(connection);
-    } else {
+      statusClients.remove(connection);
+    } else if (!connection.isStatusClient()) {
       String text = "Too many connections: %s. %s".formatted(clients.describeUse(account), REMEDY);
       metrics.errors.recordEvent("max.connections", text);
       throw new RejectedException(ErrorCode.REJECTED, "%s", text);
     }
   }
 
-  private synchronized void admitExtraStatusClient(NettyConnection connection) {
-    extraStatusClients.removeIf(each -> !each.channel().isOpen());
-    extraStatusClients.add(connection);
-    if (extraStatusClients.size() > RESERVED_CONNECTIONS) {
-      ConnectionEviction.evict(extraStatusClients, NettyConnection::address)
+  /** Moves a connection in its handshake to the places of status clients. */
+  synchronized void addStatusClient(NettyConnection connection) {
+    pending.remove(connection);
+    statusClients.removeIf(each -> !each.channel().isOpen());
+    statusClients.add(connection);
+    if (statusClients.size() > RESERVED_CONNECTIONS) {
+      ConnectionEviction.evict(statusClients, NettyConnection::address)
           .close(CloseReason.TOO_MANY_CONNECTIONS);
     }
   }

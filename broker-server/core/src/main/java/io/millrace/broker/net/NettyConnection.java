@@ -167,7 +167,10 @@ final class NettyConnection implements Connection {
 
   @Override
   public void markAsStatusClient() {
-    statusClient = true;
+    if (role == Role.NEW && !statusClient) {
+      statusClient = true;
+      shared.admission.addStatusClient(this);
+    }
   }
 
   boolean isStatusClient() {

@@ -172,6 +172,7 @@ public final class NettyServer implements AutoCloseable {
                 ChannelOption.RECVBUF_ALLOCATOR,
                 new AdaptiveRecvByteBufAllocator(256, FIRST_READ_BYTES, MAX_READ_BYTES))
             .childAttr(FORWARDED, forwarded)
+            .handler(new AcceptGate())
             .childHandler(new Initializer(handlers));
     ChannelFuture bound = bootstrap.bind(address);
     Platform.current().awaitUninterruptibly(bound, Long.MAX_VALUE);

@@ -828,6 +828,36 @@ class NettyServerTest {
   }
 
   @Test
+  void rejectedClientsDoNotEvictABrokerFromItsHandshake() throws IOException {
+    start(config(1, 64 << 20, 64 << 20, 4 << 20, 100));
+    List<RawClient> clients = new ArrayList<>(List.of(connect()));
+    try (RawClient broker = new RawClient(address)) {
+      while (clients.size() < 2 * MAX_PENDING) {
+        clients.add(connect());
+      }
+      assertThat(broker.peerHello("shop", 2, SECRET).error().getCode()).isZero();
+    } finally {
+      for (RawClient each : clients) {
+        each.close();
+      }
+    }
+  }
+
+  @Test
+  void portPausesUntilItsNewSocketsHaveReachedTheirEventLoop() throws Exception {
+    var port = new EmbeddedChannel(new AcceptGate());
+    for (int i = 0; i < AcceptGate.MAX_WAITING; i++) {
+      port.writeInbound(new EmbeddedChannel(/* register= */ false, /* hasDisconnect= */ false));
+    }
+    assertThat(port.config().isAutoRead()).isFalse();
+
+    for (Object socket : port.inboundMessages()) {
+      ((EmbeddedChannel) socket).register();
+    }
+    assertThat(port.config().isAutoRead()).isTrue();
+  }
+
+  @Test
   void silentConnectionsKeepOutNeitherBrokersNorClients() throws IOException {
     start(config(2, 64 << 20, 64 << 20, 4 << 20, 100));
     List<RawClient> silent = new ArrayList<>();
