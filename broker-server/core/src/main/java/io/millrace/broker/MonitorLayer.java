@@ -122,6 +122,7 @@ final class MonitorLayer {
     partitions.environment.producerMemory().registerLeaderShare(meters, "producers_led");
 
     Meters.budget(meters, "fetch", partitions.fetches.responseBudget());
+    Meters.budget(meters, "fetch_heap", partitions.fetches.heapBudget());
     gauge("millrace.fetches.waiting", "Long polls in progress", partitions.fetches::waiting);
     gauge("millrace.fetches.waiting.limit", "Limit on long polls", partitions.fetches::maxWaiting);
     Runtime jvm = Runtime.getRuntime();

@@ -1,6 +1,6 @@
 package io.millrace.transaction;
 
-import io.millrace.broker.partition.AbortedOffsets;
+import io.millrace.broker.log.AbortedOffsets;
 import java.util.Arrays;
 import java.util.List;
 import java.util.stream.IntStream;

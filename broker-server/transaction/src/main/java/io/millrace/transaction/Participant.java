@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.limit.Quota;
-import io.millrace.broker.partition.AbortedOffsets;
+import io.millrace.broker.log.AbortedOffsets;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionTransactions;

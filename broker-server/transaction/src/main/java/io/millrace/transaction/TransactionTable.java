@@ -1,7 +1,7 @@
 package io.millrace.transaction;
 
 import io.millrace.broker.limit.Quota;
-import io.millrace.broker.partition.AbortedOffsets;
+import io.millrace.broker.log.AbortedOffsets;
 import io.millrace.broker.state.GroupOffsets;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.message.GroupCommand;

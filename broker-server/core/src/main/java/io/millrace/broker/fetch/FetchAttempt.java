@@ -3,6 +3,7 @@ package io.millrace.broker.fetch;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.log.ReadLimits;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.PartitionMetrics;
@@ -19,7 +20,7 @@ import java.util.Set;
  */
 final class FetchAttempt {
 
-  /** Caps a response at an eighth of the free budget, so stalled clients cannot starve others. */
+  /** Caps a response at an eighth of each free budget, so stalled clients cannot starve others. */
   private static final int BUDGET_DIVISOR = 8;
 
   private static final PartitionError NO_REPLICA =
@@ -31,6 +32,7 @@ final class FetchAttempt {
   private final FetchCredit credit;
   private long bytesFound;
   private long bytesLeft;
+  private long heapLeft;
   private boolean respondNow;
 
   /** The {@code confirmed} partitions have had their leader confirmed since the fetch arrived. */
@@ -44,7 +46,7 @@ final class FetchAttempt {
   /** Returns whether {@link #run} would find anything. It reads no file, so it does not block. */
   boolean mayComplete() {
     for (FetchParams.Target target : params.targets()) {
-      ReadResult result = read(target, 0, 0);
+      ReadResult result = read(target, ReadLimits.ZERO);
       if (result.error() != null || (result.hasMore() && credit.isAvailable())) {
         return true;
       }
@@ -54,6 +56,21 @@ final class FetchAttempt {
 
   /** Reads the partitions. Returns the response, or nothing if the fetch should keep waiting. */
   Optional<FetchedData> run(boolean waitIsOver) {
+    // Reserve the heap before reading, so that concurrent attempts stay within the budget too.
+    ByteBudget heap = coordinator.heapBudget();
+    long share = heap.available() / BUDGET_DIVISOR;
+    long reserved = heap.tryAcquire(share) ? share : 0;
+    heapLeft = reserved;
+    Optional<FetchedData> response = Optional.empty();
+    try {
+      response = readResponse(waitIsOver);
+      return response;
+    } finally {
+      heap.release(reserved - response.map(FetchedData::heapBytes).orElse(0L));
+    }
+  }
+
+  private Optional<FetchedData> readResponse(boolean waitIsOver) {
     ByteBudget budget = coordinator.responseBudget();
     long budgetShare = Math.max(1, budget.available() / BUDGET_DIVISOR);
     bytesLeft = Math.min(params.maxBytes(), Math.min(budgetShare, credit.bytes()));
@@ -70,7 +87,7 @@ final class FetchAttempt {
     for (int i = 0; i < results.size(); i++) {
       recordSent(params.targets().get(i), results.get(i));
     }
-    return Optional.of(new FetchedData(null, results, budget));
+    return Optional.of(new FetchedData(null, results, coordinator));
   }
 
   /** Returns the bytes that {@link #run} found, even if they were too few to respond. */
@@ -91,8 +108,8 @@ final class FetchAttempt {
 
   private ReadResult spendCredit(FetchParams.Target target) {
     long position = target.request().position();
-    ReadResult result =
-        read(target, credit.recordsFor(target), Math.min(target.maxBytes(), bytesLeft));
+    int maxBytes = (int) Math.max(0, Math.min(target.maxBytes(), bytesLeft));
+    ReadResult result = read(target, new ReadLimits(credit.recordsFor(target), maxBytes, heapLeft));
     if (bytesFound > 0 && result.bytes() > bytesLeft) {
       // Only the first batch of a response may exceed the limit (KIP-74).
       result.release();
@@ -100,6 +117,7 @@ final class FetchAttempt {
       bytesLeft = 0;
     }
     bytesFound += result.bytes();
+    heapLeft -= result.heapBytes();
     bytesLeft = Math.max(0, bytesLeft - result.bytes());
     credit.consume(result.recordsFrom(position), result.bytes());
 
@@ -110,13 +128,13 @@ final class FetchAttempt {
     return result;
   }
 
-  private ReadResult read(FetchParams.Target target, long maxRecords, long maxBytes) {
+  private ReadResult read(FetchParams.Target target, ReadLimits limits) {
     Partition partition = target.partition();
     if (partition == null) {
       return ReadResult.failed(NO_REPLICA);
     }
     boolean isConfirmed = confirmed.contains(partition);
-    return partition.reader().read(target.request(), isConfirmed, maxRecords, maxBytes);
+    return partition.reader().read(target.request(), isConfirmed, limits);
   }
 
   private void recordSent(FetchParams.Target target, ReadResult result) {

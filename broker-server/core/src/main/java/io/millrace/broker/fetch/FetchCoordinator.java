@@ -28,10 +28,14 @@ public final class FetchCoordinator implements AutoCloseable {
 
   private static final int GOLDEN_RATIO = 0x9E3779B9;
 
+  /** A quarter of the response budget may be on the heap, rather than in files. */
+  private static final int HEAP_DIVISOR = 4;
+
   final Scheduler scheduler;
   final Executor readers;
   final PartitionMetrics metrics;
   private final ByteBudget responseBudget;
+  private final ByteBudget heapBudget;
   private final int maxWaiting;
   private final AtomicInteger rotation = new AtomicInteger();
 
@@ -56,6 +60,7 @@ public final class FetchCoordinator implements AutoCloseable {
     this.scheduler = scheduler;
     this.readers = readers;
     this.responseBudget = responseBudget;
+    this.heapBudget = new ByteBudget(Math.max(1, responseBudget.limit() / HEAP_DIVISOR));
     this.maxWaiting = maxWaiting;
     this.metrics = metrics;
   }
@@ -111,6 +116,14 @@ public final class FetchCoordinator implements AutoCloseable {
     return responseBudget;
   }
 
+  /**
+   * Returns the budget for the copied batches of unsent responses. When it runs low, responses get
+   * shorter, but no fetch is rejected.
+   */
+  public ByteBudget heapBudget() {
+    return heapBudget;
+  }
+
   /** Fails all waiting fetches with {@code SHUTTING_DOWN}. */
   @Override
   public void close() {
@@ -130,6 +143,6 @@ public final class FetchCoordinator implements AutoCloseable {
 
   FetchedData rejected(PartitionError error) {
     metrics.fetchErrors(error.code()).increment();
-    return new FetchedData(error, List.of(), responseBudget);
+    return new FetchedData(error, List.of(), this);
   }
 }

@@ -1,6 +1,5 @@
 package io.millrace.broker.fetch;
 
-import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.broker.partition.PartitionError;
 import io.millrace.broker.partition.ReadResult;
@@ -10,20 +9,21 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The result of a fetch. The batches are regions of segment files, ready for zero-copy transfer.
- * The receiver must call {@link #release} exactly once, after sending or discarding them.
+ * The result of a fetch. Its batches hold segment files and heap. The receiver must call {@link
+ * #release} exactly once, after sending or discarding them.
  */
 public final class FetchedData {
 
   private final @Nullable PartitionError error;
   private final List<ReadResult> results;
-  private final ByteBudget budget;
+  private final FetchCoordinator coordinator;
   private final AtomicBoolean released = new AtomicBoolean();
 
-  FetchedData(@Nullable PartitionError error, List<ReadResult> results, ByteBudget budget) {
+  FetchedData(
+      @Nullable PartitionError error, List<ReadResult> results, FetchCoordinator coordinator) {
     this.error = error;
     this.results = results;
-    this.budget = budget;
+    this.coordinator = coordinator;
   }
 
   /** Returns the error that failed the whole fetch, or null. */
@@ -41,13 +41,18 @@ public final class FetchedData {
     return results.stream().map(ReadResult::slice).filter(Objects::nonNull).toList();
   }
 
-  /** Releases the segment files and this response's part of the budget. */
+  long heapBytes() {
+    return results.stream().mapToLong(ReadResult::heapBytes).sum();
+  }
+
+  /** Releases the segment files and this response's part of the budgets. */
   public void release() {
     if (!released.compareAndSet(false, true)) {
       throw new IllegalStateException("Fetched data was released twice");
     }
     for (FetchSlice slice : slices()) {
-      budget.release(slice.bytes());
+      coordinator.responseBudget().release(slice.bytes());
+      coordinator.heapBudget().release(slice.heapBytes());
       slice.release();
     }
   }

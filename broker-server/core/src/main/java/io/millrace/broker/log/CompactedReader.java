@@ -77,7 +77,7 @@ public record CompactedReader(CompactedPrefix compacted) {
           });
       FileRange range = new FileRange(file.handle().acquire(), position, bytes);
       return new FetchSlice(
-          List.of(range), List.of(file.handle()), bytes, baseOffset, nextOffset, records);
+          List.of(range), List.of(file.handle()), baseOffset, nextOffset, records, List.of(), 0);
     }
 
     @Nullable OffsetAndTimestamp offsetForTimestamp(

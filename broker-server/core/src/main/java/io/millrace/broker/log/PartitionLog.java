@@ -272,12 +272,19 @@ public final class PartitionLog implements ReadableLog, AutoCloseable {
    * batches are omitted. The slice is empty if no batch qualifies; the caller must release it.
    *
    * @param endOffset only batches that end at or before this offset qualify
-   * @param maxBytes size limit, which the first batch may exceed
+   * @param aborted records to omit as well; {@code offset} must not be one of them
    */
-  public FetchSlice slice(long offset, long endOffset, int maxBytes) throws IOException {
+  public FetchSlice slice(long offset, long endOffset, AbortedOffsets aborted, ReadLimits limits)
+      throws IOException {
     FetchSlice slice =
-        indexes.lookUp(view -> SliceBuilder.build(view, offset, endOffset, maxBytes));
+        indexes.lookUp(view -> SliceBuilder.build(view, offset, endOffset, aborted, limits));
     return slice == null ? FetchSlice.empty(offset) : slice;
+  }
+
+  /** Returns a slice that omits no records, and whose only limit is its size. */
+  public FetchSlice slice(long offset, long endOffset, int maxBytes) throws IOException {
+    var limits = new ReadLimits(Long.MAX_VALUE, maxBytes, maxBytes);
+    return slice(offset, endOffset, AbortedOffsets.NONE, limits);
   }
 
   /** Visits the control batches at or after an index, in order. The visitor may keep them. */

@@ -1,200 +1,175 @@
 package io.millrace.broker.log;
 
-import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.FileCache;
-import io.millrace.broker.io.FileRange;
 import io.millrace.broker.log.segment.CorruptIndexException;
 import io.millrace.broker.log.segment.HeaderIterator;
+import io.millrace.broker.log.segment.IndexCursor;
 import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogSegment;
+import io.millrace.protocol.message.OffsetRange;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
 
 /**
- * Builds one {@link FetchSlice}. Index entries lie on batch boundaries, so the builder advances
- * from entry to entry and reads batch headers only where a limit falls between two entries. Runs
- * inside {@link LogState#read}.
+ * Chooses the batches of one {@link FetchSlice}. Only a limit ends the slice: the builder steps
+ * over control batches, aborted records and the ends of segments.
+ *
+ * <p>Index entries lie on batch boundaries, so the builder advances from entry to entry. It reads
+ * batch headers only where it needs a part of the span between two entries. Runs inside {@link
+ * LogState#read}.
  */
 final class SliceBuilder {
 
-  /** Each region costs one system call to send. */
-  private static final int MAX_REGIONS = 64;
-
-  private static final int INDEX_READ_ENTRIES = 16;
+  /** The memory of a skipped range, as an object and in the header of the response. */
+  private static final int SKIPPED_RANGE_BYTES = 80;
 
   private final LogView view;
   private final long endOffset;
-  private final int maxBytes;
-  private final List<FileRange> regions = new ArrayList<>();
-  private final List<FileCache.Handle> handles = new ArrayList<>();
+  private final AbortedOffsets aborted;
+  private final ReadLimits limits;
+  private final RunCollector runs;
+  private final List<OffsetRange> skipped = new ArrayList<>();
 
-  private long baseOffset = -1;
+  private long baseOffset;
   private long nextOffset;
+
+  /** The next aborted offset or the end offset, whichever comes first. */
+  private long stopOffset;
+
+  private long records;
   private int bytes;
+  private long heapBytes;
   private boolean full;
 
-  @SuppressWarnings("NullAway.Init") // Set by addSegment.
-  private LogSegment segment;
-
-  private int regionStart;
-  private int position;
-  private long index;
-
-  private SliceBuilder(LogView view, long offset, long endOffset, int maxBytes) {
+  private SliceBuilder(
+      LogView view, long offset, long endOffset, AbortedOffsets aborted, ReadLimits limits) {
     this.view = view;
     this.nextOffset = offset;
     this.endOffset = endOffset;
-    this.maxBytes = maxBytes;
+    this.stopOffset = Math.min(endOffset, aborted.next(offset));
+    this.aborted = aborted;
+    this.limits = limits;
+    this.runs = new RunCollector(view.fromOffset(offset).get(0));
   }
 
-  static FetchSlice build(LogView view, long offset, long endOffset, int maxBytes)
+  static FetchSlice build(
+      LogView view, long offset, long endOffset, AbortedOffsets aborted, ReadLimits limits)
       throws IOException {
     long end = Math.min(endOffset, view.logEndOffset());
     if (offset < view.logStartOffset() || offset >= end) {
       return FetchSlice.empty(offset);
     }
-    SliceBuilder builder = new SliceBuilder(view, offset, end, maxBytes);
+    return new SliceBuilder(view, offset, end, aborted, limits).fill();
+  }
+
+  private FetchSlice fill() throws IOException {
+    long offset = nextOffset;
     try {
       Iterator<LogSegment> segments = view.fromOffset(offset).iterator();
-      while (segments.hasNext() && !builder.full) {
-        builder.addSegment(segments.next());
+      while (segments.hasNext() && !full) {
+        addSegment(segments.next());
       }
-      return builder.slice(offset);
+      runs.leaveRunInFile();
     } catch (IOException | RuntimeException e) {
-      builder.handles.forEach(FileCache.Handle::release);
+      runs.handles.forEach(FileCache.Handle::release);
       throw e;
     }
-  }
-
-  private FetchSlice slice(long offset) {
     if (bytes == 0) {
-      handles.forEach(FileCache.Handle::release);
       return FetchSlice.empty(offset);
     }
-
-    return new FetchSlice(regions, handles, bytes, baseOffset, nextOffset, nextOffset - baseOffset);
+    return new FetchSlice(
+        runs.regions, runs.handles, baseOffset, nextOffset, records, skipped, heapBytes);
   }
 
-  private void addSegment(LogSegment next) throws IOException {
-    if (nextOffset >= view.endOf(next).offset()) {
+  private void addSegment(LogSegment segment) throws IOException {
+    IndexEntry end = view.endOf(segment);
+    if (nextOffset >= end.offset()) {
       return;
     }
-    segment = next;
-    DiskFile file = segment.log().acquire();
-    handles.add(segment.log());
-    int end = view.endOf(next).position();
-    long wanted = nextOffset;
-    int at = seekRecords(wanted, end, -1);
-    if (at < 0) {
-      throw new CorruptIndexException(segment, "offset " + wanted + " is not in the index");
-    }
-    skipTo(wanted, end);
-    while (at >= 0 && !full) {
-      at = addRun(file, at + 1, end, view.endOf(next).offset());
-      closeRegion(file);
+    IndexCursor index = new IndexCursor(segment, end, nextOffset);
+    while (!full && nextOffset < end.offset()) {
+      IndexCursor.Span span = index.seek(nextOffset);
+      addSpan(segment, span.start(), span.end());
     }
   }
 
-  /**
-   * Moves to the last index entry at or before an offset. Returns its ordinal, or -1 unless it is a
-   * record batch between {@code afterPosition} and {@code end}.
-   */
-  private int seekRecords(long offset, int end, int afterPosition) throws IOException {
-    int at = segment.index().floor(IndexEntry::offset, offset);
-    IndexEntry entry = segment.index().entry(at);
-    if (entry == null
-        || !entry.isRecords()
-        || entry.position() >= end
-        || entry.position() <= afterPosition) {
-      return -1;
+  /** Adds a span whole if possible, and otherwise batch by batch. */
+  private void addSpan(LogSegment segment, IndexEntry start, IndexEntry end) throws IOException {
+    boolean atStart = start.offset() == nextOffset;
+    if (atStart && addRest(segment, start.position(), nextOffset, end)) {
+      return;
     }
-    position = entry.position();
-    regionStart = position;
-    index = entry.index();
-    nextOffset = entry.offset();
-    return at;
-  }
-
-  /** Advances to the batch that contains an offset. */
-  private void skipTo(long offset, int end) throws IOException {
-    if (nextOffset < offset) {
-      HeaderIterator headers = headers(end, false);
-      while (headers.next() && headers.nextOffset() <= offset) {
-        // Skip earlier batches.
+    HeaderIterator batch =
+        new HeaderIterator(
+            segment, start.position(), end.position(), start.index(), start.offset(), atStart);
+    while (!full && nextOffset < end.offset()) {
+      if (!batch.next()) {
+        throw new CorruptIndexException(segment, "offset " + nextOffset + " not found");
       }
-      position = headers.position();
-      index = headers.index();
-      nextOffset = headers.offset();
-      regionStart = position;
-    }
-    if (baseOffset < 0) {
-      baseOffset = nextOffset;
+      long batchEnd = batch.nextOffset();
+      if (batchEnd <= nextOffset || addRest(segment, batch.position(), batch.offset(), end)) {
+        continue;
+      }
+      if (fits(batch.size(), batchEnd) || (bytes == 0 && batchEnd <= stopOffset)) {
+        add(segment, batch.position(), batch.size(), batch.offset(), batchEnd);
+      } else {
+        full = true;
+      }
     }
   }
 
-  private HeaderIterator headers(int end, boolean trusted) {
-    return new HeaderIterator(segment, position, end, index, nextOffset, trusted);
-  }
-
-  /**
-   * Adds record batches up to the next control batch. Returns the ordinal of the index entry where
-   * records continue, or -1 at a limit or the end of the segment.
-   */
-  private int addRun(DiskFile file, int fromEntry, int end, long segmentEndOffset)
+  /** Adds the batches from a position to the end of their span. Returns false unless all fit. */
+  private boolean addRest(LogSegment segment, int position, long offset, IndexEntry end)
       throws IOException {
-    int at = fromEntry;
-    while (true) {
-      List<IndexEntry> entries = segment.index().entries(at, INDEX_READ_ENTRIES);
-      for (IndexEntry entry : entries) {
-        if (entry.position() >= end) {
-          addUpTo(end, segmentEndOffset, 0);
-          return -1;
-        }
-        addUpTo(entry.position(), entry.offset(), entry.index());
-        if (full) {
-          return -1;
-        }
-        if (!entry.isRecords()) {
-          closeRegion(file);
-          return full ? -1 : seekRecords(entry.offset(), end, entry.position());
-        }
-      }
-      if (entries.isEmpty()) {
-        addUpTo(end, segmentEndOffset, 0);
-        return -1;
-      }
-      at += entries.size();
+    int size = end.position() - position;
+    boolean fits = fits(size, end.offset());
+    if (fits) {
+      add(segment, position, size, offset, end.offset());
+    }
+    return fits;
+  }
+
+  private boolean fits(int size, long toOffset) {
+    return toOffset <= stopOffset
+        && size <= limits.bytes() - bytes
+        && toOffset - nextOffset <= limits.records() - records;
+  }
+
+  private void add(LogSegment segment, int position, int size, long fromOffset, long toOffset)
+      throws IOException {
+    if (!takeHeap(runs.bytesToCopy(segment, position))) {
+      return;
+    }
+    runs.add(segment, position, position + size, view.endOf(segment).position());
+    if (bytes == 0) {
+      baseOffset = fromOffset;
+    }
+    bytes += size;
+    records += toOffset - nextOffset;
+    nextOffset = toOffset;
+    full = bytes >= limits.bytes() || records >= limits.records() || nextOffset >= endOffset;
+    if (!full && nextOffset == stopOffset && takeHeap(SKIPPED_RANGE_BYTES)) {
+      skipAborted();
     }
   }
 
-  /** Adds the record batches before a boundary, as far as the limits allow. */
-  private void addUpTo(int boundary, long boundaryOffset, long boundaryIndex) throws IOException {
-    if (boundaryOffset <= endOffset && (long) bytes + boundary - position <= maxBytes) {
-      bytes += boundary - position;
-      position = boundary;
-      nextOffset = boundaryOffset;
-      index = boundaryIndex;
-    } else {
-      HeaderIterator headers = headers(boundary, true);
-      while (headers.next()
-          && headers.nextOffset() <= endOffset
-          && (bytes == 0 || (long) bytes + headers.size() <= maxBytes)) {
-        bytes += headers.size();
-        position += headers.size();
-        nextOffset = headers.nextOffset();
-      }
+  private void skipAborted() {
+    long after = Math.min(endOffset, aborted.skip(nextOffset));
+    skipped.add(OffsetRange.newBuilder().setFirst(nextOffset).setEnd(after).build());
+    nextOffset = after;
+    stopOffset = Math.min(endOffset, aborted.next(after));
+    full = after == endOffset;
+  }
+
+  /** Counts heap against its limit. If it does not fit, this ends the slice and returns false. */
+  private boolean takeHeap(int size) {
+    if (size > limits.heapBytes() - heapBytes) {
       full = true;
+      return false;
     }
-    full |= bytes >= maxBytes || nextOffset >= endOffset;
-  }
-
-  private void closeRegion(DiskFile file) {
-    if (position > regionStart) {
-      regions.add(new FileRange(file, regionStart, position - regionStart));
-      regionStart = position;
-      full |= regions.size() >= MAX_REGIONS;
-    }
+    heapBytes += size;
+    return true;
   }
 }

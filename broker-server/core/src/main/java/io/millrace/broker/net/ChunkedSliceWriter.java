@@ -1,6 +1,6 @@
 package io.millrace.broker.net;
 
-import io.millrace.broker.io.FileRange;
+import io.millrace.broker.io.ByteRange;
 import io.millrace.broker.log.FetchSlice;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufAllocator;
@@ -42,7 +42,7 @@ final class ChunkedSliceWriter extends ChunkedWriteHandler {
   }
 
   private final class Chunks implements ChunkedInput<ByteBuf> {
-    private final Deque<FileRange> unread = new ArrayDeque<>();
+    private final Deque<ByteRange> unread = new ArrayDeque<>();
     private final long length;
     private final LongConsumer onProgress;
     private long progress;
@@ -58,7 +58,7 @@ final class ChunkedSliceWriter extends ChunkedWriteHandler {
     @Override
     public @Nullable ByteBuf readChunk(ByteBufAllocator allocator) {
       if (reading == null) {
-        List<FileRange> ranges = nextRanges();
+        List<ByteRange> ranges = nextRanges();
         reading =
             CompletableFuture.supplyAsync(() -> ResponseWriter.read(ranges, allocator), readPool);
         // Asynchronous, because resuming from inside this method would reenter the transfer.
@@ -80,16 +80,15 @@ final class ChunkedSliceWriter extends ChunkedWriteHandler {
       return readChunk(ctx.alloc());
     }
 
-    private List<FileRange> nextRanges() {
-      List<FileRange> ranges = new ArrayList<>();
+    private List<ByteRange> nextRanges() {
+      List<ByteRange> ranges = new ArrayList<>();
       int free = CHUNK_BYTES;
       while (free > 0 && !unread.isEmpty()) {
-        FileRange next = unread.remove();
+        ByteRange next = unread.remove();
         int bytes = Math.min(free, next.length());
-        ranges.add(new FileRange(next.file(), next.position(), bytes));
+        ranges.add(next.slice(0, bytes));
         if (bytes < next.length()) {
-          unread.addFirst(
-              new FileRange(next.file(), next.position() + bytes, next.length() - bytes));
+          unread.addFirst(next.slice(bytes, next.length() - bytes));
         }
         free -= bytes;
       }

@@ -9,7 +9,7 @@ import org.jspecify.annotations.Nullable;
  * An encoded response that has not been written yet.
  *
  * @param head the whole frame, or the part before the slices
- * @param slices the payload as file ranges; may be empty
+ * @param slices the payload of a fetch; may be empty
  * @param release releases the slices after the write has completed or failed
  * @param bytes the size of the whole frame
  * @param closeReason if set, the connection is closed after the write
@@ -49,7 +49,7 @@ record OutboundResponse(
     return new OutboundResponse(frame, List.of(), NOTHING, frame.readableBytes(), reason, false);
   }
 
-  /** Returns the memory that the response needs until it is written. Sendfile needs none. */
+  /** Returns the direct memory that the response holds until it is written. */
   long bufferedBytes() {
     long sliceBytes = bytesOf(slices);
     return sliceBytes <= ResponseWriter.COPY_BYTES ? bytes : bytes - sliceBytes;

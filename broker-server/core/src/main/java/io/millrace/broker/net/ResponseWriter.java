@@ -5,13 +5,12 @@ import static java.util.Objects.requireNonNull;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
-import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.ByteRange;
 import io.millrace.broker.io.FileRange;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.ByteBufAllocator;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFuture;
-import java.io.EOFException;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.util.ArrayList;
@@ -161,28 +160,28 @@ final class ResponseWriter {
     if (tls != null) {
       return channel.write(tls.chunksOf(response.slices(), this::transferred));
     }
-    List<FileRange> ranges = new ArrayList<>();
+    List<ByteRange> ranges = new ArrayList<>();
     response.slices().forEach(slice -> ranges.addAll(slice.regions()));
-    if (sliceBytes <= COPY_BYTES
-        || ranges.stream().anyMatch(range -> range.file().channelOrNull() == null)) {
+    if (sliceBytes <= COPY_BYTES || ranges.stream().anyMatch(ResponseWriter::lacksSendfile)) {
       return channel.write(read(ranges, channel.alloc()));
     }
     ChannelFuture last = null;
-    for (FileRange range : ranges) {
-      last =
-          channel.write(
-              new SliceRegion(range.file(), range.position(), range.length(), this::transferred));
+    for (ByteRange range : ranges) {
+      last = channel.write(new SliceRegion(range, this::transferred));
+      if (range instanceof FileRange) {
+        metrics.fileBytesOut.increment(range.length());
+      }
     }
-    metrics.fileBytesOut.increment(sliceBytes);
     return requireNonNull(last); // There is a range, because sliceBytes is positive.
   }
 
-  /** Copies file ranges into a new buffer. May be called from any thread. */
-  static ByteBuf read(List<FileRange> ranges, ByteBufAllocator allocator) {
-    ByteBuf copy = allocator.ioBuffer(ranges.stream().mapToInt(FileRange::length).sum());
+  /** Copies ranges into a new buffer. May be called from any thread. */
+  static ByteBuf read(List<ByteRange> ranges, ByteBufAllocator allocator) {
+    ByteBuf copy = allocator.ioBuffer(ranges.stream().mapToInt(ByteRange::length).sum());
     try {
-      for (FileRange range : ranges) {
-        readInto(copy, range.file(), range.position(), range.length());
+      for (ByteRange range : ranges) {
+        range.copyTo(copy.nioBuffer(copy.writerIndex(), range.length()));
+        copy.writerIndex(copy.writerIndex() + range.length());
       }
       return copy.retain();
     } catch (IOException e) {
@@ -192,18 +191,8 @@ final class ResponseWriter {
     }
   }
 
-  private static void readInto(ByteBuf target, DiskFile file, long position, int length)
-      throws IOException {
-    int done = 0;
-    while (done < length) {
-      int read = file.read(target.nioBuffer(target.writerIndex(), length - done), position + done);
-      if (read <= 0) {
-        throw new EOFException(
-            "File ends at " + file.size() + ", expected at least " + (position + length));
-      }
-      target.writerIndex(target.writerIndex() + read);
-      done += read;
-    }
+  private static boolean lacksSendfile(ByteRange range) {
+    return range instanceof FileRange stored && stored.file().channelOrNull() == null;
   }
 
   private void finished(OutboundResponse response, @Nullable Throwable failure) {

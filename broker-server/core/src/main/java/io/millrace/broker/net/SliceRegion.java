@@ -1,53 +1,45 @@
 package io.millrace.broker.net;
 
-import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.ByteRange;
 import io.netty.channel.FileRegion;
 import io.netty.util.AbstractReferenceCounted;
-import java.io.EOFException;
 import java.io.IOException;
 import java.nio.channels.WritableByteChannel;
 import java.util.function.LongConsumer;
 
 /**
- * A range of a segment file for a zero-copy transfer. Unlike Netty's {@code DefaultFileRegion}, it
- * does not close the file, which other readers share.
+ * Writes a region of a fetch slice straight to the socket. Netty's {@code DefaultFileRegion} would
+ * close the file, which other readers share. A heap buffer would be copied to direct memory, and
+ * stay there for as long as a slow client takes.
  */
 final class SliceRegion extends AbstractReferenceCounted implements FileRegion {
 
-  private final DiskFile file;
-  private final long start;
-  private final long count;
+  private final ByteRange range;
   private final LongConsumer onProgress;
   private long transferred;
 
-  SliceRegion(DiskFile file, long start, long count, LongConsumer onProgress) {
-    this.file = file;
-    this.start = start;
-    this.count = count;
+  SliceRegion(ByteRange range, LongConsumer onProgress) {
+    this.range = range;
     this.onProgress = onProgress;
   }
 
   @Override
   public long transferTo(WritableByteChannel target, long position) throws IOException {
-    long rest = count - position;
+    int rest = range.length() - (int) position;
     if (rest <= 0) {
       return 0;
     }
-    long written = file.transferTo(start + position, rest, target);
+    long written = range.slice((int) position, rest).transferTo(target);
     if (written > 0) {
       transferred += written;
       onProgress.accept(written);
-    } else if (file.size() < start + count) {
-      // Otherwise Netty would retry the write forever.
-      throw new EOFException(
-          "File ends at " + file.size() + ", expected at least " + (start + count));
     }
     return written;
   }
 
   @Override
   public long position() {
-    return start;
+    return 0;
   }
 
   @Override
@@ -63,7 +55,7 @@ final class SliceRegion extends AbstractReferenceCounted implements FileRegion {
 
   @Override
   public long count() {
-    return count;
+    return range.length();
   }
 
   @Override

@@ -4,6 +4,7 @@ import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.limit.Quota;
+import io.millrace.broker.log.AbortedOffsets;
 import io.millrace.broker.raft.ProposalCallback;
 import io.millrace.broker.state.ConsumerGroupTable;
 import io.millrace.broker.state.GroupOffsets;

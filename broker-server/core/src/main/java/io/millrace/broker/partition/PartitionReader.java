@@ -1,7 +1,9 @@
 package io.millrace.broker.partition;
 
+import io.millrace.broker.log.AbortedOffsets;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.ReadLimits;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.OffsetRange;
 import java.io.IOException;
@@ -21,9 +23,6 @@ import java.util.List;
  * <p>Thread-safe.
  */
 public record PartitionReader(Partition partition) {
-
-  /** Each run of batches costs an index lookup and a system call. */
-  private static final int MAX_RUNS = 64;
 
   /**
    * Who reads, and from where.
@@ -45,14 +44,15 @@ public record PartitionReader(Partition partition) {
 
   /**
    * Reads whole batches, of which only the first may exceed the limits. That blocks on the disk. If
-   * a limit is not positive, this only compares offsets, and may run on any thread.
+   * the limit on records or bytes is not positive, this only compares offsets, and may run on any
+   * thread.
    *
    * @param confirmed whether {@link Partition#confirmLeader} has succeeded since the request
    *     arrived. If not, a position above the high watermark may be valid on a newer leader. The
    *     error is then retriable, because {@code OFFSET_OUT_OF_RANGE} would make a consumer reset
    *     its position.
    */
-  public ReadResult read(Request request, boolean confirmed, long maxRecords, long maxBytes) {
+  public ReadResult read(Request request, boolean confirmed, ReadLimits limits) {
     if (partition.checkLeader().andThen(() -> checkClaim(request))
         instanceof PartitionError error) {
       return ReadResult.failed(error);
@@ -64,10 +64,10 @@ public record PartitionReader(Partition partition) {
       return checked;
     }
     long end = endOffset(request);
-    if (position >= end || maxRecords <= 0 || maxBytes <= 0) {
+    if (position >= end || limits.records() <= 0 || limits.bytes() <= 0) {
       return ReadResult.empty(position, position < end);
     }
-    ReadResult result = readRuns(request, end, maxRecords, maxBytes);
+    ReadResult result = readVisible(request, end, limits);
     if (position < partition.logStartOffset()) {
       // Retention has just passed the position, and has forgotten which records were aborted.
       result.release();
@@ -139,7 +139,7 @@ public record PartitionReader(Partition partition) {
   }
 
   /**
-   * Reads the runs of batches between aborted records. Without such records, there is one run.
+   * Reads batches, and lists the aborted records that it leaves out.
    *
    * <pre>
    * offset    40 41 42 43 44 45 46 47
@@ -150,51 +150,36 @@ public record PartitionReader(Partition partition) {
    * <p>Aborted records do not count against the limits. Otherwise a long aborted run would fill
    * every response with nothing, and hide the records after it.
    */
-  private ReadResult readRuns(Request request, long end, long recordsLeft, long bytesLeft) {
+  private ReadResult readVisible(Request request, long end, ReadLimits limits) {
     var aborted = request.uncommitted ? AbortedOffsets.NONE : partition.transactions().aborted();
     List<OffsetRange> skipped = new ArrayList<>(0);
-    FetchSlice all = null;
-    long position = request.position;
-    for (int runs = 0; runs < MAX_RUNS && recordsLeft > 0 && bytesLeft > 0; runs++) {
-      long runStart = Math.min(end, aborted.skip(position));
-      if (runStart > position) {
-        skipped.add(OffsetRange.newBuilder().setFirst(position).setEnd(runStart).build());
-        position = runStart;
-      }
-      if (position == end) {
-        break;
-      }
-      long runEnd = Math.min(end, aborted.next(position));
-      FetchSlice run;
-      try {
-        run = readRun(request, position, runEnd, recordsLeft, (int) bytesLeft);
-      } catch (IOException | RuntimeException e) {
-        if (all != null) {
-          all.release();
-        }
-        return ReadResult.failed(partition.readFailed(position, e));
-      }
-      boolean fits = all == null || (run.bytes() <= bytesLeft && run.records() <= recordsLeft);
-      if (run.isEmpty() || !fits) {
-        run.release();
-        break;
-      }
-      all = all == null ? run : all.concat(run);
-      position = run.nextOffset();
-      recordsLeft -= run.records();
-      bytesLeft -= run.bytes();
-      if (position != runEnd) {
-        break; // At a limit, or in the compacted file, which has no aborted records.
-      }
+    long from = Math.min(end, aborted.skip(request.position));
+    if (from > request.position) {
+      skipped.add(OffsetRange.newBuilder().setFirst(request.position).setEnd(from).build());
     }
-    return new ReadResult(null, all, skipped, position, position < end);
+    if (from == end) {
+      return new ReadResult(null, null, skipped, end, false);
+    }
+    FetchSlice slice;
+    try {
+      slice = slice(request, from, end, aborted, limits);
+    } catch (IOException | RuntimeException e) {
+      return ReadResult.failed(partition.readFailed(from, e));
+    }
+    if (slice.isEmpty()) {
+      slice.release();
+      return new ReadResult(null, null, skipped, from, true);
+    }
+    skipped.addAll(slice.skipped());
+    return new ReadResult(null, slice, skipped, slice.nextOffset(), slice.nextOffset() < end);
   }
 
-  /** Reads consecutive batches from the compacted file or the segments. */
-  private FetchSlice readRun(Request request, long from, long end, long maxRecords, int maxBytes)
+  /** Reads from the compacted file, which has no aborted records, or else from the segments. */
+  private FetchSlice slice(
+      Request request, long from, long end, AbortedOffsets aborted, ReadLimits limits)
       throws IOException {
     PartitionLog log = partition.log();
-    FetchSlice compacted = log.compactedReader().slice(from, maxRecords, maxBytes);
+    FetchSlice compacted = log.compactedReader().slice(from, limits.records(), limits.bytes());
     if (compacted != null) {
       return compacted;
     }
@@ -202,12 +187,6 @@ public record PartitionReader(Partition partition) {
       // The client reported this batch as corrupt. Reading it throws if the stored one is.
       log.readAtOffset(request.unreadableOffset);
     }
-    FetchSlice slice = log.slice(from, from + Math.min(maxRecords, end - from), maxBytes);
-    if (slice.isEmpty() && maxRecords < end - from) {
-      // The next batch has more records than the limit, so return only that batch.
-      slice.release();
-      return log.slice(from, end, 1);
-    }
-    return slice;
+    return log.slice(from, end, aborted, limits);
   }
 }

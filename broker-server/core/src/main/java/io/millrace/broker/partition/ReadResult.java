@@ -38,6 +38,10 @@ public record ReadResult(
     return slice == null ? 0 : slice.bytes();
   }
 
+  public long heapBytes() {
+    return slice == null ? 0 : slice.heapBytes();
+  }
+
   /** Counts the records from the position, which may be in the middle of the first batch. */
   public long recordsFrom(long position) {
     return slice == null ? 0 : Math.min(slice.records(), slice.nextOffset() - position);

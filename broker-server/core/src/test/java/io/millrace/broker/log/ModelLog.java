@@ -202,9 +202,7 @@ final class ModelLog {
         assertThat(got.slice(got.position(), item.size())).as(what).isEqualTo(item.stored);
         got.position(got.position() + item.size());
       }
-      if (slice.regions().size() < 64) {
-        assertThat(taken).as(what + ": batches").isEqualTo(expected.size());
-      }
+      assertThat(taken).as(what + ": batches").isEqualTo(expected.size());
       assertThat(slice.baseOffset()).as(what).isEqualTo(expected.get(0).baseOffset);
       assertThat(slice.nextOffset()).as(what).isEqualTo(expected.get(taken - 1).nextOffset);
     }

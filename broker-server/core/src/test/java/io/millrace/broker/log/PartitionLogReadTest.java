@@ -93,7 +93,7 @@ class PartitionLogReadTest {
     int fetches = 0;
     while (position < log.logEndOffset()) {
       FetchSlice slice = log.slice(position, log.logEndOffset(), 1 << 20);
-      assertThat(slice.regions().size()).isLessThanOrEqualTo(64);
+      assertThat(slice.regions().size()).isLessThanOrEqualTo(4);
       ByteBuffer bytes = TestBatches.bytesOf(slice);
       for (int at = 0; at < bytes.limit(); at += 100) {
         assertThat(BatchHeader.isControl(bytes, at)).isFalse();
@@ -104,7 +104,7 @@ class PartitionLogReadTest {
       fetches++;
     }
     assertThat(position).isEqualTo(1500);
-    assertThat(fetches).isLessThan(30);
+    assertThat(fetches).isEqualTo(1);
   }
 
   @Test

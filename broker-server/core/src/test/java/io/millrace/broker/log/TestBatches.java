@@ -1,6 +1,6 @@
 package io.millrace.broker.log;
 
-import io.millrace.broker.io.FileRange;
+import io.millrace.broker.io.ByteRange;
 import io.millrace.broker.state.message.TimeEntry;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
@@ -62,11 +62,9 @@ public final class TestBatches {
   /** All bytes of a slice. */
   public static ByteBuffer bytesOf(FetchSlice slice) throws java.io.IOException {
     ByteBuffer all = ByteBuffer.allocate(slice.bytes());
-    for (FileRange region : slice.regions()) {
+    for (ByteRange region : slice.regions()) {
       ByteBuffer part = ByteBuffer.allocate(region.length());
-      if (!region.file().readFully(part, region.position())) {
-        throw new java.io.IOException("the file ends inside " + region);
-      }
+      region.copyTo(part);
       all.put(part.flip());
     }
     return all.flip();

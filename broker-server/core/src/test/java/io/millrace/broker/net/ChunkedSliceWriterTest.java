@@ -80,6 +80,19 @@ class ChunkedSliceWriterTest {
   }
 
   @Test
+  void splitsHeapRegionsBetweenChunks() {
+    new Random(1).nextBytes(content);
+    slice = TestSlices.onHeap(content);
+    channel.pipeline().addLast(writer);
+    channel.writeAndFlush(writer.chunksOf(List.of(slice), bytes -> {}));
+
+    runReads();
+
+    assertThat(Unpooled.copiedBuffer(channel.outboundMessages().toArray(ByteBuf[]::new)))
+        .isEqualTo(Unpooled.wrappedBuffer(content));
+  }
+
+  @Test
   void aClientThatDoesNotReadHoldsOneChunk() throws IOException {
     channel
         .pipeline()

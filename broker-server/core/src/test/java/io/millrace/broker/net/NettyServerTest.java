@@ -1301,6 +1301,20 @@ class NettyServerTest {
   }
 
   @Test
+  void sendsAHeapRegionThatExceedsTheSocketBuffers() throws IOException {
+    byte[] content = new byte[8 << 20];
+    new Random(7).nextBytes(content);
+    handle(
+        ApiKind.FETCH, (request, responder) -> respondWith(responder, TestSlices.onHeap(content)));
+    start(config());
+    try (RawClient client = connect()) {
+      client.send(ApiKind.FETCH, 2, FetchRequest.getDefaultInstance());
+      assertThat(ByteBuffer.wrap(client.read().payload())).isEqualTo(ByteBuffer.wrap(content));
+      assertThat(metrics.fileBytesOut.count()).isZero();
+    }
+  }
+
+  @Test
   void closedConnectionReleasesSlices() throws IOException {
     Path path = dir.resolve("segment");
     Files.write(path, new byte[1 << 20]);

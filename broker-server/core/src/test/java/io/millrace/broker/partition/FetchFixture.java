@@ -5,8 +5,8 @@ import io.millrace.broker.api.FetchHandler;
 import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.fetch.FetchCoordinator;
 import io.millrace.broker.fetch.FetchedData;
+import io.millrace.broker.io.ByteRange;
 import io.millrace.broker.io.Disk;
-import io.millrace.broker.io.FileRange;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.FetchSlice;
@@ -135,13 +135,10 @@ final class FetchFixture implements AutoCloseable {
   static List<Long> baseOffsets(FetchSlice slice) {
     List<Long> offsets = new ArrayList<>();
     long expected = slice.baseOffset();
-    for (FileRange region : slice.regions()) {
+    for (ByteRange region : slice.regions()) {
       ByteBuffer bytes = ByteBuffer.allocate(region.length());
       try {
-        while (bytes.hasRemaining()
-            && region.file().read(bytes, region.position() + bytes.position()) > 0) {
-          // Continue until the buffer is full.
-        }
+        region.copyTo(bytes);
       } catch (IOException e) {
         throw new UncheckedIOException(e);
       }

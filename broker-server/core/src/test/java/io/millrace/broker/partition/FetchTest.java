@@ -7,6 +7,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.io.ByteRange;
+import io.millrace.broker.io.HeapRange;
 import io.millrace.broker.partition.FetchFixture.Fetch;
 import io.millrace.broker.state.message.LogStartEntry;
 import io.millrace.common.ErrorCode;
@@ -312,6 +314,39 @@ class FetchTest {
       assertThat(fetch.requestCode()).isEqualTo(ErrorCode.NONE);
       assertThat(fetch.bytes()).isBetween(1000L, 12_500L);
     }
+  }
+
+  @Test
+  void copiesOfStalledResponsesStayWithinTheHeapBudget() {
+    fixture.close();
+    fixture = new FetchFixture(directory.resolve("heap"), 2, 1 << 20, 100);
+    for (int i = 0; i < 400; i++) {
+      partition(i % 2).store(1, 100);
+      partition(i % 2)
+          .raft
+          .commitForeign(ControlBatch.encode(ControlType.NO_OP.code(), new byte[1]));
+    }
+    var heap = fixture.coordinator.heapBudget();
+    fixture.fetch(request(partition(0).from(190)).setMinBytes(1 << 20)).cancel.run();
+    assertThat(heap.used()).as("after an attempt that found too little").isZero();
+
+    List<Fetch> stalled = new ArrayList<>();
+    long copied = 0;
+    for (int i = 0; i < 100; i++) {
+      Fetch fetch = fixture.fetch(partition(0).from(0), partition(1).from(0));
+      stalled.add(fetch);
+      assertThat(fetch.response.slices()).hasSize(2);
+      copied +=
+          fetch.response.slices().stream()
+              .flatMap(slice -> slice.regions().stream())
+              .filter(HeapRange.class::isInstance)
+              .mapToLong(ByteRange::length)
+              .sum();
+    }
+
+    assertThat(heap.used()).isEqualTo(copied).isBetween(heap.limit() / 2, heap.limit());
+    stalled.forEach(fetch -> fetch.response.release());
+    assertThat(heap.used()).isZero();
   }
 
   @Test

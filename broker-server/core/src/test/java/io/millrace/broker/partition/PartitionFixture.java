@@ -8,6 +8,7 @@ import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
 import io.millrace.broker.log.LogFixtures;
 import io.millrace.broker.log.PartitionLog;
+import io.millrace.broker.log.ReadLimits;
 import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.state.BatchId;
@@ -98,7 +99,7 @@ final class PartitionFixture implements AutoCloseable {
   /** Checks a position without reading any record. */
   ReadResult check(long position, long lastFetchedTerm) {
     var request = new PartitionReader.Request(position, lastFetchedTerm, "", 0, false, -1);
-    return partition.reader().read(request, true, 0, 0);
+    return partition.reader().read(request, true, ReadLimits.ZERO);
   }
 
   FetchPartition.Builder from(long position) {

@@ -6,7 +6,7 @@ import org.apache.kafka.common.message.FetchResponseData;
 import org.apache.kafka.common.record.internal.BaseRecords;
 import org.apache.kafka.common.record.internal.RecordsSend;
 
-/** A Fetch response whose batches stay in the segment files until they are sent. */
+/** A Fetch response whose batches stay in their slices until they are sent. */
 public final class ZeroCopyFetchResponse extends FetchResponseData implements BudgetedResponse {
 
   /** The batches of one partition. */
@@ -30,7 +30,7 @@ public final class ZeroCopyFetchResponse extends FetchResponseData implements Bu
     this.fetched = fetched;
   }
 
-  /** Returns the size of the batches that are sent from files. */
+  /** Returns the size of the batches that are sent from slices. */
   int sliceBytes() {
     return fetched.slices().stream().mapToInt(FetchSlice::bytes).sum();
   }

@@ -1,12 +1,12 @@
 package io.millrace.broker.replica.compaction;
 
+import io.millrace.broker.log.AbortedOffsets;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.SegmentSummary;
 import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.log.compacted.CompactedFileWriter;
 import io.millrace.broker.log.compacted.CompactedPrefix;
 import io.millrace.broker.log.compacted.message.Chunk;
-import io.millrace.broker.partition.AbortedOffsets;
 import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.InvalidBatchException;

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.io.KillPoints;
 import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.log.AbortedOffsets;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FetchSlice;
 import io.millrace.broker.log.FsyncPolicy;
@@ -15,7 +16,6 @@ import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.TestBatches;
 import io.millrace.broker.log.compacted.CompactedFile;
 import io.millrace.broker.log.segment.LogIdentity;
-import io.millrace.broker.partition.AbortedOffsets;
 import io.millrace.broker.state.message.CleanPoint;
 import io.millrace.common.Compression;
 import io.millrace.common.Header;

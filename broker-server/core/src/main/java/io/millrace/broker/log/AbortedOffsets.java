@@ -1,4 +1,4 @@
-package io.millrace.broker.partition;
+package io.millrace.broker.log;
 
 /**
  * The offsets of a partition's aborted records. Between the log start offset and the last stable
