@@ -8,6 +8,7 @@ import io.millrace.broker.fetch.FetchedData;
 import io.millrace.broker.partition.PartitionReader;
 import io.millrace.common.ErrorCode;
 import io.millrace.kafka.protocol.ApiTable;
+import io.millrace.kafka.protocol.Caller;
 import io.millrace.kafka.protocol.KafkaErrors;
 import io.millrace.kafka.protocol.KafkaRequest;
 import io.millrace.kafka.protocol.ZeroCopyFetchResponse;
@@ -40,8 +41,10 @@ record FetchApi(BrokerServices broker, Partitions partitions) {
 
   private static final FetchParams.Window UNLIMITED = new FetchParams.Window(Long.MAX_VALUE, 0);
 
+  private static final int FIRST_VERSION_WITH_TOPIC_IDS = 13;
+
   void register(ApiTable apis) {
-    apis.add(ApiKeys.FETCH, 4, 12, this::fetch);
+    apis.add(ApiKeys.FETCH, 4, 18, this::fetch);
   }
 
   private CompletableFuture<FetchResponseData> fetch(KafkaRequest<FetchRequestData> request) {
@@ -54,13 +57,7 @@ record FetchApi(BrokerServices broker, Partitions partitions) {
     List<FetchParams.Target> targets = new ArrayList<>();
     for (FetchTopic topic : data.topics()) {
       for (FetchPartition item : topic.partitions()) {
-        var leader =
-            partitions.leader(
-                request.caller(),
-                Permission.TOPIC_READ,
-                topic.topic(),
-                item.partition(),
-                item.currentLeaderEpoch());
+        var leader = leader(request, topic, item);
         leaders.add(leader);
         int maxBytes = maxBytes(item.partitionMaxBytes());
         var from = new PartitionReader.Request(item.fetchOffset(), 0, "", 0, uncommitted, -1);
@@ -80,6 +77,14 @@ record FetchApi(BrokerServices broker, Partitions partitions) {
             UNLIMITED,
             UNLIMITED);
     return read(params).thenApply(fetched -> toResponse(data, leaders, fetched));
+  }
+
+  private Partitions.Leader leader(KafkaRequest<?> request, FetchTopic topic, FetchPartition item) {
+    Caller caller = request.caller();
+    int epoch = item.currentLeaderEpoch();
+    return request.version() >= FIRST_VERSION_WITH_TOPIC_IDS
+        ? partitions.leader(caller, Permission.TOPIC_READ, topic.topicId(), item.partition(), epoch)
+        : partitions.leader(caller, Permission.TOPIC_READ, topic.topic(), item.partition(), epoch);
   }
 
   private static int maxBytes(int requested) {
@@ -113,7 +118,8 @@ record FetchApi(BrokerServices broker, Partitions partitions) {
     var response = new ZeroCopyFetchResponse(fetched);
     int index = 0;
     for (FetchTopic topic : request.topics()) {
-      var topicResponse = new FetchableTopicResponse().setTopic(topic.topic());
+      var topicResponse =
+          new FetchableTopicResponse().setTopic(topic.topic()).setTopicId(topic.topicId());
       response.responses().add(topicResponse);
       for (FetchPartition item : topic.partitions()) {
         PartitionData result = toResult(leaders.get(index), fetched, index);

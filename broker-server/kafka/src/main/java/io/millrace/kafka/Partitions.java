@@ -8,14 +8,18 @@ import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.partition.Partition;
 import io.millrace.kafka.protocol.Caller;
+import io.millrace.kafka.protocol.Ids;
 import io.millrace.protocol.message.CleanupPolicy;
 import io.millrace.protocol.message.RequestContext;
 import java.util.Comparator;
 import java.util.regex.Pattern;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.protocol.Errors;
 
-/** Finds local partitions by topic name, and checks the leader epochs of requests (KIP-320). */
+/**
+ * Finds local partitions by topic name or id, and checks the leader epochs of requests (KIP-320).
+ */
 record Partitions(BrokerServices broker) {
 
   /** For sorted maps of the partitions in a request, whose hash codes a client can make collide. */
@@ -35,7 +39,25 @@ record Partitions(BrokerServices broker) {
     if (!caller.authorize(permission, topicName)) {
       return new Leader(null, Errors.TOPIC_AUTHORIZATION_FAILED);
     }
-    TopicEntry topic = broker.metadata().state().topic(topicName);
+    return leader(broker.metadata().state().topic(topicName), number, epoch);
+  }
+
+  /**
+   * Does the same for a topic id (KIP-516). The id of a deleted topic stays unknown, even if a new
+   * topic has its name. ACLs name topics, so every caller learns that an id is unknown, as in
+   * Kafka.
+   */
+  Leader leader(Caller caller, Permission permission, Uuid topicId, int number, int epoch) {
+    TopicEntry topic = broker.metadata().state().topic(Ids.fromKafka(topicId));
+    if (topic == null) {
+      return new Leader(null, Errors.UNKNOWN_TOPIC_ID);
+    }
+    return caller.authorize(permission, topic.name())
+        ? leader(topic, number, epoch)
+        : new Leader(null, Errors.TOPIC_AUTHORIZATION_FAILED);
+  }
+
+  private Leader leader(TopicEntry topic, int number, int epoch) {
     if (topic == null || topic.partition(number) == null) {
       return new Leader(null, Errors.UNKNOWN_TOPIC_OR_PARTITION);
     }

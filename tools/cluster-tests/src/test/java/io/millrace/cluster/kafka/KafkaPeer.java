@@ -17,6 +17,7 @@ import java.util.stream.StreamSupport;
 import org.apache.kafka.clients.admin.AlterConfigOp.OpType;
 import org.apache.kafka.common.message.ApiVersionsResponseData;
 import org.apache.kafka.common.message.CreateTopicsResponseData;
+import org.apache.kafka.common.message.FetchRequestData;
 import org.apache.kafka.common.message.FetchResponseData;
 import org.apache.kafka.common.message.FindCoordinatorRequestData;
 import org.apache.kafka.common.message.OffsetFetchRequestData;
@@ -90,7 +91,16 @@ final class KafkaPeer implements AutoCloseable {
 
   /** Sends a request until it gets a final response, and waits until a change is in effect. */
   String respond(ApiMessage request) throws Exception {
-    AbstractResponse parsed = call(request);
+    if (request instanceof FetchRequestData fetch) {
+      var topic = fetch.topics().get(0);
+      topic.setTopicId(socket.topicId(topic.topic()));
+      return respond(fetch, KafkaSocket.LAST_FETCH_BY_NAME) + respond(fetch, versionOf(fetch));
+    }
+    return respond(request, versionOf(request));
+  }
+
+  private String respond(ApiMessage request, short version) throws Exception {
+    AbstractResponse parsed = socket.callUntilFinal(request, version);
     ApiMessage response = parsed.data();
     if (CHANGING_METADATA.contains(parsed.apiKey())
         && parsed.errorCounts().containsKey(Errors.NONE)) {
@@ -109,7 +119,7 @@ final class KafkaPeer implements AutoCloseable {
     Object json =
         Class.forName(response.getClass().getName() + "JsonConverter")
             .getMethod("write", response.getClass(), short.class)
-            .invoke(null, response, versionOf(request));
+            .invoke(null, response, version);
     return describe("", (JsonNode) json) + records;
   }
 

@@ -6,6 +6,7 @@ import static io.millrace.client.admin.Acl.Operation.WRITE;
 import io.millrace.client.admin.Acl;
 import java.util.List;
 import java.util.Set;
+import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.acl.AccessControlEntry;
 import org.apache.kafka.common.acl.AclBinding;
 import org.apache.kafka.common.acl.AclBindingFilter;
@@ -275,6 +276,11 @@ public record KafkaRule(ApiMessage request, List<Acl> needs) {
           .add(new FetchTopic().setTopic(topic).setPartitions(List.of(new FetchPartition())));
     }
     return request;
+  }
+
+  static FetchRequestData fetch(Uuid topicId) {
+    var topic = new FetchTopic().setTopicId(topicId).setPartitions(List.of(new FetchPartition()));
+    return new FetchRequestData().setTopics(List.of(topic));
   }
 
   private static ApiMessage listOffsets(String name) {

@@ -50,6 +50,7 @@ import org.apache.kafka.common.message.ConsumerGroupDescribeRequestData;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatRequestData;
 import org.apache.kafka.common.message.DeleteTopicsRequestData.DeleteTopicState;
 import org.apache.kafka.common.message.DescribeClusterRequestData;
+import org.apache.kafka.common.message.FetchRequestData;
 import org.apache.kafka.common.message.FetchResponseData;
 import org.apache.kafka.common.message.ListGroupsRequestData;
 import org.apache.kafka.common.message.ListTransactionsRequestData;
@@ -277,6 +278,35 @@ class KafkaSecurityIT {
     assertThat(call(user, join).toString()).contains("queue create mailer@texts --topic texts");
     secure.client().admin().queues().create(QueueSpec.of("mailer@texts", "texts")).join();
     assertThat(errors(user, join)).isEmpty();
+  }
+
+  @Test
+  void fetchByIdNeedsReadAccessAndNeverReadsARecreatedTopic() throws Exception {
+    addApplication("byId");
+    secure.addUser("byId.writer", Acl.topic("byId.writer", WRITE, "byId"));
+    assertThat(errors("byId", KafkaRule.produce("byId"))).isEmpty();
+    try (var socket = login("byId")) {
+      Uuid id = socket.topicId("byId");
+      for (int version = 13; version <= 18; version++) {
+        var response = (FetchResponseData) socket.call(KafkaRule.fetch(id), version).data();
+        var topic = response.responses().get(0);
+        assertThat(topic.topicId()).isEqualTo(id);
+        assertThat(topic.partitions().get(0).records().sizeInBytes()).isPositive();
+      }
+      assertThat(errors("byId.writer", KafkaRule.fetch(id)))
+          .containsExactly(Errors.TOPIC_AUTHORIZATION_FAILED);
+
+      var denied = (FetchResponseData) call("byId.writer", KafkaRule.fetch(id)).data();
+      assertThat(denied.responses().get(0).partitions().get(0))
+          .returns(-1L, partition -> partition.highWatermark())
+          .returns(0, partition -> partition.records().sizeInBytes());
+
+      secure.client().admin().deleteTopic("byId").join();
+      createTopicAndGroup("byId");
+
+      assertThat(errors("byId", KafkaRule.fetch(id))).containsExactly(Errors.UNKNOWN_TOPIC_ID);
+      assertThat(errors("byId", KafkaRule.fetch(socket.topicId("byId")))).isEmpty();
+    }
   }
 
   @Test
@@ -629,6 +659,9 @@ class KafkaSecurityIT {
   }
 
   private static AbstractResponse call(KafkaSocket socket, ApiMessage request) throws IOException {
+    if (request instanceof FetchRequestData fetch && !fetch.topics().get(0).topic().isEmpty()) {
+      return socket.call(request, KafkaSocket.LAST_FETCH_BY_NAME);
+    }
     return socket.call(request, versions.apiKeys().find(request.apiKey()).maxVersion());
   }
 

@@ -15,6 +15,8 @@ import java.util.Set;
 import javax.security.auth.callback.NameCallback;
 import javax.security.auth.callback.PasswordCallback;
 import javax.security.sasl.SaslClient;
+import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.message.MetadataResponseData;
 import org.apache.kafka.common.message.OffsetFetchResponseData;
 import org.apache.kafka.common.message.SaslAuthenticateRequestData;
 import org.apache.kafka.common.message.SaslAuthenticateResponseData;
@@ -31,6 +33,9 @@ import org.awaitility.core.ConditionFactory;
 
 /** A connection that sends single Kafka requests, without the checks and retries of a client. */
 public final class KafkaSocket implements AutoCloseable {
+  /** Later versions of Fetch have topic ids instead of names. */
+  static final short LAST_FETCH_BY_NAME = 12;
+
   private static final Set<Errors> TRANSIENT =
       Set.of(
           Errors.NOT_LEADER_OR_FOLLOWER,
@@ -105,6 +110,13 @@ public final class KafkaSocket implements AutoCloseable {
         .until(
             () -> call(body, version),
             response -> Collections.disjoint(response.errorCounts().keySet(), TRANSIENT));
+  }
+
+  /** Returns the id of a topic, or a random one if the topic does not exist. */
+  Uuid topicId(String topic) throws IOException {
+    var response = (MetadataResponseData) call(KafkaMessages.metadata(topic, false), 12).data();
+    Uuid id = response.topics().iterator().next().topicId();
+    return id.equals(Uuid.ZERO_UUID) ? Uuid.randomUuid() : id;
   }
 
   /** Returns a group's offset in partition 0, or -1, once no transaction can change it. */
