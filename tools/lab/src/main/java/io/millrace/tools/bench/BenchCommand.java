@@ -9,6 +9,7 @@ import picocli.CommandLine.Command;
     subcommands = {
       ProduceBench.class,
       ConsumeBench.class,
+      ReplayBench.class,
       CompareBench.class,
       QueueBench.class,
       FailoverBench.class,

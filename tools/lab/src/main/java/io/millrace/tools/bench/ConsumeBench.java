@@ -2,6 +2,7 @@ package io.millrace.tools.bench;
 
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.Prefetch;
+import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.inspect.Offsets;
@@ -16,6 +17,7 @@ import picocli.CommandLine.Option;
  */
 @Command(name = "consume", description = "Measure read throughput from the start of a topic.")
 final class ConsumeBench extends ThroughputBench {
+  static final int DEFAULT_PREFETCH = 100_000;
 
   @Option(names = "--count", paramLabel = "N", description = "Number of records. Default: all")
   private Long records;
@@ -24,16 +26,12 @@ final class ConsumeBench extends ThroughputBench {
       names = "--prefetch",
       paramLabel = "N",
       description = "Number of records to fetch ahead. Default: ${DEFAULT-VALUE}")
-  private int prefetch = 100_000;
+  private int prefetch = DEFAULT_PREFETCH;
 
   @Override
   void measure() throws InterruptedException {
     Quantities.requireAtLeast("--count", records, 1L);
     Quantities.requireAtLeast("--prefetch", prefetch, 1);
-    var config =
-        ReaderConfig.builder()
-            .prefetch(Prefetch.of(prefetch).withMaxPollRecords(prefetch / 4 + 1))
-            .build();
     var target = Topics.existing(admin(), topic, requestTimeout());
     var partitions = Offsets.partitions(target);
     var starts = Offsets.list(client(), partitions, OffsetSpec.earliest());
@@ -46,17 +44,26 @@ final class ConsumeBench extends ThroughputBench {
           topic, available, topic);
     }
     try (Trial trial = newTrial(ProducerConfig.builder().build());
-        var reader = client().reader(config)) {
+        var reader = client().reader(config(prefetch))) {
       reader.assign(partitions);
-      Driver.Receiver receiver =
-          (timeout, action) -> {
-            var polled = reader.poll(timeout);
-            polled.forEach(record -> action.accept(record.value()));
-            return polled.size();
-          };
+      Driver.Receiver receiver = receiver(reader);
       Trial.Phase measured =
           readAfterWarmUp(count, part -> trial.read(receiver, part, requestTimeout()));
       output().fields(fields("consume", target, measured, measured.latencyMicros()));
     }
+  }
+
+  static ReaderConfig config(int prefetch) {
+    return ReaderConfig.builder()
+        .prefetch(Prefetch.of(prefetch).withMaxPollRecords(prefetch / 4 + 1))
+        .build();
+  }
+
+  static Driver.Receiver receiver(Reader<byte[], byte[]> reader) {
+    return (timeout, action) -> {
+      var polled = reader.poll(timeout);
+      polled.forEach(record -> action.accept(record.value()));
+      return polled.size();
+    };
   }
 }

@@ -142,6 +142,7 @@ final class Trial implements AutoCloseable {
     Stopwatch idle = elapsed;
     long records = 0;
     readBytes = 0;
+    latencyMicros.reset(); // Drops the acks of sendToEach, which ends no phase.
     while (records < minRecords) {
       onProgress.run();
       Stopwatch poll = Stopwatch.start();
