@@ -49,7 +49,6 @@ record DeadLetterWriter(
     MetadataService metadata, PartitionLookup partitions, LeaderCaller leaders) {
 
   private static final int BATCH_BYTES = 512 << 10;
-  private static final long TIMEOUT_MILLIS = 10_000;
 
   /** The headers of an earlier failure, and times that would prevent a delivery after a redrive. */
   private static final Set<String> DROPPED_HEADERS =
@@ -183,7 +182,7 @@ record DeadLetterWriter(
         .call(
             new PartitionKey(topic.id(), partition),
             request,
-            LeaderCaller.Policy.noRetry(TIMEOUT_MILLIS))
+            LeaderCaller.Policy.noRetry(/* timeoutMillis= */ 0))
         .whenComplete((response, failure) -> release.run());
   }
 

@@ -7,8 +7,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Keeps the {@link DedupWindow}s of a follower up to date, so that it need not read finished
- * records when it becomes the leader. It works in small steps on the queue thread, and replication
- * never waits for it. Thread-safe.
+ * records when it becomes the leader. It works in small steps on the queue thread, outside the path
+ * of replication. Thread-safe.
  */
 final class DedupFollower {
 

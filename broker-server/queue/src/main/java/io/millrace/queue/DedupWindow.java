@@ -154,7 +154,8 @@ final class DedupWindow {
     }
     long first = firstNeeded();
     if (end < first) {
-      from = first;
+      // The table has fallen more than a window behind, and skips to the ids that are needed.
+      deleteBefore(first, records.get(0));
       end = first;
     }
     long last = records.get(records.size() - 1).offset();
@@ -197,7 +198,10 @@ final class DedupWindow {
     return duplicate;
   }
 
-  /** The state overrules a row, because the leader may have known a job that is deleted here. */
+  /**
+   * Ignores a row whose record the leader marked as a duplicate. This replica may have accepted it
+   * because retention had deleted the original.
+   */
   private boolean suppresses(long[] row, QueueRecord record) {
     return row != null
         && row[0] < record.offset()
@@ -215,11 +219,15 @@ final class DedupWindow {
   void forgetBelow(long committedStart, long distance) {
     long offset = Math.max(log.start(), Math.min(committedStart, state.dedupStart()));
     if (offset - from >= distance && offset < end) {
-      long generation = Math.max(0, log.recordAt(offset).logTime() / millis - 1);
-      from = offset;
-      save();
-      table.deleteRange(0, generation);
+      deleteBefore(offset, log.recordAt(offset));
     }
+  }
+
+  /** Starts the table at an offset, and deletes the generations that cannot suppress a record. */
+  private void deleteBefore(long offset, QueueRecord record) {
+    from = offset;
+    save();
+    table.deleteRange(0, Math.max(0, record.logTime() / millis - 1));
   }
 
   private void load() {

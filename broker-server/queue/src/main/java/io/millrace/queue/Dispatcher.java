@@ -60,6 +60,12 @@ final class Dispatcher implements PartitionChooser.Candidate {
   private static final int MAX_POLLS = 10_000;
 
   private static final int MAX_RESPONSE_BYTES = 4 << 20;
+
+  /**
+   * A dead letter that takes longer is reported. It is not sent again, which would duplicate it.
+   */
+  private static final long SLOW_COPY_MILLIS = 10_000;
+
   private static final int MAX_KEY_BYTES = 256;
   static final int MAX_DESCRIBED_RECORDS = 100;
   private static final int MAX_DESCRIBED_CONSUMERS = 100;
@@ -109,6 +115,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
   private long bitmapBytes;
   private boolean indexFull;
   private boolean copying;
+  private long copyStartMillis;
 
   /** The record size limit of the dead-letter topic, when the oversized records did not fit. */
   private int deadLetterLimit;
@@ -235,6 +242,9 @@ final class Dispatcher implements PartitionChooser.Candidate {
   /** Accounts for memory and publishes the statistics. */
   private void tick() {
     forgetOldIds();
+    if (copying && service.clock.elapsedMillis() - copyStartMillis > SLOW_COPY_MILLIS) {
+      reportDeadLetterProblem("its leader has not acknowledged the last write yet");
+    }
     long indexBytes = engine.compressIndex();
     bitmapBytes = indexBytes + state.compressFinished();
     indexFull =
@@ -429,6 +439,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
       return;
     }
     copying = true;
+    copyStartMillis = service.clock.elapsedMillis();
     // A failed commit closes the dispatcher.
     batcher
         .whenCommitted()
@@ -471,16 +482,18 @@ final class Dispatcher implements PartitionChooser.Candidate {
       wake.run();
       return;
     }
+    reportDeadLetterProblem(Objects.requireNonNullElse(failure.getCause(), failure).getMessage());
+    thread.schedule(TICK_MILLIS, () -> copying = false);
+  }
+
+  private void reportDeadLetterProblem(String cause) {
     String problem =
         "cannot write to the dead-letter topic %s: %s"
-            .formatted(
-                Queues.deadLetterTopic(queue),
-                Objects.requireNonNullElse(failure.getCause(), failure).getMessage());
+            .formatted(Queues.deadLetterTopic(queue), cause);
     if (deadLetterProblem.isEmpty()) {
       LOG.warn("Keeping dead records in {}: {}", this, problem);
     }
     deadLetterProblem = problem;
-    thread.schedule(TICK_MILLIS, () -> copying = false);
   }
 
   // Requests

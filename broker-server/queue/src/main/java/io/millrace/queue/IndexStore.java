@@ -90,7 +90,7 @@ final class IndexStore implements AutoCloseable {
    * Deletes all persistent tables but the named ones, and starts to write the rest to disk if that
    * is worthwhile. The names are requested under the lock, so that no table is newer than they are.
    */
-  synchronized void saveOnly(Supplier<Stream<String>> names) {
+  synchronized void dropOthersAndFlush(Supplier<Stream<String>> names) {
     Set<Long> unused = new TreeSet<>(persistent.keySet());
     names.get().map(IndexStore::persistentId).forEach(unused::remove);
     unused.stream().map(persistent::remove).toList().forEach(Table::close);

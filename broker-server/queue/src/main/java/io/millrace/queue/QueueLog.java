@@ -126,7 +126,10 @@ final class QueueLog implements DedupWindow.Log {
     return partition.transactions().aborted().contains(offset);
   }
 
-  /** Fails for a deleted record that is still cached. The latest time would reopen its window. */
+  /**
+   * Fails for a deleted record that is still cached. {@link #timeOf} would return the newest log
+   * time for it, and its id would then suppress jobs for another window.
+   */
   private long exactTimeOf(long offset) {
     long time = timeOf(offset);
     if (offset < start()) {

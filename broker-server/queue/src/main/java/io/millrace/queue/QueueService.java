@@ -121,7 +121,7 @@ public final class QueueService implements AutoCloseable {
           .flatMap(queue -> localReplicas(state, queue))
           .forEach(replica -> replica.follower.wake.run());
       if (count % TICKS_PER_SAVE == 0) {
-        store.saveOnly(this::dedupTables);
+        store.dropOthersAndFlush(this::dedupTables);
       }
     }
     threads.get(0).schedule(DEDUP_TICK_MILLIS, () -> dedupTick(count + 1));

@@ -369,6 +369,22 @@ class QueueEngineTest {
     assertThat(peek(100)).hasSize(98).doesNotContain(2L);
   }
 
+  @Example
+  void followerThatStaysAWindowBehindDeletesOldIds() {
+    start(QueueSettings.newBuilder().setDedupWindowMillis(2000));
+    for (int i = 0; i < 200; i++, model.now += 1000) {
+      appendJob("id" + i);
+      catchUp();
+      engine.advanceDedupStart(this::windowStart, 1, Long.MAX_VALUE);
+      if (i % 10 == 0) {
+        follow(1, 1);
+      }
+    }
+
+    var table = store.persistentTable(DedupWindow.tableName(queue, 1));
+    assertThat(table.keys(new long[] {0}, key -> true, 100)).hasSize(1);
+  }
+
   /** One job arrives per second, and the one at offset 2 is a duplicate. */
   private void finishJobsBehindADelayedOne() {
     start(QueueSettings.newBuilder().setDedupWindowMillis(2000));
@@ -425,7 +441,7 @@ class QueueEngineTest {
     var scratch = store.newTable();
     scratch.put(new long[] {2}, 4);
 
-    store.saveOnly(() -> Stream.of("kept"));
+    store.dropOthersAndFlush(() -> Stream.of("kept"));
 
     assertThat(scratch.get(1)).isNull();
     assertThat(store.persistentTable("kept").get(1)).containsExactly(2);
