@@ -28,6 +28,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.function.Consumer;
+import java.util.function.LongFunction;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -111,8 +112,9 @@ public final class GroupExpiry {
         (offsetMemory.total().used() + groupMemory.total().used()) / SEARCHED_BYTES_PER_MILLI;
     try {
       // One at a time, because the memory that a deletion frees in the other shows only later.
-      if (!drain(offsetMemory, this::localOffsets, cutoffMillis)) {
-        drain(groupMemory, this::entries, cutoffMillis);
+      if (!drain(offsetMemory::ownersOverHalf, this::localOffsets, cutoffMillis)
+          && !drain(offsetMemory::ownersOverHalfAsLeader, this::ledOffsets, cutoffMillis)) {
+        drain(groupMemory::ownersOverHalf, this::entries, cutoffMillis);
       }
       return pauseMillis + CHECK_INTERVAL_MILLIS;
     } catch (MillraceException e) {
@@ -127,13 +129,23 @@ public final class GroupExpiry {
   }
 
   private void localOffsets(Consumer<Candidate> found) {
-    for (Partition partition : local.partitions().all()) {
-      for (String group : partition.groups().names()) {
-        GroupOffsets offsets = partition.groups().offsets(group);
-        found.accept(
-            new Candidate(
-                group, offsets.owner(), offsets.bytes(group), offsets.commitTimeMillis()));
-      }
+    local.partitions().all().forEach(partition -> offsetsIn(partition, found));
+  }
+
+  /**
+   * Deleting the offsets in other partitions would free nothing of this broker's share as a leader.
+   */
+  private void ledOffsets(Consumer<Candidate> found) {
+    local.partitions().all().stream()
+        .filter(partition -> partition.leaderTerm() != 0)
+        .forEach(partition -> offsetsIn(partition, found));
+  }
+
+  private static void offsetsIn(Partition partition, Consumer<Candidate> found) {
+    for (String group : partition.groups().names()) {
+      GroupOffsets offsets = partition.groups().offsets(group);
+      found.accept(
+          new Candidate(group, offsets.owner(), offsets.bytes(group), offsets.commitTimeMillis()));
     }
   }
 
@@ -143,10 +155,17 @@ public final class GroupExpiry {
     }
   }
 
-  /** Expires groups until no owner is short of this memory. Returns whether any are gone. */
-  private boolean drain(Quota memory, Consumer<Consumer<Candidate>> search, long cutoffMillis)
+  /**
+   * Expires groups until no owner is short of this memory. Returns whether any are gone.
+   *
+   * @param shortOwners returns the owners that would still be short after freeing some bytes
+   */
+  private boolean drain(
+      LongFunction<Set<String>> shortOwners,
+      Consumer<Consumer<Candidate>> search,
+      long cutoffMillis)
       throws InterruptedException {
-    Set<String> owners = memory.ownersOverHalf(0);
+    Set<String> owners = shortOwners.apply(0);
     if (owners.isEmpty()) {
       return false;
     }
@@ -167,7 +186,7 @@ public final class GroupExpiry {
       Candidate next = oldestFirst.remove();
       ConsumerGroupEntry entry = local.metadata().state().groups().get(next.group);
       if (!mayExpire(next.group, entry, cutoffMillis)
-          || !memory.ownersOverHalf(freedBytes).contains(next.owner)
+          || !shortOwners.apply(freedBytes).contains(next.owner)
           || hasUnavailableOffsets(entry)) {
         continue;
       }

@@ -147,11 +147,6 @@ public final class Quota {
     return new Usage(held, counted, part.room(account(owner), maxBytes), part != budget);
   }
 
-  private boolean isOverHalf(String owner, long freedBytes) {
-    return usage(owner, budget, budget.limit()).isOverHalf(freedBytes)
-        || usage(owner).isOverHalf(freedBytes);
-  }
-
   /** Exports the use and the size of this broker's share as a leader, as a budget of this name. */
   public void registerLeaderShare(MeterRegistry meters, String name) {
     Meters.budget(meters, name, shares.ledBy(THIS_BROKER)::used, shares::localShare);
@@ -168,9 +163,18 @@ public final class Quota {
 
   /** Returns the owners that would use over half of their share after freeing these bytes. */
   public Set<String> ownersOverHalf(long freedBytes) {
-    return budget.holders().stream()
+    return ownersOverHalf(budget, budget.limit(), freedBytes);
+  }
+
+  /** Like {@link #ownersOverHalf(long)}, within the partitions that this broker leads. */
+  public Set<String> ownersOverHalfAsLeader(long freedBytes) {
+    return ownersOverHalf(shares.ledBy(THIS_BROKER), shares.localShare(), freedBytes);
+  }
+
+  private Set<String> ownersOverHalf(SharedBudget part, long maxBytes, long freedBytes) {
+    return part.holders().stream()
         .map(Account::name)
-        .filter(owner -> isOverHalf(owner, freedBytes))
+        .filter(owner -> usage(owner, part, maxBytes).isOverHalf(freedBytes))
         .collect(Collectors.toSet());
   }
 
@@ -257,7 +261,7 @@ public final class Quota {
 
     /** Returns whether the owner uses more than half of its share, which is usage plus room. */
     public boolean isOverHalf() {
-      return Quota.this.isOverHalf(owner, 0);
+      return usage(owner, budget, budget.limit()).isOverHalf(0) || usage(owner).isOverHalf(0);
     }
   }
 }

@@ -71,12 +71,12 @@ class QuotaProperties {
     assertThatThrownBy(() -> replica.open("billing").resize(1))
         .hasMessageContaining("for billing alone in the partitions that this broker leads is 300");
     assertThat(local.open("audit").room()).isEqualTo(75);
-    assertThat(local.ownersOverHalf(0)).containsExactly("billing");
+    assertThat(local.ownersOverHalfAsLeader(0)).containsExactly("billing");
     assertThat(local.reached().map(ReachedLimit::getMax)).containsExactly(300L);
 
     replica.setLeader(2);
     assertThat(local.open("billing").room()).isEqualTo(300);
-    assertThat(local.ownersOverHalf(0)).isEmpty();
+    assertThat(local.ownersOverHalfAsLeader(0)).isEmpty();
   }
 
   @Example

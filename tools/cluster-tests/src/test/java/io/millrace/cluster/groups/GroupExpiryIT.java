@@ -22,13 +22,14 @@ import org.apache.kafka.common.serialization.StringSerializer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Which groups expire when memory is short. Each partition of the topic is on another broker. */
+/** Which groups expire when memory is short. Each partition of the topic has another leader. */
 class GroupExpiryIT {
 
   private ClusterFixture cluster;
   private MillraceClient client;
 
-  private void start(int brokers, String scarceMemory, long retentionMillis) throws Exception {
+  private void start(int brokers, int replicas, String scarceMemory, long retentionMillis)
+      throws Exception {
     cluster =
         ClusterFixture.builder()
             .brokers(brokers)
@@ -37,7 +38,7 @@ class GroupExpiryIT {
             .setting("offset.retention.millis", retentionMillis)
             .start();
     client = cluster.connect();
-    client.admin().createTopic(TopicSpec.of("orders", brokers, 1)).join();
+    client.admin().createTopic(TopicSpec.of("orders", brokers, replicas)).join();
   }
 
   @AfterEach
@@ -48,7 +49,7 @@ class GroupExpiryIT {
 
   @Test
   void onlyTheLongestIdleGroupsExpireWhenAnotherBrokerThanTheCoordinatorIsShort() throws Exception {
-    start(3, "offset.memory.bytes", 1);
+    start(3, 1, "offset.memory.bytes", 1);
     int full = cluster.broker(cluster.leaderOf("orders", 0)).leadsMetadata() ? 1 : 0;
     assertThat(cluster.leaderOf("orders", 2)).isNotEqualTo(cluster.leaderOf("orders", full));
     List<String> kept =
@@ -96,10 +97,25 @@ class GroupExpiryIT {
     }
   }
 
+  /** Deleting a group from a partition that the broker only follows would not help it. */
+  @Test
+  void leaderThatIsShortOfItsShareKeepsTheGroupsOfOtherLeaders() throws Exception {
+    start(3, 3, "offset.memory.bytes", 1);
+    for (int partition = 0; partition < 3; partition++) {
+      cluster.moveLeader("orders", partition, partition + 1);
+    }
+    commit("monthly", 1);
+
+    IntStream.range(0, 30).forEach(i -> commit(throwAway(i), 0));
+
+    cluster.await("expiries", () -> groups().size() < 28);
+    assertThat(groups()).extracting(GroupAdmin.Group::name).contains("monthly");
+  }
+
   @Test
   void kafkaGroupsThatFillTheMetadataExpireAfterTheRetentionTime() throws Exception {
     Duration retention = Duration.ofSeconds(2);
-    start(1, "group.memory.bytes", retention.toMillis());
+    start(1, 1, "group.memory.bytes", retention.toMillis());
     long startNanos = System.nanoTime();
     // Half of the memory holds nine.
     for (int i = 0; i < 10; i++) {
