@@ -60,6 +60,8 @@ final class PartitionLayer {
 
   volatile ProducerOwners producerOwners = ProducerOwners.TOPICS;
 
+  private final boolean balancing;
+
   PartitionLayer(BrokerContext context, RaftLayer raft, ClusterLayer cluster) {
     BrokerConfig config = context.config;
     BrokerExecutors executors = context.executors;
@@ -105,14 +107,14 @@ final class PartitionLayer {
             FetchCoordinator.DEFAULT_MAX_WAITING,
             environment.metrics());
 
-    boolean balancing = config.get(BrokerConfig.LEADER_BALANCING_ENABLED);
+    balancing = config.get(BrokerConfig.LEADER_BALANCING_ENABLED);
     transfers =
         new LeaderTransfers(
             executors,
             local,
             replicas,
             raft.peers::canLead,
-            broker -> balancing && raft.network.lagging().contains(broker),
+            raft.network.lagging(),
             raft.network.links());
     raftGroups =
         new LocalRaftGroups(
@@ -184,7 +186,7 @@ final class PartitionLayer {
     controller.start();
     growthLoop.start();
     retention.start();
-    transfers.start();
+    transfers.start(balancing);
   }
 
   /** Stops the tasks that would otherwise reopen or modify replicas during shutdown. */

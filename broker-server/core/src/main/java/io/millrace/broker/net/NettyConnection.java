@@ -482,7 +482,8 @@ final class NettyConnection implements Connection {
   /** Records a socket read for stall detection. */
   void received(int bytes, boolean partialFrame) {
     long now = Platform.current().nanoTime();
-    if (receiving) {
+    // A peer is trusted, so any progress is enough. A client must keep up a minimum rate.
+    if (receiving && role != Role.PEER) {
       received.transferred(bytes, now);
     } else {
       received.begin(now);

@@ -1,13 +1,14 @@
 package io.millrace.broker.peer;
 
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.IntConsumer;
 import java.util.function.LongSupplier;
 
 /**
- * The brokers that do not keep up as followers, as each reports in its pings. The link or the disk
- * of such a broker is saturated, so it would delay the producers of any partition that it leads. It
- * therefore hands its leaderships to others, and the balancer gives it none. Thread-safe.
+ * The brokers that do not keep up as followers, as each reports in its pings. The balancer gives
+ * them no leaderships, because a saturated link or disk would delay the producers. Thread-safe.
  */
 public final class LaggingBrokers {
 
@@ -20,7 +21,9 @@ public final class LaggingBrokers {
   private final int self;
   private final LongSupplier nowMillis;
   private final Set<Integer> peers = ConcurrentHashMap.newKeySet();
-  private volatile long lagsUntilMillis = Long.MIN_VALUE;
+
+  /** Until when this broker counts as lagging behind each of the brokers that it copies from. */
+  private final Map<Integer, Long> lagsUntilMillis = new ConcurrentHashMap<>();
 
   LaggingBrokers(int self, LongSupplier nowMillis) {
     this.self = self;
@@ -29,7 +32,20 @@ public final class LaggingBrokers {
 
   /** Returns whether this broker or a peer lags. */
   public boolean contains(int brokerId) {
-    return brokerId == self ? nowMillis.getAsLong() < lagsUntilMillis : peers.contains(brokerId);
+    return brokerId == self ? leadersAhead() > 0 : peers.contains(brokerId);
+  }
+
+  /**
+   * Returns whether this broker lags behind several others, so that it should give up its
+   * leaderships. If it lags behind only one, that one may be the slow broker.
+   */
+  public boolean isThisBrokerSlow() {
+    return leadersAhead() > 1;
+  }
+
+  private long leadersAhead() {
+    long now = nowMillis.getAsLong();
+    return lagsUntilMillis.values().stream().filter(until -> now < until).count();
   }
 
   void update(int peer, boolean lags) {
@@ -48,18 +64,18 @@ public final class LaggingBrokers {
   /**
    * Starts measuring the lag of a local replica under repair, which is behind from now on.
    *
-   * @return an action to run whenever the repair copies entries. A repair that only waits, for
-   *     example for an operator, does not make its broker lag.
+   * @return an action to run whenever the repair copies entries from a broker. A repair that only
+   *     waits, for example for an operator, does not make its broker lag.
    */
-  public Runnable newRepair() {
+  public IntConsumer newRepair() {
     long startMillis = nowMillis.getAsLong();
-    return () -> behindSince(startMillis);
+    return source -> behindSince(source, startMillis);
   }
 
-  private void behindSince(long sinceMillis) {
+  private void behindSince(int leader, long sinceMillis) {
     long now = nowMillis.getAsLong();
     if (now - sinceMillis > MAX_LAG_MILLIS) {
-      lagsUntilMillis = now + RECOVERY_MILLIS;
+      lagsUntilMillis.put(leader, now + RECOVERY_MILLIS);
     }
   }
 
@@ -73,12 +89,12 @@ public final class LaggingBrokers {
     private long goalSetMillis;
 
     /** Records where the replica's log ends, and which index the leader has reached. */
-    public void observe(long lastIndex, long leaderIndex) {
+    public void observe(long lastIndex, int leader, long leaderIndex) {
       if (lastIndex >= goalIndex) {
         goalIndex = leaderIndex;
         goalSetMillis = nowMillis.getAsLong();
       } else {
-        behindSince(goalSetMillis);
+        behindSince(leader, goalSetMillis);
       }
     }
   }

@@ -63,7 +63,7 @@ final class PeerConnection {
   /** The first TLS handshake of a JVM can take seconds, and the peer logs an aborted one. */
   private static final int TLS_TIMEOUT_MILLIS = 10_000;
 
-  /** A safety limit. The send budget normally keep the number far lower. */
+  /** A safety limit. The send budget normally keeps the number far lower. */
   private static final int MAX_IN_FLIGHT = 65_536;
 
   private static final long NO_TIMEOUT = Long.MAX_VALUE;
@@ -134,19 +134,19 @@ final class PeerConnection {
   }
 
   /**
-   * Reopens a stalled connection. The data connection sends a probe at each tick, to which the peer
-   * responds without its disk. So it stays open while that disk hangs, and no entry is sent twice.
-   * The repair connection sends none, because a repair should then try another source.
+   * Reopens a stalled connection. The data connection sends a keep-alive at each tick, to which the
+   * peer responds without its disk. So it stays open while that disk hangs, and no entry is sent
+   * twice. The repair connection sends none, because a repair should then try another source.
    */
   private void checkProgress() {
-    boolean probes = channelType == PeerChannel.PEER_DATA;
-    if (monitor.tick(isReady() && (probes || !inFlight.isEmpty()))) {
+    boolean keepsAlive = channelType == PeerChannel.PEER_DATA;
+    if (monitor.tick(isReady() && (keepsAlive || !inFlight.isEmpty()))) {
       LOG.warn(
           "The connection to broker {} ({}) makes no progress; reopening it",
           brokerId,
           channelType);
       reopen();
-    } else if (probes) {
+    } else if (keepsAlive) {
       sendOneWay(ApiKind.RAFT, RaftHeader.getDefaultInstance());
     }
   }

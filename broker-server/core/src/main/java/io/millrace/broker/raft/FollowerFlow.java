@@ -83,8 +83,9 @@ final class FollowerFlow implements SendBudget.Sender {
     }
     wantedIndex = index;
     Priority priority = priority();
-    boolean isNew = index > replicator.commitIndex();
-    if (priority == turn || isNew && priority != Priority.PAUSED && budget.admits(priority)) {
+    boolean isUncommitted = index > replicator.commitIndex();
+    if (priority == turn
+        || isUncommitted && priority != Priority.PAUSED && budget.admits(this, priority)) {
       turn = null;
       reading = priority;
       return true;
@@ -95,7 +96,8 @@ final class FollowerFlow implements SendBudget.Sender {
 
   @Override
   public synchronized Priority priority() {
-    // After one rejection JRaft starts again, although its later requests are still on their way.
+    // After a rejection, JRaft forgets its requests in flight and would read the same entries
+    // again. Wait for their responses first.
     boolean wouldRepeat = bytesInFlight > 0 && wantedIndex <= lastSentIndex;
     if (wouldRepeat || bytesInFlight >= budget.groupLimitBytes()) {
       return Priority.PAUSED;
@@ -155,13 +157,13 @@ final class FollowerFlow implements SendBudget.Sender {
     reading = null;
     lastSentIndex = request.getPrevLogIndex() + request.getEntriesCount();
     bytesInFlight += bytes;
-    budget.charge(priority, bytes);
+    budget.charge(this, priority, bytes);
     throttle.sent(request, priority != Priority.CATCH_UP, nowMillis.getAsLong());
     return () -> completed(priority, bytes);
   }
 
   private synchronized void completed(Priority priority, int bytes) {
     bytesInFlight -= bytes;
-    budget.release(priority, bytes);
+    budget.release(this, priority, bytes);
   }
 }

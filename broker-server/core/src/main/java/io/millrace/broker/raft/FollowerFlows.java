@@ -24,7 +24,10 @@ final class FollowerFlows implements RaftNodeOptions.FlowControl {
     this.leader = leader;
   }
 
-  /** Each term has new replicators. A new one reads nothing until its first probe has ended. */
+  /**
+   * Installs the gate if it is missing. Each term has new replicators. A new one reads nothing
+   * until its first probe has ended.
+   */
   @Override
   public boolean probeEnded(String member) {
     PeerId peer = PeerIds.parse(member);

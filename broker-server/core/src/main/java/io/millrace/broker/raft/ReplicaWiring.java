@@ -125,7 +125,7 @@ public final class ReplicaWiring {
             this::preVoteRequested,
             (request, response) -> elections.voteAnswered(replica, request, response),
             log::requireFsyncUpTo,
-            committed -> lag.observe(log.lastIndex(), committed),
+            (leader, committed) -> lag.observe(log.lastIndex(), leader, committed),
             replica::onCaughtUp);
     context.requests().add(spec.groupId(), messages);
     LOG.info(

@@ -1,8 +1,11 @@
 package io.millrace.broker.raft;
 
+import static java.util.Objects.requireNonNull;
+
 import io.millrace.broker.common.Scheduler;
 import java.util.ArrayList;
 import java.util.EnumMap;
+import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -45,9 +48,10 @@ final class SendBudget {
   static final int REQUEST_BYTES = 256 << 10;
 
   /** Lets one request travel while the peer stores another. */
-  static final int MIN_CATCH_UP_BYTES = 2 * REQUEST_BYTES;
+  private static final int MIN_CATCH_UP_BYTES = 2 * REQUEST_BYTES;
 
-  static final long CATCH_UP_PERIOD_MILLIS = 500;
+  private static final long CATCH_UP_PERIOD_MILLIS = 500;
+  private static final long STUCK_MILLIS = 2 * CATCH_UP_PERIOD_MILLIS;
 
   /** How often the waiting senders are asked for their priority again. */
   static final long RECHECK_MILLIS = 100;
@@ -103,19 +107,19 @@ final class SendBudget {
   }
 
   /** Returns whether a request fits now, and would overtake no sender that waits for its share. */
-  synchronized boolean admits(Priority priority) {
+  synchronized boolean admits(Sender sender, Priority priority) {
     Share share = shareOf(priority);
-    return share.hasRoom() && !share.serving;
+    return share.hasRoomFor(sender) && !share.serving;
   }
 
   /** Counts a request that is about to be sent. */
-  synchronized void charge(Priority priority, int bytes) {
-    shareOf(priority).usedBytes += bytes;
+  synchronized void charge(Sender sender, Priority priority, int bytes) {
+    shareOf(priority).charge(sender, bytes);
   }
 
   /** Ends a {@link #charge}, because the request has a response or its connection has closed. */
-  synchronized void release(Priority priority, int bytes) {
-    shareOf(priority).release(bytes);
+  synchronized void release(Sender sender, Priority priority, int bytes) {
+    shareOf(priority).release(sender, bytes);
   }
 
   /** Queues a sender for one turn. It keeps its place if it already waits with this priority. */
@@ -139,6 +143,7 @@ final class SendBudget {
     List<Sender> senders = new ArrayList<>();
     synchronized (this) {
       recheckScheduled = false;
+      catchUp.serveNext();
       waiting.values().forEach(senders::addAll);
     }
     for (Sender sender : senders) {
@@ -162,30 +167,40 @@ final class SendBudget {
     private final List<Priority> order;
     long usedBytes;
 
-    /** Whether a turn is running. While there is room, senders wait only if this is set. */
+    /**
+     * Whether a turn is running. If not, no waiting sender fits, so a new request overtakes nobody.
+     */
     boolean serving;
 
     Share(List<Priority> order) {
       this.order = order;
     }
 
-    boolean hasRoom() {
+    boolean hasRoomFor(Sender sender) {
       return usedBytes + REQUEST_BYTES <= limitBytes / 2;
     }
 
-    void release(int bytes) {
+    void charge(Sender sender, int bytes) {
+      usedBytes += bytes;
+    }
+
+    void release(Sender sender, int bytes) {
       usedBytes -= bytes;
       serveNext();
     }
 
     void serveNext() {
+      if (serving) {
+        return;
+      }
       for (Priority priority : order) {
-        Set<Sender> queue = queueOf(priority);
-        if (!serving && !queue.isEmpty() && hasRoom()) {
-          Sender next = queue.iterator().next();
-          queue.remove(next);
-          serving = true;
-          readers.execute(() -> serve(next, priority));
+        for (Sender next : queueOf(priority)) {
+          if (hasRoomFor(next)) {
+            queueOf(priority).remove(next);
+            serving = true;
+            readers.execute(() -> serve(next, priority));
+            return;
+          }
         }
       }
     }
@@ -202,8 +217,12 @@ final class SendBudget {
     }
   }
 
+  /** What one sender has in flight, and since when it has been waiting for a response. */
+  private record Holding(int bytes, long sinceMillis) {}
+
   /** Grows with each response, like TCP's window in slow start, and shrinks when a period ends. */
   private final class CatchUpShare extends Share {
+    private final Map<Sender, Holding> holdings = new HashMap<>();
     private long period;
     private long releasedInPeriod;
     private long releasedInPreviousPeriod;
@@ -213,17 +232,39 @@ final class SendBudget {
     }
 
     @Override
-    boolean hasRoom() {
+    boolean hasRoomFor(Sender sender) {
       advancePeriod();
       long released = Math.max(releasedInPeriod, releasedInPreviousPeriod);
-      return super.hasRoom() && usedBytes < Math.max(released, MIN_CATCH_UP_BYTES);
+      return super.hasRoomFor(sender)
+          && (usedBytes < Math.max(released, MIN_CATCH_UP_BYTES) || isHeldUpFor(sender));
+    }
+
+    /**
+     * Returns whether all that is in flight belongs to one other group, whose follower seems stuck.
+     * The others then go on with one request at a time.
+     */
+    private boolean isHeldUpFor(Sender sender) {
+      return holdings.size() == 1
+          && !holdings.containsKey(sender)
+          && scheduler.nowMillis() - holdings.values().iterator().next().sinceMillis > STUCK_MILLIS;
     }
 
     @Override
-    void release(int bytes) {
+    void charge(Sender sender, int bytes) {
+      Holding held = holdings.getOrDefault(sender, new Holding(0, scheduler.nowMillis()));
+      holdings.put(sender, new Holding(held.bytes + bytes, held.sinceMillis));
+      super.charge(sender, bytes);
+    }
+
+    @Override
+    void release(Sender sender, int bytes) {
+      int rest = requireNonNull(holdings.remove(sender)).bytes - bytes;
+      if (rest > 0) {
+        holdings.put(sender, new Holding(rest, scheduler.nowMillis()));
+      }
       advancePeriod();
       releasedInPeriod += bytes;
-      super.release(bytes);
+      super.release(sender, bytes);
     }
 
     private void advancePeriod() {

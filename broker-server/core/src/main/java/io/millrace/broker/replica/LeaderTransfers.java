@@ -62,7 +62,7 @@ public final class LeaderTransfers implements AutoCloseable {
   private final ReplicaManager replicas;
   private final IntPredicate canLead;
   private final PeerLinks links;
-  private final IntPredicate lags;
+  private final LaggingBrokers lagging;
   private final ScheduledExecutorService worker;
 
   /** The result of the previous check. Worker thread only. */
@@ -73,15 +73,14 @@ public final class LeaderTransfers implements AutoCloseable {
 
   private long nextTransferNanos = Platform.current().nanoTime();
 
-  /** {@code lags} tells whether a broker should not lead because it does not keep up. */
   public LeaderTransfers(
       BrokerExecutors executors,
       LocalPartitions partitions,
       ReplicaManager replicas,
       IntPredicate canLead,
-      IntPredicate lags,
+      LaggingBrokers lagging,
       PeerLinks links) {
-    this.lags = lags;
+    this.lagging = lagging;
     this.links = links;
     this.brokerId = executors.brokerId();
     this.partitions = partitions;
@@ -90,17 +89,20 @@ public final class LeaderTransfers implements AutoCloseable {
     this.worker = executors.newScheduler("leader-transfers", 1);
   }
 
-  public void start() {
+  /** Without {@code balancing}, a slow broker keeps its leaderships, since none would return. */
+  public void start(boolean balancing) {
     worker.scheduleWithFixedDelay(
         this::checkDisk, DISK_CHECK_MILLIS, DISK_CHECK_MILLIS, TimeUnit.MILLISECONDS);
     worker.scheduleWithFixedDelay(
         this::transferMetadataIfLinkFailed, CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
-    worker.scheduleWithFixedDelay(
-        this::transferIfLagging, CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
+    if (balancing) {
+      worker.scheduleWithFixedDelay(
+          this::transferIfLagging, CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
+    }
   }
 
   private void transferIfLagging() {
-    if (lags.test(brokerId) && !replicas.isDiskHung()) {
+    if (lagging.isThisBrokerSlow() && !replicas.isDiskHung()) {
       transferMetadata(Reason.LAGGING);
       int led = beginTransfers(Reason.LAGGING).size();
       if (led > 0) {
@@ -122,7 +124,7 @@ public final class LeaderTransfers implements AutoCloseable {
     for (int peer : betterConnected) {
       if (previous.contains(peer)
           && canLead.test(peer)
-          && !lags.test(peer)
+          && !lagging.contains(peer)
           && metadata.canTransferTo(peer)
           && metadata.transferLeadership(peer)) {
         LOG.warn(
@@ -262,7 +264,7 @@ public final class LeaderTransfers implements AutoCloseable {
     List<Integer> candidates =
         voters.stream()
             .filter(replica::canTransferTo)
-            .filter(voter -> reason != Reason.LAGGING || !lags.test(voter))
+            .filter(voter -> reason != Reason.LAGGING || !lagging.contains(voter))
             .toList();
     int ownVote = reason == Reason.HUNG_DISK ? 0 : 1;
     return candidates.isEmpty() || voters.size() + ownVote <= members.size() / 2

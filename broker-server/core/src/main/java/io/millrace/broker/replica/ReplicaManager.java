@@ -45,6 +45,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.IntConsumer;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -449,7 +450,7 @@ public final class ReplicaManager implements AutoCloseable {
     var listener = new ReplicaLogListener(hardState, spec, factory::segmentClosed, fsyncs);
     // A long copy is normal for a new replica, and does not show that this broker is slow.
     boolean joining = hardState.state(spec.groupId()).isJoining();
-    Runnable onFetch = joining ? () -> {} : context.network().lagging().newRepair();
+    IntConsumer onFetch = joining ? source -> {} : context.network().lagging().newRepair();
     var peers = new NetworkRepairPeers(new PeerClient(context.network()), onFetch);
     return new RepairJob(repairContext, spec, listener, peers);
   }

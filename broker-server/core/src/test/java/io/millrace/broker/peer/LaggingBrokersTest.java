@@ -16,7 +16,7 @@ class LaggingBrokersTest {
     int lagged = 0;
     for (int heartbeat = 0; heartbeat < 100; heartbeat++) {
       now += 500;
-      replica.observe(now - millis, now);
+      replica.observe(now - millis, 2, now);
       lagged += lagging.contains(1) ? 1 : 0;
     }
     return lagged;
@@ -25,6 +25,17 @@ class LaggingBrokersTest {
   @Test
   void followerThatAlwaysTrailsALittleDoesNotLag() {
     assertThat(followAtDistance(4000)).isZero();
+  }
+
+  @Test
+  void brokerIsTheSlowOneOnlyIfItLagsBehindSeveral() {
+    var repair = lagging.newRepair();
+    followAtDistance(7000);
+    repair.accept(2);
+    assertThat(lagging.isThisBrokerSlow()).isFalse();
+
+    repair.accept(3);
+    assertThat(lagging.isThisBrokerSlow()).isTrue();
   }
 
   @Test

@@ -132,6 +132,16 @@ class FlowControlTest {
     millisUntil(healthy::isCaughtUp);
   }
 
+  @Test
+  void stuckBacklogDoesNotStopTheBacklogOfOthers() {
+    Group stuck = new Group(100);
+    stuck.hung = true;
+    stuck.append(1);
+    time.advance(2000);
+
+    millisUntil(new Group(100)::isCaughtUp);
+  }
+
   @ParameterizedTest
   @ValueSource(ints = {0, 1, 3})
   void lagShrinksAtTheRateLimitWhateverProducersWrite(int entriesPerTenMillis) {

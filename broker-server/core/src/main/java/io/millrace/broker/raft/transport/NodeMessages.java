@@ -38,9 +38,14 @@ public record NodeMessages(
     PreVoteListener preVotes,
     BiConsumer<RequestVoteRequest, RequestVoteResponse> answeredVotes,
     LongConsumer fsyncUpTo,
-    LongConsumer leaderCommitIndex,
+    CommitListener commits,
     Runnable onCaughtUp)
     implements RaftMessageHandler {
+
+  /** Observes the commit index in each AppendEntries request. */
+  public interface CommitListener {
+    void reported(int leaderBrokerId, long commitIndex);
+  }
 
   /** Observes a pre-vote request before the node handles it. */
   public interface PreVoteListener {
@@ -51,7 +56,7 @@ public record NodeMessages(
   public void handle(int sender, Message request, Consumer<Message> responder) {
     if (request instanceof AppendEntriesRequest append) {
       if (accepts(sender, append.getServerId(), append.getPeerId(), responder)) {
-        leaderCommitIndex.accept(append.getCommittedIndex());
+        commits.reported(sender, append.getCommittedIndex());
         append(append, reportingCatchUp(append, responder));
       }
     } else if (request instanceof RequestVoteRequest vote) {

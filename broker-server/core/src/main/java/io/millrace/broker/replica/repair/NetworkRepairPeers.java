@@ -27,6 +27,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.ExecutionException;
+import java.util.function.IntConsumer;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -42,12 +43,12 @@ public final class NetworkRepairPeers implements RepairPeers {
   private static final long STATE_TIMEOUT_MILLIS = 3000;
 
   private final PeerClient client;
-  private final Runnable onFetch;
+  private final IntConsumer onFetch;
   private volatile CompletableFuture<?> inFlight = new CompletableFuture<>();
   private volatile boolean cancelled;
 
-  /** {@code onFetch} runs before each request for entries. */
-  public NetworkRepairPeers(PeerClient client, Runnable onFetch) {
+  /** {@code onFetch} receives the source of each request for entries. */
+  public NetworkRepairPeers(PeerClient client, IntConsumer onFetch) {
     this.client = client;
     this.onFetch = onFetch;
   }
@@ -99,7 +100,7 @@ public final class NetworkRepairPeers implements RepairPeers {
   @Override
   public Entries fetch(int broker, ReplicaFetchRequest request)
       throws IOException, InterruptedException {
-    onFetch.run();
+    onFetch.accept(broker);
     var response = call(broker, ApiKind.REPLICA_FETCH, request, ReplicaFetchResponse.parser());
     ReplicaFetchResponse header = response.header();
     throwIfError(header.getContext());
