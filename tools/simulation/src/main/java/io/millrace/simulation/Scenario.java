@@ -81,6 +81,10 @@ public record Scenario(long seed, Set<Feature> features, List<Step> steps) {
     return new Scenario(seed, features, steps);
   }
 
+  public boolean hasFault(Fault fault) {
+    return steps.stream().anyMatch(step -> step.fault() == fault);
+  }
+
   /** Parses a step in the form of {@link #toString}, such as {@code kill:2:1500:heal}. */
   static Step parseStep(String text) {
     Matcher parts =

@@ -11,8 +11,9 @@ public interface Simulator {
    *
    * @param hash covers the time of every event, and what the clients saw
    * @param reached how often the brokers took each rare path
+   * @param slowLinkBytes the bytes that crossed a link while its bandwidth was limited
    */
-  record Result(Report report, long hash, Map<RarePath, Integer> reached) {}
+  record Result(Report report, long hash, Map<RarePath, Integer> reached, long slowLinkBytes) {}
 
   /** Receives the story of a run. */
   @FunctionalInterface

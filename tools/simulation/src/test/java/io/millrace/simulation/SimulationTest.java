@@ -56,7 +56,16 @@ class SimulationTest {
   @Tag("faults")
   @Test
   void flippedTermLosesNoRecordAfterAPowerLoss() throws InterruptedException {
-    check(Scenario.of(102_321));
+    check(
+        new Scenario(
+            102_321,
+            EnumSet.complementOf(EnumSet.of(Feature.GROWTH)),
+            steps(
+                "power_loss:721:1089:overlap,leader_transfer:313:314:overlap,"
+                    + "corrupt:256:1204:overlap,leader_transfer:142:59:heal,"
+                    + "corrupt:482:1240:overlap,leader_transfer:113:726:heal,"
+                    + "power_loss:256:6429:overlap,leader_transfer:863:232:heal,"
+                    + "kill:781:4780:overlap,leader_transfer:693:1815:overlap")));
   }
 
   /** A new leader truncates its log while its first probe of broker 1 is held up. */
@@ -78,6 +87,19 @@ class SimulationTest {
   void retryAfterAnApparentDowntimeIsNotStoredTwice() throws InterruptedException {
     String outage = "clock_skew:12:1500:overlap,power_loss:3:100:recover";
     check(new Scenario(6, Set.of(), steps(outage + "," + outage)));
+  }
+
+  /**
+   * The slow broker follows two of the three bulk partitions, so it needs 16 MiB. They take half a
+   * minute, which is much longer than any request timeout.
+   */
+  @Test
+  void slowLinkCarriesEachEntryOnce() throws InterruptedException {
+    long missing = 16 << 20;
+
+    var result = check(new Scenario(1, Set.of(), steps("slow_link:3:60000:recover")));
+
+    assertThat(result.slowLinkBytes()).isBetween(missing, missing * 12 / 10);
   }
 
   @Test

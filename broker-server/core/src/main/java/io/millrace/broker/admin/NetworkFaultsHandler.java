@@ -81,6 +81,7 @@ public record NetworkFaultsHandler(
     } else {
       faults.replace(links);
     }
+    faults.limitInbound(Integer.toUnsignedLong(header.getInboundBytesPerSecond()));
     faults.skewClock(header.getClockSkewMillis());
     if (header.getTransferLeadership()) {
       transferLeadership.run();

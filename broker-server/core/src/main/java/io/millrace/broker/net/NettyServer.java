@@ -12,6 +12,7 @@ import io.millrace.broker.credentials.PeerTls;
 import io.millrace.broker.credentials.ServerTls;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.peer.PeerFaultHandler;
+import io.millrace.broker.peer.SlowLinkHandler;
 import io.millrace.protocol.frame.FrameDecoder;
 import io.millrace.protocol.message.ReachedLimit;
 import io.netty.bootstrap.ServerBootstrap;
@@ -308,6 +309,9 @@ public final class NettyServer implements AutoCloseable {
         // Buffers the frames that complete while the connection is paused.
         .addLast(new FlowControlHandler())
         .addLast(new RequestDispatcher(connection, shared, routes, () -> shuttingDown));
+    channel
+        .pipeline()
+        .addFirst(new SlowLinkHandler(shared.faults, () -> connection.peerBrokerId() != 0));
   }
 
   void addHandlers(Channel channel, NettyConnection connection, OrderedProtocol protocol) {

@@ -13,9 +13,11 @@ import java.util.function.DoubleSupplier;
 
 /**
  * Injected network faults between this broker and its peers: dropped, delayed or randomly lost
- * messages. Connections stay open, as in a real network partition. Faults are not persisted.
+ * messages, and limited bandwidth. Connections stay open, as in a real network partition. Faults
+ * are not persisted.
  *
- * <p>{@link PeerFaultHandler} applies them. Thread-safe.
+ * <p>{@link SlowLinkHandler} limits the bandwidth, and {@link PeerFaultHandler} applies the others.
+ * Thread-safe.
  */
 public final class NetworkFaults {
 
@@ -78,6 +80,8 @@ public final class NetworkFaults {
   private volatile Map<Integer, Link> links = Map.of();
   private volatile boolean isolatedFromAll;
   private volatile long clockSkewMillis;
+  private volatile long inboundBytesPerSecond;
+  private long inboundBusyUntilNanos;
 
   public NetworkFaults() {
     this(() -> Platform.current().random().nextDouble());
@@ -130,6 +134,7 @@ public final class NetworkFaults {
   /** Removes all faults. Messages that are already delayed keep their delay. */
   public synchronized void heal() {
     isolatedFromAll = false;
+    inboundBytesPerSecond = 0;
     links = Map.of();
   }
 
@@ -145,6 +150,27 @@ public final class NetworkFaults {
 
   public long clockSkewMillis() {
     return clockSkewMillis;
+  }
+
+  /** Limits the bytes that arrive from all peers together. 0 removes the limit. */
+  public synchronized void limitInbound(long bytesPerSecond) {
+    inboundBytesPerSecond = bytesPerSecond;
+    inboundBusyUntilNanos = Platform.current().nanoTime();
+  }
+
+  boolean limitsInbound() {
+    return inboundBytesPerSecond > 0;
+  }
+
+  /** Queues a packet on the inbound link, and returns the nanoseconds until it has arrived. */
+  synchronized long queueInbound(int bytes) {
+    if (!limitsInbound()) {
+      return 0;
+    }
+    long now = Platform.current().nanoTime();
+    long transferNanos = TimeUnit.SECONDS.toNanos(bytes) / inboundBytesPerSecond;
+    inboundBusyUntilNanos = now + Math.max(0, inboundBusyUntilNanos - now) + transferNanos;
+    return inboundBusyUntilNanos - now;
   }
 
   boolean isActive() {
@@ -193,6 +219,9 @@ public final class NetworkFaults {
     links.forEach(
         (peer, link) ->
             all.add("to broker " + peer + ": " + link.to() + ", from it: " + link.from()));
+    if (limitsInbound()) {
+      all.add("from all peers: " + inboundBytesPerSecond + " bytes per second");
+    }
     return all.toString();
   }
 }

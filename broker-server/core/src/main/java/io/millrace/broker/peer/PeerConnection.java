@@ -418,6 +418,7 @@ final class PeerConnection {
   private final class Initializer extends ChannelInitializer<Channel> {
     @Override
     protected void initChannel(Channel created) {
+      created.pipeline().addLast(new SlowLinkHandler(shared.faults(), () -> true));
       if (shared.credentials().tls() != null) {
         SslHandler tls = shared.credentials().tls().newClient(created.alloc());
         tls.setHandshakeTimeoutMillis(TLS_TIMEOUT_MILLIS);

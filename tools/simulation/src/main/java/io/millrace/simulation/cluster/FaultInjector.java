@@ -146,6 +146,12 @@ final class FaultInjector {
               random,
               operator);
       case PARTITION, ONE_WAY, BRIDGE, DELAY -> disturbPeers(fault, id, others, random, operator);
+      case SLOW_LINK -> {
+        int kibPerSecond = 128 << random.nextInt(4);
+        tell("limits the link from the other brokers to %s to %d KiB/s", broker, kibPerSecond);
+        impaired.add(id);
+        network.limit(others, id, 1024L * kibPerSecond);
+      }
       case CLIENT_DELAY, CLIENT_RESET, CLIENT_BLACK_HOLE -> disturbClients(fault, id);
       case SLOW_FSYNC, FAILED_FSYNC, FULL_DISK -> disturbDisk(fault, broker, random);
       case WIPE, CORRUPT -> {

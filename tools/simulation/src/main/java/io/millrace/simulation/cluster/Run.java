@@ -12,6 +12,7 @@ import io.millrace.simulation.platform.SimulatedNetwork;
 import io.millrace.simulation.platform.SimulatedProcess;
 import io.millrace.tools.fault.Violation;
 import io.millrace.tools.fault.torture.Checker;
+import io.millrace.tools.fault.torture.Fault;
 import io.millrace.tools.fault.torture.History;
 import java.io.PrintWriter;
 import java.io.StringWriter;
@@ -39,6 +40,9 @@ final class Run {
 
   /** The host of all clients. */
   static final int CLIENT_HOST = 7;
+
+  /** The largest byte budget that a broker has for one peer, plus room for one request. */
+  private static final long MAX_QUEUED_BYTES = (32 + 2) << 20;
 
   /** What brokers log when a task or a request throws an exception that they did not expect. */
   private static final Pattern BUG =
@@ -93,7 +97,8 @@ final class Run {
       reportBug("the simulation", e.getCause());
     }
     history.faultsEnded();
-    return new Simulator.Result(history.report(checker.violations()), events.hash(), reached);
+    return new Simulator.Result(
+        history.report(checker.violations()), events.hash(), reached, network.slowLinkBytes());
   }
 
   private void direct(Client operator) {
@@ -138,6 +143,9 @@ final class Run {
             case BACKUP -> new CutWorkload(this, operator);
           });
     }
+    if (scenario.hasFault(Fault.SLOW_LINK)) {
+      workloads.add(new BulkWorkload(this, operator));
+    }
     return workloads;
   }
 
@@ -145,11 +153,23 @@ final class Run {
     while (!ended && checker.violations().isEmpty()) {
       self.sleep(250);
       progress.check();
+      brokers.forEach(this::checkQueuedBytes);
     }
     checker.violations().forEach(violation -> tell("checker", "%s", violation));
     brokers.forEach(SimulatedBroker::kill);
     clients.forEach(SimulatedProcess::kill);
     events.finish();
+  }
+
+  private void checkQueuedBytes(SimulatedBroker broker) {
+    long queued = network.maxQueuedBytes(broker.id());
+    checker.check(
+        queued <= MAX_QUEUED_BYTES,
+        Violation.UNBOUNDED,
+        "%s has queued %d bytes on one connection; the limit is %d",
+        broker,
+        queued,
+        MAX_QUEUED_BYTES);
   }
 
   // For the workloads

@@ -7,6 +7,7 @@ import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.replica.BrokerStorage;
 import io.millrace.simulation.platform.Host;
 import io.millrace.simulation.platform.SimulatedProcess;
+import io.millrace.tools.fault.torture.Fault;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
@@ -56,7 +57,9 @@ final class SimulatedBroker {
     settings.put("retention.check.interval.millis", run.anyOf(List.of("300", "2000")));
     settings.put("segment.delete.delay.millis", run.anyOf(List.of("500", "60000")));
     settings.put("scrub.interval.millis", run.anyOf(List.of("20000", "21600000")));
-    settings.put("resync.bytes.per.second", run.anyOf(List.of("128KiB", "64MiB")));
+    // The lowest rate must still copy all records within the time allowed for a recovery.
+    String slowResync = run.scenario.hasFault(Fault.SLOW_LINK) ? "2MiB" : "128KiB";
+    settings.put("resync.bytes.per.second", run.anyOf(List.of(slowResync, "64MiB")));
     settings.put("journal.enabled", String.valueOf(run.random.nextInt(8) > 0));
     return settings;
   }

@@ -15,12 +15,17 @@ public final class SimulatedNetwork {
   private static final int MAX_HOSTS = 8;
   private static final long MAX_LATENCY_NANOS = TimeUnit.MICROSECONDS.toNanos(500);
 
+  /** The link into one host from some others. */
+  private record SlowLink(List<Integer> senders, long bytesPerSecond) {}
+
   final EventQueue events;
   final Map<SocketAddress, SimulatedServerSocket> listeners = new HashMap<>();
   final Set<SimulatedSocket> sockets = new LinkedHashSet<>();
 
   private boolean[][] cut = new boolean[MAX_HOSTS][MAX_HOSTS];
   private long[][] maxDelayMillis = new long[MAX_HOSTS][MAX_HOSTS];
+  private final Map<Integer, SlowLink> slowLinks = new HashMap<>();
+  private long slowLinkBytes;
   private int nextPort;
 
   public SimulatedNetwork(EventQueue events) {
@@ -36,6 +41,29 @@ public final class SimulatedNetwork {
     maxDelayMillis[from][to] = maxMillis;
   }
 
+  /** Limits the bytes that a host receives from all of the senders together. */
+  public void limit(List<Integer> senders, int to, long bytesPerSecond) {
+    slowLinks.put(to, new SlowLink(senders, bytesPerSecond));
+  }
+
+  public boolean hasSlowLink() {
+    return !slowLinks.isEmpty();
+  }
+
+  /** Returns the bytes that all slow links have carried. */
+  public long slowLinkBytes() {
+    return slowLinkBytes;
+  }
+
+  /** Returns the most bytes that wait in Netty's outbound buffer on any connection of a host. */
+  public long maxQueuedBytes(int host) {
+    return sockets.stream()
+        .filter(socket -> socket.process.host.id() == host)
+        .mapToLong(SimulatedSocket::queuedBytes)
+        .max()
+        .orElse(0);
+  }
+
   /** Resets the connections between two hosts. The bytes on their way are lost. */
   public void reset(int one, int other) {
     List.copyOf(sockets).stream()
@@ -44,6 +72,7 @@ public final class SimulatedNetwork {
   }
 
   public void heal() {
+    slowLinks.clear();
     cut = new boolean[MAX_HOSTS][MAX_HOSTS];
     maxDelayMillis = new long[MAX_HOSTS][MAX_HOSTS];
   }
@@ -55,6 +84,22 @@ public final class SimulatedNetwork {
 
   boolean isCut(int from, int to) {
     return cut[from][to];
+  }
+
+  boolean isSlow(int from, int to) {
+    return slowLinks.containsKey(to) && slowLinks.get(to).senders.contains(from);
+  }
+
+  /**
+   * Sends bytes over the slow link into a host, and returns the nanoseconds that they take. As with
+   * TCP, each connection that has something to send gets an equal share of the bandwidth.
+   */
+  long transmit(int to, int bytes) {
+    slowLinkBytes += bytes;
+    long sharing = sockets.stream().filter(socket -> socket.usesSlowLinkTo(to)).count();
+    return Math.max(1, sharing)
+        * TimeUnit.SECONDS.toNanos(bytes)
+        / slowLinks.get(to).bytesPerSecond;
   }
 
   long latency(int from, int to) {

@@ -23,12 +23,21 @@ import java.util.ArrayDeque;
 import java.util.Queue;
 import java.util.concurrent.TimeUnit;
 
-/** One end of a TCP connection, under the real Netty pipeline. Its buffers have no limit. */
+/**
+ * One end of a TCP connection, under the real Netty pipeline. Once the other end has {@link
+ * #BUFFER_BYTES} left to read, further writes wait in Netty's outbound buffer.
+ */
 final class SimulatedSocket extends AbstractChannel {
 
   private static final ChannelMetadata METADATA = new ChannelMetadata(false);
   private static final byte[] END_OF_STREAM = new byte[0];
   private static final long RETRANSMIT_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
+
+  /** The send buffer and the other end's receive buffer together. */
+  private static final int BUFFER_BYTES = 256 << 10;
+
+  /** On a slow link, a large frame arrives in pieces of this size. */
+  private static final int SLOW_SEGMENT_BYTES = 8 << 10;
 
   /** A killed process releases nothing, so the garbage collector must be able to. */
   private static final ByteBufAllocator HEAP =
@@ -79,6 +88,9 @@ final class SimulatedSocket extends AbstractChannel {
   private SimulatedSocket peer;
   private boolean open = true;
   private boolean readRequested;
+
+  /** The bytes that this end has sent and the other end has not read. */
+  private int unreadBytes;
 
   /** The listener is null for a client's end. */
   SimulatedSocket(SimulatedProcess process, SimulatedServerSocket listener) {
@@ -133,11 +145,40 @@ final class SimulatedSocket extends AbstractChannel {
   @Override
   protected void doWrite(ChannelOutboundBuffer pending) {
     while (pending.current() instanceof ByteBuf buffer) {
-      if (process.isAlive() && buffer.isReadable()) {
-        send(ByteBufUtil.getBytes(buffer));
+      if (!process.isAlive() || !buffer.isReadable()) {
+        pending.remove();
+      } else if (unreadBytes == BUFFER_BYTES) {
+        return;
+      } else {
+        int length = Math.min(buffer.readableBytes(), BUFFER_BYTES - unreadBytes);
+        if (network.isSlow(host, peer.host)) {
+          length = Math.min(length, SLOW_SEGMENT_BYTES);
+        }
+        unreadBytes += length;
+        send(ByteBufUtil.getBytes(buffer, buffer.readerIndex(), length));
+        pending.removeBytes(length);
       }
-      pending.remove();
     }
+  }
+
+  /** Frees buffer space after the other end has read bytes, and resumes the writes that wait. */
+  private void free(int bytes) {
+    if (open && unreadBytes == BUFFER_BYTES) {
+      eventLoop().execute(unsafe()::flush);
+    }
+    unreadBytes -= bytes;
+  }
+
+  long queuedBytes() {
+    ChannelOutboundBuffer pending = unsafe().outboundBuffer();
+    return pending == null ? 0 : pending.totalPendingWriteBytes();
+  }
+
+  boolean usesSlowLinkTo(int to) {
+    return !inFlight.isEmpty()
+        && peer.host == to
+        && network.isSlow(host, to)
+        && !network.isCut(host, to);
   }
 
   private void send(byte[] bytes) {
@@ -153,8 +194,15 @@ final class SimulatedSocket extends AbstractChannel {
   private void deliver() {
     if (network.isCut(host, peer.host)) {
       network.events.after(RETRANSMIT_NANOS, null, this::deliver);
-      return;
+    } else if (network.isSlow(host, peer.host)) {
+      long nanos = network.transmit(peer.host, inFlight.element().bytes.length);
+      network.events.after(nanos, null, this::arrive);
+    } else {
+      arrive();
     }
+  }
+
+  private void arrive() {
     peer.receive(inFlight.remove().bytes);
     if (!inFlight.isEmpty()) {
       network.events.after(inFlight.element().arrival - network.events.now(), null, this::deliver);
@@ -199,6 +247,7 @@ final class SimulatedSocket extends AbstractChannel {
       if (bytes == END_OF_STREAM) {
         unsafe().close(voidPromise());
       } else {
+        peer.free(bytes.length);
         pipeline().fireChannelRead(Unpooled.wrappedBuffer(bytes));
       }
     } while (open && config.isAutoRead() && !received.isEmpty());

@@ -16,6 +16,8 @@ public enum Fault {
   BRIDGE,
   /** Delays the broker's peer traffic and loses a little of it. */
   DELAY,
+  /** Limits the bandwidth from all peers to the broker, while a producer writes more than fits. */
+  SLOW_LINK,
   /** Shifts the broker's wall clock by seconds or by weeks, in either direction. */
   CLOCK_SKEW,
   /** Makes the broker hand its leaderships to other replicas. */

@@ -103,6 +103,8 @@ final class Nemesis {
         disturb(broker, others, outbound ? DROP : NONE, outbound ? NONE : DROP);
       }
       case DELAY -> disturb(broker, others, SLOW, SLOW);
+      case SLOW_LINK ->
+          send(broker, faultsOf(broker).setInboundBytesPerSecond(1024 * random.nextInt(128, 1024)));
       case CLOCK_SKEW -> skewClock(broker, random);
       case LEADER_TRANSFER -> send(broker, faultsOf(broker).clone().setTransferLeadership(true));
       case REASSIGN -> reassign(List.of(broker, others.get(0), others.get(1)), random);

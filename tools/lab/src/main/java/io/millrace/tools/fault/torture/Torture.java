@@ -53,7 +53,8 @@ public final class Torture {
           TopicWorkload::new,
           CompactionWorkload::new,
           RetentionWorkload::new,
-          GrowthWorkload::new);
+          GrowthWorkload::new,
+          BulkWorkload::new);
 
   private final TestCluster cluster;
   private final Setup setup;
