@@ -25,7 +25,7 @@ public enum RarePath {
   POWER_LOSS_IN_CREATION("all lose power in the journal's CREATION", 2000),
   NEW_REPLICA("copying the log to a new replica"),
   COMPACTION("compacted the offsets below"),
-  SILENT_CONNECTION("reopening the data connection"),
+  SILENT_CONNECTION("makes no progress; reopening it"),
   WRONG_CLOCK("the cluster median;");
 
   private final String logged;
