@@ -6,6 +6,7 @@ import io.millrace.broker.common.Scheduler;
 import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.HashMap;
+import java.util.Iterator;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
@@ -194,9 +195,12 @@ final class SendBudget {
         return;
       }
       for (Priority priority : order) {
-        for (Sender next : queueOf(priority)) {
+        // If the first sender does not fit, the second may, because the first may be the stuck one.
+        Iterator<Sender> queue = queueOf(priority).iterator();
+        for (int tried = 0; tried < 2 && queue.hasNext(); tried++) {
+          Sender next = queue.next();
           if (hasRoomFor(next)) {
-            queueOf(priority).remove(next);
+            queue.remove();
             serving = true;
             readers.execute(() -> serve(next, priority));
             return;

@@ -1,0 +1,97 @@
+package io.millrace.cluster.replication;
+
+import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.embedded.ClusterFixture;
+import io.millrace.protocol.message.ReplicaStatus;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/** The link into broker 3 is so slow that one record outlasts every timeout between brokers. */
+@Tag("faults")
+class SlowLinkIT {
+
+  private static final int BYTES_PER_SECOND = 64 << 10;
+  private static final byte[] VALUE = new byte[12 * BYTES_PER_SECOND];
+
+  private final ClusterFixture cluster =
+      ClusterFixture.builder().brokers(3).setting("leader.balancing.enabled", true).start();
+
+  SlowLinkIT() throws Exception {}
+
+  @AfterEach
+  void close() throws Exception {
+    cluster.close();
+  }
+
+  @Test
+  void followerReceivesARecord() throws Exception {
+    createTopic("orders", 1);
+    limitLink();
+
+    send("orders");
+
+    awaitRecordOnSlowBroker();
+  }
+
+  @Test
+  void resyncReceivesARecord() throws Exception {
+    createTopic("orders", 1);
+    send("orders");
+    cluster.stop(3);
+    cluster.wipe(3);
+
+    cluster.start(3);
+    limitLink();
+
+    awaitRecordOnSlowBroker();
+  }
+
+  @Test
+  void slowBrokerGivesUpItsLeadershipUntilItHasCaughtUp() throws Exception {
+    createTopic("orders", 1);
+    createTopic("payments", 2);
+    createTopic("audit", 3);
+    limitLink();
+
+    for (int i = 0; i < 10; i++) {
+      send("orders");
+      send("payments");
+    }
+
+    cluster.await("a transfer from broker 3", () -> cluster.leaderOf("audit", 0) != 3);
+    cluster.heal();
+    cluster.await(
+        "a transfer to broker 3",
+        () ->
+            Stream.of("orders", "payments", "audit")
+                .anyMatch(topic -> cluster.leaderOf(topic, 0) == 3));
+  }
+
+  private void createTopic(String topic, int leader) {
+    cluster.client().admin().createTopic(TopicSpec.of(topic, 1, 3)).join();
+    cluster.moveLeader(topic, 0, leader);
+  }
+
+  private void limitLink() {
+    cluster.broker(3).faults().limitInbound(BYTES_PER_SECOND);
+  }
+
+  private void send(String topic) {
+    try (var producer = cluster.client().producer()) {
+      producer.send(ProducerRecord.of(topic, VALUE)).join();
+    }
+  }
+
+  private void awaitRecordOnSlowBroker() {
+    cluster.await(
+        "the record on broker 3",
+        () ->
+            cluster.broker(3).replicaStatus().stream()
+                    .mapToLong(ReplicaStatus::getLogEndOffset)
+                    .sum()
+                == 1);
+  }
+}
