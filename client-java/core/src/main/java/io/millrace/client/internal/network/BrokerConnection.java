@@ -301,6 +301,9 @@ final class BrokerConnection {
     // On a slow network, a transfer of records may outlast its timeout or wait behind another one,
     // and a retry would be no faster. So its timeout counts from the last progress. Other requests
     // still time out, because their callers may have to retry elsewhere.
+    if (isResponseArrivingSlowly()) {
+      liveness.transferAdvanced();
+    }
     long remainingNanos = liveness.remainingTransferNanos(request.timeoutMillis);
     if (TRANSFERS.contains(request.api) && remainingNanos > 0) {
       startTimer(request, remainingNanos);
@@ -343,6 +346,7 @@ final class BrokerConnection {
     pending.remove(request.correlation);
     liveness.responseRead(!pending.isEmpty());
     if (request.api == Api.RESTORE) {
+      liveness.bytesRead();
       liveness.transferAdvanced(); // Only its response shows that an upload has arrived.
     }
     if (isReady()) {

@@ -23,8 +23,9 @@ final class LivenessTracker {
   /** When a slow transfer of records last made progress, or NEVER. */
   private long lastTransferNanos = Ticks.NEVER;
 
+  /** Counts the last read as progress of a transfer. */
   void transferAdvanced() {
-    lastTransferNanos = Ticks.now();
+    lastTransferNanos = lastReadNanos;
   }
 
   /** Returns how much longer a request may wait for a slow transfer to make more progress. */
