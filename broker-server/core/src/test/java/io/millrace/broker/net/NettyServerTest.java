@@ -1145,7 +1145,7 @@ class NettyServerTest {
   }
 
   @Test
-  void isolationDropsRequestsAndResponses() throws IOException {
+  void isolationHoldsRequestsAndResponsesUntilItEnds() throws IOException {
     List<Responder> parked = new CopyOnWriteArrayList<>();
     handle(
         ApiKind.RAFT,
@@ -1168,15 +1168,17 @@ class NettyServerTest {
           .until(() -> metrics.bytesIn.count() > 0 && metrics.requests(ApiKind.RAFT).count() == 1);
       // A peer's in-flight requests do not delay shutdown.
       assertThat(server.drain(5_000)).isTrue();
-      await().until(() -> server.inFlightRequests() == 0);
+      await().until(() -> server.inFlightRequests() == 1);
       faults.heal();
       broker.send(ApiKind.RAFT, 4, RaftHeader.getDefaultInstance());
-      assertThat(broker.read().correlation()).isIn(3, 4);
+      for (int correlation = 2; correlation <= 4; correlation++) {
+        assertThat(broker.read().correlation()).isEqualTo(correlation);
+      }
     }
   }
 
   @Test
-  void isolationDropsHandshakeWithoutClosing() throws IOException {
+  void isolationHoldsHandshakeWithoutClosing() throws IOException {
     start(config());
     faults.isolateFrom(2);
     PeerHelloRequest hello = RawClient.peerHelloOf("shop", 2);
@@ -1186,15 +1188,15 @@ class NettyServerTest {
       cutOff.send(ApiKind.PEER_HELLO, 5, hello);
       await().until(() -> metrics.bytesIn.count() > before);
       assertThat(other.peerHello("shop", 3, SECRET).error().getCode()).isZero();
+      assertThat(metrics.requests(ApiKind.PEER_HELLO).count()).isOne();
       faults.heal();
-      cutOff.send(ApiKind.PEER_HELLO, 6, hello);
-      assertThat(cutOff.read().correlation()).isEqualTo(6);
+      assertThat(cutOff.read().correlation()).isEqualTo(5);
     }
     assertThat(metrics.requests(ApiKind.PEER_HELLO).count()).isEqualTo(2);
   }
 
   @Test
-  void oneWayFaultDropsOnlyResponses() throws IOException {
+  void oneWayFaultHoldsOnlyResponses() throws IOException {
     handle(
         ApiKind.RAFT,
         (request, responder) -> responder.respond(RaftResponseHeader.getDefaultInstance()));
@@ -1204,9 +1206,11 @@ class NettyServerTest {
       faults.set(2, new NetworkFaults.Link(Flow.BLOCKED, Flow.HEALTHY));
       broker.send(ApiKind.RAFT, 2, RaftHeader.getDefaultInstance());
       await().until(() -> metrics.requests(ApiKind.RAFT).count() == 1);
-      await().until(() -> server.inFlightRequests() == 0);
-      faults.heal();
       broker.send(ApiKind.RAFT, 3, RaftHeader.getDefaultInstance());
+      await().until(() -> metrics.requests(ApiKind.RAFT).count() == 2);
+      await().until(() -> server.inFlightRequests() == 2); // Neither response has been written.
+      faults.heal();
+      assertThat(broker.read().correlation()).isEqualTo(2);
       assertThat(broker.read().correlation()).isEqualTo(3);
     }
   }
