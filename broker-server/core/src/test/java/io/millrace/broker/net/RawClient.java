@@ -106,19 +106,25 @@ public final class RawClient implements AutoCloseable {
     out.flush();
   }
 
+  /** Returns the next response. Like a broker, it skips the reports that a request is arriving. */
   public Response read() throws IOException {
     byte[] prefix = new byte[FrameFormat.PREFIX_BYTES];
     in.readFully(prefix);
     ByteBuffer fields = ByteBuffer.wrap(prefix);
-    if (fields.getShort() != FrameFormat.MAGIC
-        || fields.get() != FrameFormat.VERSION
-        || fields.get() != FrameFormat.FLAG_RESPONSE) {
+    if (fields.getShort() != FrameFormat.MAGIC || fields.get() != FrameFormat.VERSION) {
       throw new IOException("no response frame: " + Arrays.toString(prefix));
     }
+    boolean isResponse = fields.get() == FrameFormat.FLAG_RESPONSE;
     int kind = fields.getShort();
     int correlation = fields.getInt();
     byte[] body = new byte[fields.getInt()];
     in.readFully(body);
+    if (!isResponse) {
+      if (kind != ApiKind.PEER_PING.code()) {
+        throw new IOException("an unexpected request of kind " + kind);
+      }
+      return read();
+    }
     CodedInputStream parser = CodedInputStream.newInstance(body);
     byte[] header = parser.readByteArray();
     byte[] payload = Arrays.copyOfRange(body, parser.getTotalBytesRead(), body.length);
