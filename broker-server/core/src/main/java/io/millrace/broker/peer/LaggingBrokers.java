@@ -1,7 +1,6 @@
 package io.millrace.broker.peer;
 
 import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.IntConsumer;
 import java.util.function.LongSupplier;
@@ -20,7 +19,7 @@ public final class LaggingBrokers {
 
   private final int self;
   private final LongSupplier nowMillis;
-  private final Set<Integer> peers = ConcurrentHashMap.newKeySet();
+  private final Map<Integer, Integer> leadersAheadOfPeer = new ConcurrentHashMap<>();
 
   /** Until when this broker counts as lagging behind each of the brokers that it copies from. */
   private final Map<Integer, Long> lagsUntilMillis = new ConcurrentHashMap<>();
@@ -32,28 +31,28 @@ public final class LaggingBrokers {
 
   /** Returns whether this broker or a peer lags. */
   public boolean contains(int brokerId) {
-    return brokerId == self ? leadersAhead() > 0 : peers.contains(brokerId);
+    return leadersAheadOf(brokerId) > 0;
   }
 
   /**
-   * Returns whether this broker lags behind several others, so that it should give up its
-   * leaderships. If it lags behind only one, that one may be the slow broker.
+   * Returns whether a broker lags behind several others, so that it should give up its leaderships.
+   * If it lags behind only one, that one may be the slow broker.
    */
-  public boolean isThisBrokerSlow() {
-    return leadersAhead() > 1;
+  public boolean isSlow(int brokerId) {
+    return leadersAheadOf(brokerId) > 1;
   }
 
-  private long leadersAhead() {
-    long now = nowMillis.getAsLong();
-    return lagsUntilMillis.values().stream().filter(until -> now < until).count();
-  }
-
-  void update(int peer, boolean lags) {
-    if (lags) {
-      peers.add(peer);
-    } else {
-      peers.remove(peer);
+  /** Returns the number of brokers that a broker lags behind. */
+  int leadersAheadOf(int brokerId) {
+    if (brokerId != self) {
+      return leadersAheadOfPeer.getOrDefault(brokerId, 0);
     }
+    long now = nowMillis.getAsLong();
+    return (int) lagsUntilMillis.values().stream().filter(until -> now < until).count();
+  }
+
+  void update(int peer, int leadersAhead) {
+    leadersAheadOfPeer.put(peer, leadersAhead);
   }
 
   /** Starts measuring the lag of a local replica. */

@@ -244,7 +244,7 @@ public final class PeerNetwork implements AutoCloseable {
   /** Handles a ping from a peer. */
   public void pinged(int brokerId, PeerPingRequest ping) {
     disks.update(brokerId, ping.getDiskLow(), ping.getDiskHangs());
-    lagging.update(brokerId, ping.getLags());
+    lagging.update(brokerId, ping.getLeadersAhead());
     links.update(brokerId, ping.getReachableList());
     if (ping.getClockMillis() != 0) {
       clock.updatePeer(
@@ -344,7 +344,7 @@ public final class PeerNetwork implements AutoCloseable {
                 .setSeenNanos(seenNanos)
                 .setDiskLow(disks.ownIsLow())
                 .setDiskHangs(disks.ownHangs())
-                .setLags(lagging.contains(identity().brokerId()))
+                .setLeadersAhead(lagging.leadersAheadOf(identity().brokerId()))
                 .addAllReachable(links.reachable())
                 .setClockMillis(time.localWallMillis())
                 .setElapsedMillis(time.elapsedMillis())

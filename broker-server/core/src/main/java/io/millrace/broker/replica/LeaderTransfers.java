@@ -53,7 +53,7 @@ public final class LeaderTransfers implements AutoCloseable {
     REQUESTED,
     /** This broker cannot vote for its successor, because a vote needs the disk. */
     HUNG_DISK,
-    /** A successor that lags too would be no better. */
+    /** A successor that is slow too would be no better. */
     LAGGING
   }
 
@@ -102,7 +102,7 @@ public final class LeaderTransfers implements AutoCloseable {
   }
 
   private void transferIfLagging() {
-    if (lagging.isThisBrokerSlow() && !replicas.isDiskHung()) {
+    if (lagging.isSlow(brokerId) && !replicas.isDiskHung()) {
       transferMetadata(Reason.LAGGING);
       int led = beginTransfers(Reason.LAGGING).size();
       if (led > 0) {
@@ -124,7 +124,7 @@ public final class LeaderTransfers implements AutoCloseable {
     for (int peer : betterConnected) {
       if (previous.contains(peer)
           && canLead.test(peer)
-          && !lagging.contains(peer)
+          && !lagging.isSlow(peer)
           && metadata.canTransferTo(peer)
           && metadata.transferLeadership(peer)) {
         LOG.warn(
@@ -264,7 +264,7 @@ public final class LeaderTransfers implements AutoCloseable {
     List<Integer> candidates =
         voters.stream()
             .filter(replica::canTransferTo)
-            .filter(voter -> reason != Reason.LAGGING || !lagging.contains(voter))
+            .filter(voter -> reason != Reason.LAGGING || !lagging.isSlow(voter))
             .toList();
     int ownVote = reason == Reason.HUNG_DISK ? 0 : 1;
     return candidates.isEmpty() || voters.size() + ownVote <= members.size() / 2

@@ -32,10 +32,10 @@ class LaggingBrokersTest {
     var repair = lagging.newRepair();
     followAtDistance(7000);
     repair.accept(2);
-    assertThat(lagging.isThisBrokerSlow()).isFalse();
+    assertThat(lagging.isSlow(1)).isFalse();
 
     repair.accept(3);
-    assertThat(lagging.isThisBrokerSlow()).isTrue();
+    assertThat(lagging.isSlow(1)).isTrue();
   }
 
   @Test
