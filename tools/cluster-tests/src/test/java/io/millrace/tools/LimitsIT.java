@@ -287,10 +287,23 @@ class LimitsIT {
         .until(
             () -> {
               burst.call();
-              return highestUsage(budget) > 0.9;
+              return isNearlyFull(budget);
             });
     burst.call();
     assertThat(highestUsage(budget)).as(budget).isLessThanOrEqualTo(1);
+  }
+
+  /**
+   * Queues are full when every leader has used its share. The last quarter of their limit is
+   * reserved for queues that hold little, so a flood need not reach it.
+   */
+  private boolean isNearlyFull(String budget) throws Exception {
+    if (!budget.equals("queues")) {
+      return highestUsage(budget) > 0.9;
+    }
+    return usage(1, "queues_led") > 0.9
+        && usage(2, "queues_led") > 0.9
+        && usage(3, "queues_led") > 0.9;
   }
 
   private List<Message> generate(int count, IntFunction<Message> request) {
