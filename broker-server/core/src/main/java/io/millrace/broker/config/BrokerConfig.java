@@ -225,8 +225,9 @@ public final class BrokerConfig {
   public static final ConfigKey<Long> FETCH_RESPONSE_BYTES =
       define(
           derived("fetch.response.bytes", size(1), heapShare(4, 64 * MIB)),
-          "Limit on record batches in unsent fetch responses. Fetches are throttled above"
-              + " it. Minimum: max.frame.bytes. Default: 1/4 of the heap, at least 64 MiB.");
+          "Record batches in unsent fetch responses. Responses get shorter as it fills, down to"
+              + " 1/1024 of it. A quarter of it may be on the heap. Minimum: max.frame.bytes."
+              + " Default: 1/4 of the heap, at least 64 MiB.");
 
   public static final ConfigKey<Integer> MAX_PARTITIONS =
       define(

@@ -23,6 +23,12 @@ final class FetchAttempt {
   /** Caps a response at an eighth of each free budget, so stalled clients cannot starve others. */
   private static final int BUDGET_DIVISOR = 8;
 
+  /**
+   * A response may have this fraction of the response budget even if none of it is free. Rejecting
+   * the fetch would let slow clients stop all others, although batches in files take no memory.
+   */
+  private static final int MIN_SHARE_DIVISOR = 1024;
+
   private static final PartitionError NO_REPLICA =
       new PartitionError(ErrorCode.UNKNOWN_PARTITION, "no replica on this broker");
 
@@ -72,18 +78,15 @@ final class FetchAttempt {
 
   private Optional<FetchedData> readResponse(boolean waitIsOver) {
     ByteBudget budget = coordinator.responseBudget();
-    long budgetShare = Math.max(1, budget.available() / BUDGET_DIVISOR);
+    long minShare = Math.max(1, budget.limit() / MIN_SHARE_DIVISOR);
+    long budgetShare = Math.max(minShare, budget.available() / BUDGET_DIVISOR);
     bytesLeft = Math.min(params.maxBytes(), Math.min(budgetShare, credit.bytes()));
     List<ReadResult> results = readInRotation();
     if (bytesFound < Math.max(1, params.minBytes()) && !respondNow && !waitIsOver) {
       results.forEach(ReadResult::release);
       return Optional.empty();
     }
-    if (!budget.tryAcquire(bytesFound)) {
-      results.forEach(ReadResult::release);
-      var full = FetchCoordinator.throttled(budget.used(), budget.limit(), "response bytes");
-      return Optional.of(coordinator.rejected(full));
-    }
+    budget.charge(bytesFound);
     for (int i = 0; i < results.size(); i++) {
       recordSent(params.targets().get(i), results.get(i));
     }

@@ -48,7 +48,7 @@ public final class FetchCoordinator implements AutoCloseable {
    *
    * @param scheduler ends the waits, with millisecond precision
    * @param readers reads files; each fetch has at most one task in it
-   * @param responseBudget limits the bytes of responses that are not yet sent
+   * @param responseBudget counts the bytes of unsent responses; new ones get shorter as it fills
    * @param maxWaiting limits the number of waiting fetches
    */
   public FetchCoordinator(
@@ -93,7 +93,10 @@ public final class FetchCoordinator implements AutoCloseable {
       return SHUTTING_DOWN;
     }
     if (waiting.size() >= maxWaiting) {
-      return throttled(waiting.size(), maxWaiting, "waiting fetches");
+      return new PartitionError(
+          ErrorCode.THROTTLED,
+          "the broker holds %s of %s waiting fetches; retry later"
+              .formatted(waiting.size(), maxWaiting));
     }
     waiting.add(fetch);
     return Status.OK;
@@ -133,12 +136,6 @@ public final class FetchCoordinator implements AutoCloseable {
       remaining = List.copyOf(waiting);
     }
     remaining.forEach(fetch -> fetch.complete(rejected(SHUTTING_DOWN)));
-  }
-
-  static PartitionError throttled(long used, long limit, String unit) {
-    return new PartitionError(
-        ErrorCode.THROTTLED,
-        "the broker holds %s of %s %s; retry later".formatted(used, limit, unit));
   }
 
   FetchedData rejected(PartitionError error) {

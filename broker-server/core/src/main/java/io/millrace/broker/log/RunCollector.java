@@ -30,6 +30,9 @@ final class RunCollector {
   /** Copying a shorter run is cheaper than a separate sendfile call. */
   private static final int LONG_RUN_BYTES = 16 * 1024;
 
+  /** All runs of a smaller segment are copied, so that a response keeps few files open. */
+  private static final int LARGE_SEGMENT_BYTES = 256 * 1024;
+
   /** Ends a heap region, because the JDK copies all of it again for each write to a socket. */
   private static final int HEAP_REGION_BYTES = 64 * 1024;
 
@@ -38,6 +41,7 @@ final class RunCollector {
 
   private final ByteArrayOutputStream copied = new ByteArrayOutputStream(0);
   private LogSegment segment;
+  private int segmentBytes;
   private int runStart;
   private int runEnd;
 
@@ -53,7 +57,8 @@ final class RunCollector {
   /** Returns the bytes that {@link #add} would copy to the heap for batches at this position. */
   int bytesToCopy(LogSegment next, int position) {
     int length = runEnd - runStart;
-    return continuesRun(next, position) || length >= LONG_RUN_BYTES ? 0 : length;
+    boolean staysInFile = length >= LONG_RUN_BYTES && segmentBytes >= LARGE_SEGMENT_BYTES;
+    return continuesRun(next, position) || staysInFile ? 0 : length;
   }
 
   private boolean continuesRun(LogSegment next, int position) {
@@ -77,6 +82,7 @@ final class RunCollector {
       runStart = start;
     }
     runEnd = end;
+    segmentBytes = segmentEnd;
   }
 
   /** Ends the current run as a file region. The caller does this for the last run. */

@@ -134,13 +134,14 @@ class SliceBuilderTest {
     assertThat(disk.reads() - before).isLessThan(150);
   }
 
-  @Test
-  void tinySegmentsDoNotStayOpen() throws IOException {
-    open(2_000);
+  @ParameterizedTest
+  @ValueSource(ints = {1_500, 35_000})
+  void tinySegmentsDoNotStayOpen(int bytes) throws IOException {
+    open(bytes + 500);
     for (int i = 0; i < 200; i++) {
-      produce(1, 1_500, false);
+      produce(1, bytes, false);
     }
-    FetchSlice slice = readAll(1 << 20);
+    FetchSlice slice = readAll(1 << 24);
     assertThat(slice.records()).isEqualTo(200);
     assertThat(slice.regions()).filteredOn(FileRange.class::isInstance).hasSize(1);
   }

@@ -289,17 +289,18 @@ class FetchTest {
   }
 
   @Test
-  void aFullBudgetThrottlesInsteadOfQueueing() {
+  void clientsThatDoNotReadCannotStopAnotherFetch() {
     fixture.close();
-    fixture = new FetchFixture(directory.resolve("small"), 1, 1000, 100);
-    partition(0).store(1, 2000);
-    Fetch first = fixture.fetch(partition(0).from(0)); // An unused budget admits any size.
-    Fetch second = completedAtOnce(fixture.fetch(partition(0).from(0)));
-    assertThat(second.requestCode()).isEqualTo(ErrorCode.THROTTLED);
-    assertThat(second.header.getContext().getThrottleMillis()).isPositive();
-    assertThat(second.response.slices()).isEmpty();
-    first.response.release();
-    assertThat(completedAtOnce(fixture.fetch(partition(0).from(0))).response.slices()).hasSize(1);
+    fixture = new FetchFixture(directory.resolve("full"), 2, 4 << 20, 100);
+    partition(0).store(1, 100_000);
+    for (int i = 0; i < 100; i++) {
+      partition(1).store(1, 500);
+      Fetch unread = completedAtOnce(fixture.fetch(partition(0).from(0)));
+      assertThat(unread.bytes()).isGreaterThan(100_000);
+    }
+
+    Fetch other = completedAtOnce(fixture.fetch(partition(1).from(0)));
+    assertThat(other.bytes()).as("several batches, but a short response").isBetween(3000L, 4096L);
   }
 
   @Test
