@@ -315,11 +315,23 @@ final class BrokerConnection {
             request.maybeSent() ? ErrorCode.REQUEST_TIMEOUT : ErrorCode.UNREACHABLE,
             "no response to %s from %s within %s ms"
                 .formatted(request.api.kind(), address, request.timeoutMillis)));
-    if (channel != null && channel.isOpen() && liveness.isDead(request.timeoutMillis)) {
+    if (channel != null
+        && channel.isOpen()
+        && liveness.isDead(request.timeoutMillis)
+        && !waitedBehindUpload(request)) {
       // Discard unsent bytes, which could otherwise arrive after the retried requests.
       channel.config().setOption(ChannelOption.SO_LINGER, 0);
       disconnect("no data received for " + request.timeoutMillis + " ms");
     }
+  }
+
+  /**
+   * Returns whether a request may still be queued behind the data of a restore. Its timeout then
+   * says nothing about the broker, and the upload's own timeout detects a dead connection.
+   */
+  private boolean waitedBehindUpload(PendingRequest<?> request) {
+    return request.api != Api.RESTORE
+        && pending.values().stream().anyMatch(other -> other.api == Api.RESTORE);
   }
 
   private boolean isResponseArrivingSlowly() {

@@ -157,6 +157,20 @@ class BrokerConnectionTest {
   }
 
   @Test
+  void requestThatTimesOutBehindAnUploadDoesNotEndIt() {
+    send(Api.RESTORE, RestoreRequest.getDefaultInstance(), "upload", 3_600_000);
+    send(Api.METADATA, MetadataRequest.getDefaultInstance(), "refresh", 1_000);
+    await()
+        .until(
+            () -> {
+              channel.runPendingTasks();
+              return !outcomes.isEmpty();
+            });
+
+    assertThat(outcomes).containsExactly("refresh " + ErrorCode.REQUEST_TIMEOUT);
+  }
+
+  @Test
   void closesWhenResponseStalls() {
     ByteBuf response = large(fetch("one", 1_000));
     channel.writeInbound(response.readRetainedSlice(PART_BYTES));
