@@ -114,8 +114,9 @@ public final class RaftGroupView {
   }
 
   /**
-   * Estimates how many bytes of the leader's log a broker has yet to copy, from the number of
-   * missing entries and the average size of an entry. Returns 0 if either log is unknown.
+   * Estimates how many bytes of the leader's log a broker has yet to copy. If both logs start at
+   * the same entry, that is the difference of their sizes. Otherwise, the missing entries are
+   * assumed to have the average size. Returns 0 if either log is unknown.
    */
   public long missingBytes(int broker) {
     ReplicaStatus replica = replicas.get(broker);
@@ -131,7 +132,16 @@ public final class RaftGroupView {
         replica.hasResync() ? replica.getResync().getNextIndex() : replica.getLastIndex() + 1;
     long entries = leader.getLastIndex() + 1 - leader.getFirstIndex();
     long missing = Math.min(entries, leader.getLastIndex() + 1 - next);
-    return missing <= 0 ? 0 : Math.round((double) leader.getBytes() * missing / entries);
+    if (missing <= 0) {
+      return 0;
+    }
+    long estimate = Math.round((double) leader.getBytes() * missing / entries);
+    if (replica.hasResync()) {
+      return estimate;
+    }
+    long difference = leader.getBytes() - replica.getBytes();
+    boolean sameStart = replica.getFirstIndex() == leader.getFirstIndex();
+    return sameStart && difference > 0 ? difference : Math.max(estimate, difference);
   }
 
   /**

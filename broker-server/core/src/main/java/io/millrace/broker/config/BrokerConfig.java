@@ -107,7 +107,7 @@ public final class BrokerConfig {
           derived(
               "auth.max.pending.connections",
               integer(1, 10_000),
-              config -> (int) Math.min(256, Platform.current().maxFileDescriptors() / 8)),
+              config -> defaultHandshakes(config.maxFileDescriptors)),
           "Maximum native and Kafka connections that have not completed their handshake or login,"
               + " 1 to 10000. Above it, the address with the most loses its oldest. Default: 256,"
               + " but at most 1/8 of the limit on open files.");
@@ -195,8 +195,7 @@ public final class BrokerConfig {
           derived(
               "max.connections",
               integer(1, 1_000_000),
-              config ->
-                  defaultConnections(config.maxHeapBytes, Platform.current().maxFileDescriptors())),
+              config -> defaultConnections(config.maxHeapBytes, config.maxFileDescriptors)),
           "Maximum number of native and Kafka client connections, 1 to 1000000. A user may hold"
               + " half of what the others have left. Administrators may exceed it by 32."
               + " Default: two per MiB of heap and at least 100, but at most half of the limit on"
@@ -234,9 +233,10 @@ public final class BrokerConfig {
           derived(
               "max.partitions",
               integer(1, 100_000),
-              config -> (int) Math.min(4096, config.maxHeapBytes / (512 * KIB))),
+              config -> defaultPartitions(config.maxHeapBytes, config.maxFileDescriptors)),
           "Maximum number of partition replicas on this broker, 1 to 100000. Each takes about 170"
-              + " KiB of heap. Default: one per 512 KiB of heap, at most 4096.");
+              + " KiB of heap. Default: one per 512 KiB of heap, at most 4096, and fewer if the limit"
+              + " on open files (ulimit -Hn) does not leave two for each.");
 
   public static final ConfigKey<Long> GROUP_MEMORY_BYTES =
       define(
@@ -374,12 +374,18 @@ public final class BrokerConfig {
           "Lets any client inject network faults between brokers. For tests only. Default: false.");
 
   private final long maxHeapBytes;
+  private final long maxFileDescriptors;
   private final Map<String, ConfigKey<?>> keys = new LinkedHashMap<>();
   private final Map<String, String> configured = new HashMap<>();
   private final Map<String, @Nullable Object> values = new LinkedHashMap<>();
 
-  private BrokerConfig(Properties properties, long maxHeapBytes, List<ConfigKey<?>> moduleKeys) {
+  private BrokerConfig(
+      Properties properties,
+      long maxHeapBytes,
+      long maxFileDescriptors,
+      List<ConfigKey<?>> moduleKeys) {
     this.maxHeapBytes = maxHeapBytes;
+    this.maxFileDescriptors = maxFileDescriptors;
     CORE_KEYS.forEach(key -> keys.put(key.name(), key));
     moduleKeys.forEach(key -> keys.put(key.name(), key));
     for (String name : new TreeSet<>(properties.stringPropertyNames())) {
@@ -472,7 +478,16 @@ public final class BrokerConfig {
    */
   public static BrokerConfig of(
       Properties properties, long maxHeapBytes, List<ConfigKey<?>> moduleKeys) {
-    return new BrokerConfig(properties, maxHeapBytes, moduleKeys);
+    return of(properties, maxHeapBytes, Platform.current().maxFileDescriptors(), moduleKeys);
+  }
+
+  /** Like {@link #of(Properties, long, List)}, for a process with the given limit on open files. */
+  public static BrokerConfig of(
+      Properties properties,
+      long maxHeapBytes,
+      long maxFileDescriptors,
+      List<ConfigKey<?>> moduleKeys) {
+    return new BrokerConfig(properties, maxHeapBytes, maxFileDescriptors, moduleKeys);
   }
 
   /** Returns the configured or default value. An unset optional file is null. */
@@ -540,6 +555,21 @@ public final class BrokerConfig {
    */
   static int defaultConnections(long heapBytes, long fileDescriptors) {
     return (int) Math.min(Math.max(100, heapBytes / (512 * KIB)), fileDescriptors / 2);
+  }
+
+  private static int defaultHandshakes(long fileDescriptors) {
+    return (int) Math.min(256, fileDescriptors / 8);
+  }
+
+  /** A replica keeps its active segment and that segment's index open. */
+  static int defaultPartitions(long heapBytes, long fileDescriptors) {
+    long sockets =
+        defaultConnections(heapBytes, fileDescriptors) + defaultHandshakes(fileDescriptors);
+    long olderSegments = fileDescriptors / 8;
+    long jarsAndPeers = 128;
+    long left = fileDescriptors - sockets - olderSegments - jarsAndPeers;
+    long fitInHeap = Math.min(4096, heapBytes / (512 * KIB));
+    return (int) Math.max(1, Math.min(fitInHeap, left / 2));
   }
 
   /** A {@link ConfigKey} without its description. */

@@ -2,6 +2,7 @@ package io.millrace.broker.io;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Platform;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.ClosedChannelException;
@@ -9,19 +10,27 @@ import java.nio.file.Path;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * The open files of one log. Files open on demand and stay open while in use. The {@code maxIdle}
- * most recently used ones stay open afterwards.
+ * most recently used ones stay open afterwards, unless the idle files of all logs have taken their
+ * part of the file descriptors.
  *
  * <p>Thread-safe. The lock is held while a file is opened or closed, but not during other I/O.
  */
 public final class FileCache {
 
   private static final Logger LOG = LoggerFactory.getLogger(FileCache.class);
+
+  /** Static, because the limit on file descriptors applies to the whole process. */
+  private static final AtomicLong IDLE_IN_PROCESS = new AtomicLong();
+
+  /** Idle files may take this fraction of the file descriptors. */
+  private static final int IDLE_DIVISOR = 16;
 
   /** An operation on an open file. */
   public interface FileFunction<T> {
@@ -34,11 +43,17 @@ public final class FileCache {
 
   private final Disk disk;
   private final int maxIdle;
+  private final long maxIdleInProcess;
   private final Set<Handle> idle = new LinkedHashSet<>();
   private final Set<Handle> open = new LinkedHashSet<>();
   private boolean closed;
 
   public FileCache(Disk disk, int maxIdle) {
+    this(disk, maxIdle, Platform.current().maxFileDescriptors() / IDLE_DIVISOR);
+  }
+
+  FileCache(Disk disk, int maxIdle, long maxIdleInProcess) {
+    this.maxIdleInProcess = maxIdleInProcess;
     this.disk = disk;
     this.maxIdle = maxIdle;
   }
@@ -160,7 +175,7 @@ public final class FileCache {
         file = disk.open(path, create);
         open.add(this);
       }
-      idle.remove(this);
+      endIdle();
       return file;
     }
 
@@ -170,13 +185,22 @@ public final class FileCache {
       }
       if (retired) {
         close();
-      } else if (idle.add(this) && idle.size() > maxIdle) {
-        idle.iterator().next().close();
+      } else if (idle.add(this)) {
+        long idleInProcess = IDLE_IN_PROCESS.incrementAndGet();
+        if (idle.size() > maxIdle || idleInProcess > maxIdleInProcess) {
+          idle.iterator().next().close();
+        }
+      }
+    }
+
+    private void endIdle() {
+      if (idle.remove(this)) {
+        IDLE_IN_PROCESS.decrementAndGet();
       }
     }
 
     private void close() {
-      idle.remove(this);
+      endIdle();
       open.remove(this);
       try {
         requireNonNull(file).close();

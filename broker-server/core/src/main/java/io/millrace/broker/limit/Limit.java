@@ -82,9 +82,10 @@ public final class Limit {
     this.subject = subject;
     this.fixedMax = 0;
     this.setting = setting;
+    String openFiles = setting == BrokerConfig.MAX_PARTITIONS ? ", and ulimit -Hn" : "";
     this.remedy =
-        "%s, or raise %s (its default follows the heap size, up to 2 GiB)"
-            .formatted(remedy, setting.name());
+        "%s, or raise %s (its default follows the heap size, up to 2 GiB%s)"
+            .formatted(remedy, setting.name(), openFiles);
   }
 
   /** Returns the maximum of a fixed limit. */

@@ -100,9 +100,20 @@ final class ConnectionAdmission {
     }
   }
 
-  /** Describes the limit if clients have filled it. */
+  /** Describes the limit if clients have filled it, and otherwise each user's full share. */
   Stream<ReachedLimit> reached() {
-    return new Limit("client connections", clients.limit(), REMEDY)
-        .reached("", clients.used(), clients.limit(), 0);
+    var limit = new Limit("client connections", clients.limit(), REMEDY);
+    List<ReachedLimit> whole = limit.reached("", clients.used(), clients.limit(), 0).toList();
+    if (!whole.isEmpty()) {
+      return whole.stream();
+    }
+    // Without logins, each connection is an account of its own, which never asks for a second.
+    return clients.holders().stream()
+        .filter(user -> clients.heldBy(user) > 1)
+        .flatMap(
+            user -> {
+              long held = clients.heldBy(user);
+              return limit.reached(user.name(), held, held + clients.room(user), 0);
+            });
   }
 }

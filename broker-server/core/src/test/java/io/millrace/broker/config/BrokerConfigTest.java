@@ -99,6 +99,13 @@ class BrokerConfigTest {
   }
 
   @Test
+  void partitionsGetTheFileDescriptorsThatConnectionsLeave() {
+    assertThat(BrokerConfig.defaultPartitions(256L << 20, 100_000)).isEqualTo(512);
+    assertThat(BrokerConfig.defaultPartitions(4L << 30, 100_000)).isEqualTo(4096);
+    assertThat(BrokerConfig.defaultPartitions(4L << 30, 1024)).isEqualTo(64);
+  }
+
+  @Test
   void budgetsFollowTheHeapAndAlwaysHoldTwoFrames() {
     BrokerConfig small = BrokerConfig.of(valid(), 64L << 20, List.of());
     assertThat(small.get(BrokerConfig.NETWORK_IN_BYTES)).isEqualTo(40L << 20);

@@ -828,6 +828,26 @@ class NettyServerTest {
   }
 
   @Test
+  void userWhoMayNotConnectAgainIsAmongTheReachedLimits() throws IOException {
+    handle(
+        ApiKind.AUTHENTICATE,
+        (request, responder) -> {
+          request.connection().acceptUser(new Account("user app", false));
+          respondEmpty(request, responder);
+        });
+    start(config(4, 64 << 20, 64 << 20, 4 << 20, 100));
+    try (RawClient first = new RawClient(address);
+        RawClient second = new RawClient(address)) {
+      for (RawClient client : List.of(first, second)) {
+        assertThat(server.reachedLimits()).isEmpty();
+        client.send(ApiKind.AUTHENTICATE, 1, HelloRequest.getDefaultInstance());
+        client.read();
+      }
+      assertThat(server.reachedLimits().map(limit -> limit.getOwner())).containsExactly("user app");
+    }
+  }
+
+  @Test
   void rejectedClientsDoNotEvictABrokerFromItsHandshake() throws IOException {
     start(config(1, 64 << 20, 64 << 20, 4 << 20, 100));
     List<RawClient> clients = new ArrayList<>(List.of(connect()));

@@ -77,7 +77,7 @@ class LimitsReferenceTest {
     settings.setProperty("broker.id", "1");
     settings.setProperty("listen", "127.0.0.1:0");
     settings.setProperty("data.dir", "data");
-    return BrokerConfig.of(settings, mebibytes << 20, Extensions.settings());
+    return BrokerConfig.of(settings, mebibytes << 20, Long.MAX_VALUE, Extensions.settings());
   }
 
   private static long constant(String className, String name) {

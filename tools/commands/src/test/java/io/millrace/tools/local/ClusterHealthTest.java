@@ -219,7 +219,7 @@ class ClusterHealthTest {
   void showsWhatRemainsToBeCopied() {
     replica(2).setFirstIndex(101).setLastIndex(200).setCommitIndex(190).setBytes(100 << 20);
     replica(3).setFirstIndex(101).setLastIndex(195).setCommitIndex(190);
-    replica(1).setFirstIndex(1).setLastIndex(170);
+    replica(1).setFirstIndex(1).setLastIndex(170).setBytes(170 << 20);
     assertThat(table(false)).contains("1 1 30.0 MiB").doesNotContain("5.0 MiB");
 
     replica(1).setLastIndex(50); // Retention has deleted the entries up to 100.
@@ -344,6 +344,16 @@ class ClusterHealthTest {
         .filteredOn(line -> line.contains("no leader"))
         .hasSize(40);
     assertThat(table(true)).filteredOn(line -> line.startsWith("orders")).hasSize(50);
+  }
+
+  @Test
+  void statusShowsWhatRemainsEvenIfTheMissingEntriesAreLarge() {
+    for (int broker = 1; broker <= 3; broker++) {
+      replica(broker).setFirstIndex(1).setBytes(101 << 20);
+    }
+    replica(3).setLastIndex(8).setCommitIndex(8).setBytes(1 << 20);
+
+    assertThat(table(false)).contains("3 1 100.0 MiB");
   }
 
   @Test
