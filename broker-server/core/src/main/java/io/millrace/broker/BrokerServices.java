@@ -47,6 +47,7 @@ import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.Executor;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -136,6 +137,16 @@ public final class BrokerServices {
 
   public Readiness readiness() {
     return broker.monitor.readiness;
+  }
+
+  /**
+   * Keeps planned leadership transfers away from this broker while a module's followers lack state
+   * that they would need as leaders. Elections are not affected.
+   *
+   * @param isLoading is called several times a second; it must be thread-safe and must not block
+   */
+  public void avoidLeadershipWhile(BooleanSupplier isLoading) {
+    broker.raft.network.lagging().addLoading(isLoading);
   }
 
   public LocalBroker identity() {

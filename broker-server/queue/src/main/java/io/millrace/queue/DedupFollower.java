@@ -31,14 +31,18 @@ final class DedupFollower {
     wake = owner.thread.coalesce(this::step);
   }
 
-  /** Returns whether more than one step remains. */
+  /** Returns whether more than two steps remain. One is normal for a busy partition. */
   boolean isBehind() {
-    return owner.log.stableEnd() - caughtUpTo > QueueEngine.STEP_RECORDS;
+    return remainingRecords() > 2L * QueueEngine.STEP_RECORDS;
+  }
+
+  private long remainingRecords() {
+    return owner.log.stableEnd() - caughtUpTo;
   }
 
   /** Lets a busy partition continue before the next tick of the {@link QueueService}. */
   void recordsArrived() {
-    if (caughtUpTo != NEVER_RAN && isBehind()) {
+    if (caughtUpTo != NEVER_RAN && remainingRecords() > QueueEngine.STEP_RECORDS) {
       wake.run();
     }
   }

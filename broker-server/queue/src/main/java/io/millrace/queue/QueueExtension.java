@@ -46,9 +46,8 @@ public final class QueueExtension implements Extension {
           }
         });
     queues = new QueueService(broker);
-    broker
-        .readiness()
-        .waitAtStartup("queues are building their indexes (see queue describe)", queues::isLoading);
+    broker.readiness().waitAtStartup("queues are building their indexes", queues::isLoading);
+    broker.avoidLeadershipWhile(queues::followerLacksIds);
     broker.reportLimits(queues::reachedLimits);
     broker.extendPartitions(ControlType.QUEUE, partition -> new PartitionQueues(queues, partition));
     broker.metadataGroup().addListener(queues::metadataChanged);

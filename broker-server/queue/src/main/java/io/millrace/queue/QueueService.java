@@ -142,6 +142,15 @@ public final class QueueService implements AutoCloseable {
         .anyMatch(queue -> localReplicas(state, queue).anyMatch(each -> each.isLoading(queue)));
   }
 
+  /** Returns whether some local follower lacks many message ids. Does not block. */
+  boolean followerLacksIds() {
+    MetadataState state = metadata.state();
+    return definitions(state)
+        .filter(DedupWindow::isUsedBy)
+        .flatMap(queue -> localReplicas(state, queue))
+        .anyMatch(replica -> replica.partition.leaderTerm() == 0 && replica.follower.isBehind());
+  }
+
   private static Stream<QueueInfo> definitions(MetadataState state) {
     return Queues.of(state).byName().values().stream();
   }

@@ -1,13 +1,21 @@
 package io.millrace.broker.peer;
 
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.BooleanSupplier;
 import java.util.function.IntConsumer;
 import java.util.function.LongSupplier;
 
 /**
  * The brokers that do not keep up as followers, as each reports in its pings. The balancer gives
- * them no leaderships, because a saturated link or disk would delay the producers. Thread-safe.
+ * them no leaderships, because a saturated link or disk would delay the producers.
+ *
+ * <p>A broker can also have all entries, but still be <em>loading</em> the state that a module
+ * derives from them. As a leader, it would make clients wait for that state.
+ *
+ * <p>Thread-safe.
  */
 public final class LaggingBrokers {
 
@@ -21,6 +29,9 @@ public final class LaggingBrokers {
   private final LongSupplier nowMillis;
   private final Map<Integer, Integer> leadersAheadOfPeer = new ConcurrentHashMap<>();
 
+  private final Map<Integer, Boolean> peerIsLoading = new ConcurrentHashMap<>();
+  private final List<BooleanSupplier> localLoading = new CopyOnWriteArrayList<>();
+
   /** Until when this broker counts as lagging behind each of the brokers that it copies from. */
   private final Map<Integer, Long> lagsUntilMillis = new ConcurrentHashMap<>();
 
@@ -30,7 +41,7 @@ public final class LaggingBrokers {
   }
 
   /** Returns whether this broker or a peer lags. */
-  public boolean contains(int brokerId) {
+  public boolean lagsBehindAny(int brokerId) {
     return leadersAheadOf(brokerId) > 0;
   }
 
@@ -38,7 +49,7 @@ public final class LaggingBrokers {
    * Returns whether a broker lags behind several others, so that it should give up its leaderships.
    * If it lags behind only one, that one may be the slow broker.
    */
-  public boolean isSlow(int brokerId) {
+  public boolean lagsBehindSeveral(int brokerId) {
     return leadersAheadOf(brokerId) > 1;
   }
 
@@ -51,7 +62,20 @@ public final class LaggingBrokers {
     return (int) lagsUntilMillis.values().stream().filter(until -> now < until).count();
   }
 
-  void update(int peer, int leadersAhead) {
+  /** Returns whether this broker or a peer is loading. */
+  public boolean isLoading(int brokerId) {
+    return brokerId == self
+        ? localLoading.stream().anyMatch(BooleanSupplier::getAsBoolean)
+        : peerIsLoading.getOrDefault(brokerId, false);
+  }
+
+  /** Makes this broker count as loading while a condition holds. */
+  public void addLoading(BooleanSupplier condition) {
+    localLoading.add(condition);
+  }
+
+  void update(int peer, int leadersAhead, boolean loading) {
+    peerIsLoading.put(peer, loading);
     leadersAheadOfPeer.put(peer, leadersAhead);
   }
 

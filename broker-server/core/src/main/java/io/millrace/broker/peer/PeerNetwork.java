@@ -244,7 +244,7 @@ public final class PeerNetwork implements AutoCloseable {
   /** Handles a ping from a peer. */
   public void pinged(int brokerId, PeerPingRequest ping) {
     disks.update(brokerId, ping.getDiskLow(), ping.getDiskHangs());
-    lagging.update(brokerId, ping.getLeadersAhead());
+    lagging.update(brokerId, ping.getLeadersAhead(), ping.getLoading());
     links.update(brokerId, ping.getReachableList());
     if (ping.getClockMillis() != 0) {
       clock.updatePeer(
@@ -345,6 +345,7 @@ public final class PeerNetwork implements AutoCloseable {
                 .setDiskLow(disks.ownIsLow())
                 .setDiskHangs(disks.ownHangs())
                 .setLeadersAhead(lagging.leadersAheadOf(identity().brokerId()))
+                .setLoading(lagging.isLoading(identity().brokerId()))
                 .addAllReachable(links.reachable())
                 .setClockMillis(time.localWallMillis())
                 .setElapsedMillis(time.elapsedMillis())

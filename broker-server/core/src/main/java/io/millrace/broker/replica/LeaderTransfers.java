@@ -102,7 +102,7 @@ public final class LeaderTransfers implements AutoCloseable {
   }
 
   private void transferIfLagging() {
-    if (lagging.isSlow(brokerId) && !replicas.isDiskHung()) {
+    if (lagging.lagsBehindSeveral(brokerId) && !replicas.isDiskHung()) {
       transferMetadata(Reason.LAGGING);
       int led = beginTransfers(Reason.LAGGING).size();
       if (led > 0) {
@@ -124,7 +124,7 @@ public final class LeaderTransfers implements AutoCloseable {
     for (int peer : betterConnected) {
       if (previous.contains(peer)
           && canLead.test(peer)
-          && !lagging.isSlow(peer)
+          && !lagging.lagsBehindSeveral(peer)
           && metadata.canTransferTo(peer)
           && metadata.transferLeadership(peer)) {
         LOG.warn(
@@ -182,6 +182,9 @@ public final class LeaderTransfers implements AutoCloseable {
     }
     if (!replica.canTransferTo(move.to())) {
       return rejected("the replica on broker " + move.to() + " is lagging or offline");
+    }
+    if (lagging.isLoading(move.to())) {
+      return rejected("broker " + move.to() + " is still building its indexes");
     }
     return transfer(partition, replica, move.to());
   }
@@ -254,7 +257,8 @@ public final class LeaderTransfers implements AutoCloseable {
   }
 
   /**
-   * Picks a caught-up voter at random, which spreads the load and varies the choice on a retry.
+   * Picks a caught-up voter at random, which spreads the load and varies the choice on a retry. A
+   * voter that is still loading is the last resort.
    *
    * @return the broker id, or null if no voter could be elected
    */
@@ -264,8 +268,11 @@ public final class LeaderTransfers implements AutoCloseable {
     List<Integer> candidates =
         voters.stream()
             .filter(replica::canTransferTo)
-            .filter(voter -> reason != Reason.LAGGING || !lagging.isSlow(voter))
+            .filter(voter -> reason != Reason.LAGGING || !lagging.lagsBehindSeveral(voter))
             .toList();
+    if (!candidates.stream().allMatch(lagging::isLoading)) {
+      candidates = candidates.stream().filter(voter -> !lagging.isLoading(voter)).toList();
+    }
     int ownVote = reason == Reason.HUNG_DISK ? 0 : 1;
     return candidates.isEmpty() || voters.size() + ownVote <= members.size() / 2
         ? null

@@ -14,7 +14,7 @@ class FileCacheTest {
   void idleFilesOfAllLogsShareOneLimit() throws IOException {
     var disk = new SimulatedDisk(1);
     Path directory = Path.of("/logs");
-    disk.createDirectories(directory);
+    disk.createDirectory(directory);
     List<FileCache> logs = Stream.generate(() -> new FileCache(disk, 4, 10)).limit(20).toList();
     for (int i = 0; i < 100; i++) {
       FileCache.Handle file = logs.get(i % logs.size()).of(directory.resolve("segment-" + i));

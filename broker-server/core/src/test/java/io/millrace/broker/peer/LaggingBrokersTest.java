@@ -17,7 +17,7 @@ class LaggingBrokersTest {
     for (int heartbeat = 0; heartbeat < 100; heartbeat++) {
       now += 500;
       replica.observe(now - millis, 2, now);
-      lagged += lagging.contains(1) ? 1 : 0;
+      lagged += lagging.lagsBehindAny(1) ? 1 : 0;
     }
     return lagged;
   }
@@ -32,10 +32,10 @@ class LaggingBrokersTest {
     var repair = lagging.newRepair();
     followAtDistance(7000);
     repair.accept(2);
-    assertThat(lagging.isSlow(1)).isFalse();
+    assertThat(lagging.lagsBehindSeveral(1)).isFalse();
 
     repair.accept(3);
-    assertThat(lagging.isSlow(1)).isTrue();
+    assertThat(lagging.lagsBehindSeveral(1)).isTrue();
   }
 
   @Test
@@ -44,6 +44,6 @@ class LaggingBrokersTest {
     assertThat(followAtDistance(7000)).isEqualTo(100);
 
     followAtDistance(0);
-    assertThat(lagging.contains(1)).isFalse();
+    assertThat(lagging.lagsBehindAny(1)).isFalse();
   }
 }

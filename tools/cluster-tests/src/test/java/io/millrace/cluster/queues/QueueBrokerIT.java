@@ -1,9 +1,11 @@
 package io.millrace.cluster.queues;
 
+import static java.util.Objects.requireNonNull;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
@@ -26,6 +28,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.TopicPartition;
 import io.millrace.embedded.ClusterFixture;
 import java.io.IOException;
+import java.lang.ref.WeakReference;
 import java.net.HttpURLConnection;
 import java.net.URI;
 import java.nio.file.Files;
@@ -35,7 +38,9 @@ import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
 import java.util.Random;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
@@ -151,6 +156,51 @@ class QueueBrokerIT {
     producer.send(ProducerRecord.of(name, "key", "new").withMessageId("new")).join();
 
     assertThat(receiveAndAck(consumer()).value()).isEqualTo("new");
+  }
+
+  @Test
+  void brokerThatIsBuildingItsIndexesGetsNoLeadership() {
+    int leader = cluster.leaderOf(name, 0);
+    int follower = leader % 3 + 1;
+    var loading = new AtomicBoolean(true);
+    BrokerInternals.servicesOf(cluster.broker(follower)).avoidLeadershipWhile(loading::get);
+    UUID topicId = admin.describeTopic(name).join().id();
+    try {
+      // A transfer can still succeed until the follower's next ping has arrived.
+      await()
+          .until(
+              () -> {
+                cluster.moveLeader(name, 0, leader);
+                var result = cluster.broker(leader).moveLeader(topicId, 0, follower).join();
+                return result.reason().contains("building its indexes");
+              });
+    } finally {
+      loading.set(false);
+    }
+    cluster.moveLeader(name, 0, follower);
+  }
+
+  @Test
+  void deletedPartitionLeavesTheHeap() {
+    create(queue());
+    producer.send(ProducerRecord.of(name, "key", "job")).join();
+    try (var consumer = consumer()) {
+      receiveAndAck(consumer);
+    }
+    var leader = BrokerInternals.servicesOf(cluster.broker(cluster.leaderOf(name, 0)));
+    UUID topicId = admin.describeTopic(name).join().id();
+    var partition = new WeakReference<>(requireNonNull(leader.partitions().find(topicId, 0)));
+
+    admin.queues().delete(name).join();
+    admin.deleteTopic(name).join();
+
+    await()
+        .pollInterval(Duration.ofSeconds(1))
+        .until(
+            () -> {
+              System.gc();
+              return partition.refersTo(null);
+            });
   }
 
   @Test
