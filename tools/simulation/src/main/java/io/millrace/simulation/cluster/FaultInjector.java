@@ -283,6 +283,10 @@ final class FaultInjector {
       tell("delays the messages between broker %d and the others", id);
       impaired.add(id);
       others.forEach(other -> delayBothWays(id, other));
+      if (random.nextInt(3) == 0) {
+        tell("silences one connection from each of the others to broker %d", id);
+        others.forEach(other -> network.silenceOneConnection(other, id));
+      }
     } else if (fault == Fault.ONE_WAY) {
       boolean outbound = random.nextBoolean();
       tell("holds up the messages %s broker %d", outbound ? "from" : "to", id);

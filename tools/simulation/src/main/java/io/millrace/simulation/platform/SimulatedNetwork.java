@@ -25,6 +25,7 @@ public final class SimulatedNetwork {
   private boolean[][] cut = new boolean[MAX_HOSTS][MAX_HOSTS];
   private long[][] maxDelayMillis = new long[MAX_HOSTS][MAX_HOSTS];
   private final Map<Integer, SlowLink> slowLinks = new HashMap<>();
+  private final Set<SimulatedSocket> silenced = new LinkedHashSet<>();
   private long slowLinkBytes;
   private int nextPort;
 
@@ -35,6 +36,14 @@ public final class SimulatedNetwork {
   /** Holds back the bytes from one host to another, which TCP sends again after {@link #heal}. */
   public void cut(int from, int to) {
     cut[from][to] = true;
+  }
+
+  /** Like {@link #cut}, but for only one random connection, as if a firewall had forgotten it. */
+  public void silenceOneConnection(int from, int to) {
+    List<SimulatedSocket> open = sockets.stream().filter(each -> each.connects(from, to)).toList();
+    if (!open.isEmpty()) {
+      silenced.add(open.get(events.random().nextInt(open.size())));
+    }
   }
 
   public void delay(int from, int to, long maxMillis) {
@@ -73,6 +82,7 @@ public final class SimulatedNetwork {
 
   public void heal() {
     slowLinks.clear();
+    silenced.clear();
     cut = new boolean[MAX_HOSTS][MAX_HOSTS];
     maxDelayMillis = new long[MAX_HOSTS][MAX_HOSTS];
   }
@@ -84,6 +94,10 @@ public final class SimulatedNetwork {
 
   boolean isCut(int from, int to) {
     return cut[from][to];
+  }
+
+  boolean isSilenced(SimulatedSocket socket) {
+    return silenced.contains(socket);
   }
 
   boolean isSlow(int from, int to) {

@@ -175,10 +175,11 @@ final class SimulatedSocket extends AbstractChannel {
   }
 
   boolean usesSlowLinkTo(int to) {
-    return !inFlight.isEmpty()
-        && peer.host == to
-        && network.isSlow(host, to)
-        && !network.isCut(host, to);
+    return !inFlight.isEmpty() && peer.host == to && network.isSlow(host, to) && !isHeldBack();
+  }
+
+  private boolean isHeldBack() {
+    return network.isCut(host, peer.host) || network.isSilenced(this);
   }
 
   private void send(byte[] bytes) {
@@ -192,7 +193,7 @@ final class SimulatedSocket extends AbstractChannel {
 
   /** Segments arrive in order, so a late one holds up those behind it. */
   private void deliver() {
-    if (network.isCut(host, peer.host)) {
+    if (isHeldBack()) {
       network.events.after(RETRANSMIT_NANOS, null, this::deliver);
     } else if (network.isSlow(host, peer.host)) {
       long nanos = network.transmit(peer.host, inFlight.element().bytes.length);
