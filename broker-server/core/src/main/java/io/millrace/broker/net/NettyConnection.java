@@ -89,6 +89,7 @@ final class NettyConnection implements Connection {
   private long throttleMillis;
   private long clientRequests;
   private long reportedNanos = openedNanos;
+  private boolean reportsProgress;
   private boolean requiresLogin;
   private Runnable onResume = () -> {};
   private CompletableFuture<Void> lastRequest = CompletableFuture.completedFuture(null);
@@ -488,13 +489,24 @@ final class NettyConnection implements Connection {
     } else {
       received.begin(now);
     }
+    if (!receiving && role != Role.PEER) {
+      reportedNanos = now; // A client on a fast link gets no reports.
+    }
     receiving = partialFrame;
-    if (role == Role.PEER && partialFrame) {
+    if (partialFrame && role.isAdmitted() && reportsProgress) {
       reportProgress(now);
     }
   }
 
-  /** Tells a peer that its request is still arriving; see {@link ProgressMonitor}. */
+  /** Turns on {@link #reportProgress}, for which only the native protocol has a message. */
+  void enableProgressReports() {
+    reportsProgress = true;
+  }
+
+  /**
+   * Tells the sender that its request is still arriving, so that it does not time out and send a
+   * second copy over the same slow link; see {@link ProgressMonitor}.
+   */
   private void reportProgress(long nowNanos) {
     if (nowNanos - reportedNanos >= TimeUnit.MILLISECONDS.toNanos(ProgressMonitor.REPORT_MILLIS)) {
       reportedNanos = nowNanos;

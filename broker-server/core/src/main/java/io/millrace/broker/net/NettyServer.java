@@ -300,6 +300,7 @@ public final class NettyServer implements AutoCloseable {
 
   void addHandlers(Channel channel, NettyConnection connection) {
     FrameDecoder decoder = new FrameDecoder(connection::maxFrameBytes, connection::defersRequests);
+    connection.enableProgressReports();
     channel.pipeline().addLast(new TlsDetector(connection, peerTls, clientTls, tlsReadPool));
     channel
         .pipeline()

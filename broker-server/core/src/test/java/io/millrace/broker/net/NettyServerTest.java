@@ -1000,6 +1000,21 @@ class NettyServerTest {
   }
 
   @Test
+  void tellsAClientThatItsRequestIsStillArriving() throws IOException {
+    start(config());
+    try (RawClient client = connect()) {
+      client.write(prefix(ApiKind.PRODUCE.code(), 1, 1_000_000));
+      await()
+          .until(
+              () -> {
+                client.write(new byte[1]);
+                return client.hasInput();
+              });
+      assertThat(client.readFrame().kindCode()).isEqualTo(ApiKind.PEER_PING.code());
+    }
+  }
+
+  @Test
   void closesStalledConnections() throws IOException {
     handle(
         ApiKind.FETCH,

@@ -108,6 +108,14 @@ public final class RawClient implements AutoCloseable {
 
   /** Returns the next response. Like a broker, it skips the reports that a request is arriving. */
   public Response read() throws IOException {
+    Response frame = readFrame();
+    return frame.kindCode() == ApiKind.PEER_PING.code() && frame.correlation() == 0
+        ? read()
+        : frame;
+  }
+
+  /** Returns the next response or report. */
+  Response readFrame() throws IOException {
     byte[] prefix = new byte[FrameFormat.PREFIX_BYTES];
     in.readFully(prefix);
     ByteBuffer fields = ByteBuffer.wrap(prefix);
@@ -119,16 +127,17 @@ public final class RawClient implements AutoCloseable {
     int correlation = fields.getInt();
     byte[] body = new byte[fields.getInt()];
     in.readFully(body);
-    if (!isResponse) {
-      if (kind != ApiKind.PEER_PING.code()) {
-        throw new IOException("an unexpected request of kind " + kind);
-      }
-      return read();
+    if (!isResponse && kind != ApiKind.PEER_PING.code()) {
+      throw new IOException("an unexpected request of kind " + kind);
     }
     CodedInputStream parser = CodedInputStream.newInstance(body);
     byte[] header = parser.readByteArray();
     byte[] payload = Arrays.copyOfRange(body, parser.getTotalBytesRead(), body.length);
     return new Response(kind, correlation, header, payload);
+  }
+
+  boolean hasInput() throws IOException {
+    return in.available() > 0;
   }
 
   /** Sends HELLO and returns the response. */

@@ -140,7 +140,8 @@ public record ProducerConfig(
     }
 
     /**
-     * Sets how long one attempt waits for a response. Default: 30 s. Property: {@code
+     * Sets how long one attempt waits for a response. While a slow network is still carrying
+     * records, the time counts from the last progress. Default: 30 s. Property: {@code
      * request.timeout.ms}.
      */
     public Builder requestTimeout(Duration requestTimeout) {

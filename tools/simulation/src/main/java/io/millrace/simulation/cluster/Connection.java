@@ -73,6 +73,9 @@ final class Connection extends SimpleChannelInboundHandler<Frame> {
 
   @Override
   protected void channelRead0(ChannelHandlerContext context, Frame frame) {
+    if (!frame.isResponse()) {
+      return; // The broker reports that the request is still arriving.
+    }
     response =
         new Response(
             frame.header(frame.kind().response()),

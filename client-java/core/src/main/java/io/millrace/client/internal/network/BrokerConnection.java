@@ -6,6 +6,7 @@ import io.millrace.client.internal.util.FatalErrorHandler;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Errors;
 import io.millrace.protocol.frame.Frame;
 import io.millrace.protocol.frame.FrameDecoder;
@@ -57,7 +58,7 @@ final class BrokerConnection {
   private static final long SLOW_NANOS = TimeUnit.MILLISECONDS.toNanos(250);
 
   private static final Set<Api<?>> TRANSFERS =
-      Set.of(Api.FETCH, Api.QUEUE_RECEIVE, Api.BACKUP, Api.RESTORE);
+      Set.of(Api.PRODUCE, Api.FETCH, Api.QUEUE_RECEIVE, Api.BACKUP, Api.RESTORE);
 
   /** Opens a channel that delivers frames to the handler. Tests supply one without a socket. */
   interface Connector {
@@ -304,7 +305,10 @@ final class BrokerConnection {
     if (isResponseArrivingSlowly()) {
       liveness.transferAdvanced();
     }
-    long remainingNanos = liveness.remainingTransferNanos(request.timeoutMillis);
+    long remainingNanos =
+        Math.min(
+            liveness.remainingTransferNanos(request.timeoutMillis),
+            request.deadlineNanos() - Ticks.now());
     if (TRANSFERS.contains(request.api) && remainingNanos > 0) {
       startTimer(request, remainingNanos);
       return;
@@ -315,23 +319,11 @@ final class BrokerConnection {
             request.maybeSent() ? ErrorCode.REQUEST_TIMEOUT : ErrorCode.UNREACHABLE,
             "no response to %s from %s within %s ms"
                 .formatted(request.api.kind(), address, request.timeoutMillis)));
-    if (channel != null
-        && channel.isOpen()
-        && liveness.isDead(request.timeoutMillis)
-        && !waitedBehindUpload(request)) {
+    if (channel != null && channel.isOpen() && liveness.isDead(request.timeoutMillis)) {
       // Discard unsent bytes, which could otherwise arrive after the retried requests.
       channel.config().setOption(ChannelOption.SO_LINGER, 0);
       disconnect("no data received for " + request.timeoutMillis + " ms");
     }
-  }
-
-  /**
-   * Returns whether a request may still be queued behind the data of a restore. Its timeout then
-   * says nothing about the broker, and the upload's own timeout detects a dead connection.
-   */
-  private boolean waitedBehindUpload(PendingRequest<?> request) {
-    return request.api != Api.RESTORE
-        && pending.values().stream().anyMatch(other -> other.api == Api.RESTORE);
   }
 
   private boolean isResponseArrivingSlowly() {
@@ -342,7 +334,10 @@ final class BrokerConnection {
 
   private void received(Frame frame) {
     PendingRequest<?> request = pending.get(frame.correlation());
-    if (!frame.isResponse()) {
+    if (frame.kind() == ApiKind.PEER_PING) { // The broker is still receiving a request.
+      liveness.bytesRead();
+      liveness.transferAdvanced();
+    } else if (!frame.isResponse()) {
       disconnect("the broker sent a request instead of a response");
     } else if (request == null || request.write == null) {
       liveness.responseRead(!pending.isEmpty());
@@ -357,10 +352,6 @@ final class BrokerConnection {
     ResponseContext context = Api.contextOf(response);
     pending.remove(request.correlation);
     liveness.responseRead(!pending.isEmpty());
-    if (request.api == Api.RESTORE) {
-      liveness.bytesRead();
-      liveness.transferAdvanced(); // Only its response shows that an upload has arrived.
-    }
     if (isReady()) {
       failures = 0;
     }

@@ -57,6 +57,11 @@ final class PendingRequest<R extends Message> {
     return write != null && !(write.isDone() && !write.isSuccess());
   }
 
+  /** See {@link ResponseHandler#deadlineNanos}. */
+  long deadlineNanos() {
+    return handler.deadlineNanos();
+  }
+
   void finish(R response, ByteBuf body) {
     release();
     handler.onResponse(response, body);

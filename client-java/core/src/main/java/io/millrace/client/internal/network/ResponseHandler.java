@@ -1,5 +1,6 @@
 package io.millrace.client.internal.network;
 
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.MillraceException;
 import io.netty.buffer.ByteBuf;
 
@@ -16,4 +17,12 @@ public interface ResponseHandler<R> {
 
   /** The failure's outcome is NOT_DONE only if the broker certainly did not apply the request. */
   void onFailure(MillraceException failure);
+
+  /**
+   * Returns the {@link Ticks} after which progress on a slow network no longer extends the
+   * request's timeout.
+   */
+  default long deadlineNanos() {
+    return Ticks.NEVER;
+  }
 }

@@ -31,6 +31,12 @@ final class ProduceAttempt implements ResponseHandler<ProduceResponse> {
     complete(() -> sender.outcomes().onFailure(this, failure));
   }
 
+  /** A send must end within its delivery timeout, however slow the network is. */
+  @Override
+  public long deadlineNanos() {
+    return batches.stream().mapToLong(sender::deliveryDeadlineNanos).min().orElseThrow();
+  }
+
   private void complete(Runnable outcome) {
     sender.post(
         () -> {

@@ -116,7 +116,7 @@ final class ProduceRequests {
             .setCreatedMillis(batch.createdMillis);
       }
       state.sent(batch, attempt);
-      long left = TimeUnit.NANOSECONDS.toMillis(sender.deliveryLeftNanos(batch, now));
+      long left = TimeUnit.NANOSECONDS.toMillis(sender.deliveryDeadlineNanos(batch) - now);
       timeout = Math.max(1, Math.min(timeout, left));
     }
     request.setContext(context.metadata().context(timeout));

@@ -124,8 +124,8 @@ final class Sender implements Runnable {
     return finished;
   }
 
-  long deliveryLeftNanos(ProducerBatch batch, long now) {
-    return batch.createdNanos + deliveryTimeoutNanos - now;
+  long deliveryDeadlineNanos(ProducerBatch batch) {
+    return batch.createdNanos + deliveryTimeoutNanos;
   }
 
   // Called from any thread.

@@ -7,15 +7,18 @@ import com.google.protobuf.Message;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.Records;
 import io.millrace.client.internal.util.FatalErrorHandler;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frames;
 import io.millrace.protocol.message.BackupRequest;
-import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
 import io.millrace.protocol.message.HelloResponse;
 import io.millrace.protocol.message.MetadataRequest;
+import io.millrace.protocol.message.PeerPingRequest;
+import io.millrace.protocol.message.ProduceRequest;
 import io.millrace.protocol.message.RestoreRequest;
 import io.netty.buffer.ByteBuf;
 import io.netty.buffer.Unpooled;
@@ -47,6 +50,7 @@ class BrokerConnectionTest {
   private final List<String> outcomes = new ArrayList<>();
 
   private int correlation;
+  private long deadlineNanos = Ticks.NEVER;
 
   @BeforeEach
   void connect() {
@@ -101,6 +105,11 @@ class BrokerConnectionTest {
           public void onFailure(MillraceException failure) {
             outcomes.add(name + " " + failure.code());
           }
+
+          @Override
+          public long deadlineNanos() {
+            return deadlineNanos;
+          }
         };
     connection.send(new PendingRequest<>(api, request, null, timeoutMillis, 0, response));
     channel.runPendingTasks();
@@ -144,30 +153,34 @@ class BrokerConnectionTest {
     assertThat(outcomes).containsExactly("slow succeeded");
   }
 
-  @Test
-  void uploadDoesNotTimeOutWhileEarlierOnesArrive() {
-    int first = send(Api.RESTORE, RestoreRequest.getDefaultInstance(), "first", 60_000);
-    send(Api.RESTORE, RestoreRequest.getDefaultInstance(), "second", 60_000);
-    channel.writeInbound(responseFrame(Api.RESTORE, first, BareResponse.getDefaultInstance(), 0));
-
+  /** Lets a minute pass for the timers, during which the broker reports that it is receiving. */
+  private void uploadForAMinute() {
+    var ping = PeerPingRequest.getDefaultInstance();
+    channel.writeInbound(Frames.encode(channel.alloc(), ApiKind.PEER_PING, false, 0, ping, null));
     channel.advanceTimeBy(61, TimeUnit.SECONDS);
     channel.runPendingTasks();
-
-    assertThat(outcomes).containsExactly("first succeeded");
   }
 
   @Test
-  void requestThatTimesOutBehindAnUploadDoesNotEndIt() {
-    send(Api.RESTORE, RestoreRequest.getDefaultInstance(), "upload", 3_600_000);
-    send(Api.METADATA, MetadataRequest.getDefaultInstance(), "refresh", 1_000);
-    await()
-        .until(
-            () -> {
-              channel.runPendingTasks();
-              return !outcomes.isEmpty();
-            });
+  void uploadsDoNotTimeOutWhileTheyArrive() {
+    send(Api.PRODUCE, ProduceRequest.getDefaultInstance(), "produce", 60_000);
+    send(Api.RESTORE, RestoreRequest.getDefaultInstance(), "restore", 60_000);
+    send(Api.METADATA, MetadataRequest.getDefaultInstance(), "refresh", 60_000);
+
+    uploadForAMinute();
 
     assertThat(outcomes).containsExactly("refresh " + ErrorCode.REQUEST_TIMEOUT);
+    assertThat(channel.isOpen()).isTrue();
+  }
+
+  @Test
+  void progressDoesNotExtendAnUploadBeyondItsDeadline() {
+    deadlineNanos = Ticks.now();
+    send(Api.PRODUCE, ProduceRequest.getDefaultInstance(), "produce", 60_000);
+
+    uploadForAMinute();
+
+    assertThat(outcomes).containsExactly("produce " + ErrorCode.REQUEST_TIMEOUT);
   }
 
   @Test
