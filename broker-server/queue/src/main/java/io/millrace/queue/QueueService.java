@@ -115,11 +115,7 @@ public final class QueueService implements AutoCloseable {
   /** Lets the followers add new message ids, and now and then saves those of all replicas. */
   private void dedupTick(long count) {
     if (broker.isCaughtUp() && clock.isSynchronized()) {
-      MetadataState state = metadata.state();
-      definitions(state)
-          .filter(DedupWindow::isUsedBy)
-          .flatMap(queue -> localReplicas(state, queue))
-          .forEach(replica -> replica.follower.wake.run());
+      dedupReplicas().forEach(replica -> replica.follower.wake.run());
       if (count % TICKS_PER_SAVE == 0) {
         store.dropOthersAndFlush(this::dedupTables);
       }
@@ -144,11 +140,16 @@ public final class QueueService implements AutoCloseable {
 
   /** Returns whether some local follower lacks many message ids. Does not block. */
   boolean followerLacksIds() {
+    return dedupReplicas()
+        .anyMatch(replica -> replica.partition.leaderTerm() == 0 && replica.follower.isBehind());
+  }
+
+  /** Returns the local replicas of the topics that have a deduplicating queue. */
+  private Stream<PartitionQueues> dedupReplicas() {
     MetadataState state = metadata.state();
     return definitions(state)
         .filter(DedupWindow::isUsedBy)
-        .flatMap(queue -> localReplicas(state, queue))
-        .anyMatch(replica -> replica.partition.leaderTerm() == 0 && replica.follower.isBehind());
+        .flatMap(queue -> localReplicas(state, queue));
   }
 
   private static Stream<QueueInfo> definitions(MetadataState state) {

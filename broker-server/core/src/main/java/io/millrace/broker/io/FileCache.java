@@ -29,8 +29,8 @@ public final class FileCache {
   /** Static, because the limit on file descriptors applies to the whole process. */
   private static final AtomicLong IDLE_IN_PROCESS = new AtomicLong();
 
-  /** Idle files may take this fraction of the file descriptors. */
-  private static final int IDLE_DIVISOR = 16;
+  /** The idle files of all logs together may take one in this many file descriptors. */
+  private static final int DESCRIPTORS_PER_IDLE_FILE = 16;
 
   /** An operation on an open file. */
   public interface FileFunction<T> {
@@ -49,7 +49,7 @@ public final class FileCache {
   private boolean closed;
 
   public FileCache(Disk disk, int maxIdle) {
-    this(disk, maxIdle, Platform.current().maxFileDescriptors() / IDLE_DIVISOR);
+    this(disk, maxIdle, Platform.current().maxFileDescriptors() / DESCRIPTORS_PER_IDLE_FILE);
   }
 
   FileCache(Disk disk, int maxIdle, long maxIdleInProcess) {

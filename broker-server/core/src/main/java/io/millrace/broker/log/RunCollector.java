@@ -30,7 +30,11 @@ final class RunCollector {
   /** Copying a shorter run is cheaper than a separate sendfile call. */
   private static final int LONG_RUN_BYTES = 16 * 1024;
 
-  /** All runs of a smaller segment are copied, so that a response keeps few files open. */
+  /**
+   * A segment below this size is copied even if its runs are long. A file region keeps its segment
+   * open until it has been sent, so a response from hundreds of small segments would otherwise hold
+   * hundreds of file descriptors.
+   */
   private static final int LARGE_SEGMENT_BYTES = 256 * 1024;
 
   /** Ends a heap region, because the JDK copies all of it again for each write to a socket. */

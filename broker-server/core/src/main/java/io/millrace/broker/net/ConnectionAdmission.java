@@ -100,7 +100,10 @@ final class ConnectionAdmission {
     }
   }
 
-  /** Describes the limit if clients have filled it, and otherwise each user's full share. */
+  /**
+   * Describes for the status why connections are being rejected. That is the whole limit if it has
+   * been reached, and otherwise the share of each user who has reached it.
+   */
   Stream<ReachedLimit> reached() {
     var limit = new Limit("client connections", clients.limit(), REMEDY);
     List<ReachedLimit> whole = limit.reached("", clients.used(), clients.limit(), 0).toList();

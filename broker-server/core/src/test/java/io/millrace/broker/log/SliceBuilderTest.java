@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.Random;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Only a limit ends a slice, whatever lies between its records. */
@@ -135,13 +136,13 @@ class SliceBuilderTest {
   }
 
   @ParameterizedTest
-  @ValueSource(ints = {1_500, 35_000})
-  void tinySegmentsDoNotStayOpen(int bytes) throws IOException {
+  @CsvSource({"1500, 1", "35000, 16"})
+  void tinySegmentsDoNotStayOpen(int bytes, int heapMebibytes) throws IOException {
     open(bytes + 500);
     for (int i = 0; i < 200; i++) {
       produce(1, bytes, false);
     }
-    FetchSlice slice = readAll(1 << 24);
+    FetchSlice slice = readAll(heapMebibytes << 20);
     assertThat(slice.records()).isEqualTo(200);
     assertThat(slice.regions()).filteredOn(FileRange.class::isInstance).hasSize(1);
   }
