@@ -78,7 +78,15 @@ final class ClusterLayer {
                 MetadataCommands.registerBroker(
                     entry, raft.isJoining(), context.directory.bootstrapVoters()),
             raft.metadataReplica::registered);
-    balancer = new LeaderBalancer(group, leaders, peers::isStable, group::isFresh, rpc, scheduler);
+    balancer =
+        new LeaderBalancer(
+            group,
+            leaders,
+            peers::isStable,
+            raft.network.saturatedUplinks()::contains,
+            group::isFresh,
+            rpc,
+            scheduler);
     var thread = new ThreadScheduler(context.executors, "coordinator");
     coordinators =
         new CoordinatorRuntime(id, group, context.clock::isSynchronized, thread, thread::close);

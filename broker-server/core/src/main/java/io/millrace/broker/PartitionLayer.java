@@ -108,14 +108,7 @@ final class PartitionLayer {
             environment.metrics());
 
     balancing = config.get(BrokerConfig.LEADER_BALANCING_ENABLED);
-    transfers =
-        new LeaderTransfers(
-            executors,
-            local,
-            replicas,
-            raft.peers::canLead,
-            raft.network.lagging(),
-            raft.network.links());
+    transfers = new LeaderTransfers(executors, local, replicas, raft.peers::canLead, raft.network);
     raftGroups =
         new LocalRaftGroups(
             self.id(),

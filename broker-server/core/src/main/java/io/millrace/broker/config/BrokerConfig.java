@@ -306,7 +306,7 @@ public final class BrokerConfig {
       define(
           withDefault("leader.balancing.enabled", ConfigKey::parseBoolean, true),
           "Transfers partition leaderships until they are spread evenly over the brokers,"
-              + " and away from a broker that does not keep up as a follower. Default: true.");
+              + " and away from a broker that does not keep up. Default: true.");
 
   public static final ConfigKey<Long> CHECKPOINT_BYTES =
       define(
@@ -561,7 +561,10 @@ public final class BrokerConfig {
     return (int) Math.min(256, fileDescriptors / 8);
   }
 
-  /** A replica keeps its active segment and that segment's index open. */
+  /**
+   * Returns how many replicas fit both into the heap and into the file descriptors that other uses
+   * leave. Each replica needs two descriptors, for its active segment and that segment's index.
+   */
   static int defaultPartitions(long heapBytes, long fileDescriptors) {
     long sockets =
         defaultConnections(heapBytes, fileDescriptors) + defaultHandshakes(fileDescriptors);

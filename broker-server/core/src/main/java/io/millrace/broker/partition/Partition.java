@@ -439,6 +439,11 @@ public final class Partition implements ReplicaStateMachine {
 
   // Lifecycle
 
+  /** Returns whether this replica leads, and has proposed entries that are not yet applied. */
+  public boolean hasProposalsInFlight() {
+    return leaderTerm != 0 && sequencer.inFlightEntries() > 0;
+  }
+
   /**
    * Rejects new batches until leadership starts again. Call this before a leadership transfer.
    *
@@ -532,7 +537,7 @@ public final class Partition implements ReplicaStateMachine {
 
   /** Returns true if this leader cannot commit its proposals because too many disks are full. */
   public boolean isBlockedByFullDisks() {
-    return leaderTerm != 0 && sequencer.inFlightEntries() > 0 && !raft.votersLowOnSpace().isEmpty();
+    return hasProposalsInFlight() && !raft.votersLowOnSpace().isEmpty();
   }
 
   /** Returns the first readable offset. */

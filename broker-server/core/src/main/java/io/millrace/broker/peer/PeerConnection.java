@@ -78,7 +78,8 @@ final class PeerConnection {
       Timer timer,
       NetworkFaults faults,
       int maxFrameBytes,
-      FailureDetector detector) {}
+      FailureDetector detector,
+      SaturatedUplinks uplinks) {}
 
   private enum State {
     DISCONNECTED,
@@ -146,8 +147,36 @@ final class PeerConnection {
           brokerId,
           channelType);
       reopen();
-    } else if (keepsAlive) {
-      sendOneWay(ApiKind.RAFT, RaftHeader.getDefaultInstance());
+    }
+    if (keepsAlive) {
+      shared.uplinks().observe(brokerId, monitor.queuedMillis());
+      sendKeepAlive();
+    }
+  }
+
+  private void sendKeepAlive() {
+    Channel target = channel;
+    if (isReady() && target != null) {
+      var empty = RaftHeader.getDefaultInstance();
+      write(target, ApiKind.RAFT, empty, null, NO_TIMEOUT, new KeepAlive());
+    }
+  }
+
+  /** Times an empty request, which waits in the same queues as the entries. */
+  private final class KeepAlive implements PeerNetwork.ResponseHandler {
+    private final long sentNanos = Platform.current().nanoTime();
+    private final boolean sentWhileIdle = inFlight.isEmpty();
+
+    @Override
+    public void onResponse(Frame frame) {
+      frame.release();
+      long nanos = Platform.current().nanoTime() - sentNanos;
+      monitor.keepAliveReturned(TimeUnit.NANOSECONDS.toMillis(nanos), sentWhileIdle);
+    }
+
+    @Override
+    public void onFailure(PeerRequestException failure) {
+      // The connection has closed, and reconnects by itself.
     }
   }
 

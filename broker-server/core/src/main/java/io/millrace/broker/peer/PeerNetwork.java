@@ -142,17 +142,24 @@ public final class PeerNetwork implements AutoCloseable {
       int maxFrameBytes,
       int silenceMillis) {
     this.detector = new FailureDetector(new Pinger(), Platform.current()::nanoTime, silenceMillis);
+    LongSupplier nowMillis = () -> TimeUnit.NANOSECONDS.toMillis(Platform.current().nanoTime());
     this.context =
         new PeerConnection.Context(
-            identity, addresses, names, check, credentials, timer, faults, maxFrameBytes, detector);
+            identity,
+            addresses,
+            names,
+            check,
+            credentials,
+            timer,
+            faults,
+            maxFrameBytes,
+            detector,
+            new SaturatedUplinks(identity.brokerId(), nowMillis));
     this.eventLoops = eventLoops;
     this.controlLoop = eventLoops.next();
     this.clock = clock;
     this.links = new PeerLinks(identity.brokerId(), this::isUp);
-    this.lagging =
-        new LaggingBrokers(
-            identity.brokerId(),
-            () -> TimeUnit.NANOSECONDS.toMillis(Platform.current().nanoTime()));
+    this.lagging = new LaggingBrokers(identity.brokerId(), nowMillis);
   }
 
   public LocalIdentity identity() {
@@ -233,6 +240,10 @@ public final class PeerNetwork implements AutoCloseable {
     return lagging;
   }
 
+  public SaturatedUplinks saturatedUplinks() {
+    return context.uplinks();
+  }
+
   public PeerLinks links() {
     return links;
   }
@@ -245,6 +256,7 @@ public final class PeerNetwork implements AutoCloseable {
   public void pinged(int brokerId, PeerPingRequest ping) {
     disks.update(brokerId, ping.getDiskLow(), ping.getDiskHangs());
     lagging.update(brokerId, ping.getLeadersAhead(), ping.getLoading());
+    saturatedUplinks().update(brokerId, ping.getUplinkSaturated());
     links.update(brokerId, ping.getReachableList());
     if (ping.getClockMillis() != 0) {
       clock.updatePeer(
@@ -346,6 +358,7 @@ public final class PeerNetwork implements AutoCloseable {
                 .setDiskHangs(disks.ownHangs())
                 .setLeadersAhead(lagging.leadersAheadOf(identity().brokerId()))
                 .setLoading(lagging.isLoading(identity().brokerId()))
+                .setUplinkSaturated(saturatedUplinks().contains(identity().brokerId()))
                 .addAllReachable(links.reachable())
                 .setClockMillis(time.localWallMillis())
                 .setElapsedMillis(time.elapsedMillis())

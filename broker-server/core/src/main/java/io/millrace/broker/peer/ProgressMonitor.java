@@ -17,17 +17,26 @@ package io.millrace.broker.peer;
  * <p>Any byte from the peer counts as progress. A peer that is still receiving a large request says
  * so every {@link #REPORT_MILLIS}, because its response may be minutes away.
  *
+ * <p>It also measures for how long a queue has been standing on the connection, which then makes
+ * progress but delays every keep-alive; see {@link SaturatedUplinks}.
+ *
  * <p>Not thread-safe.
  */
 public final class ProgressMonitor {
 
-  public static final long REPORT_MILLIS = 1000;
-  static final long TICK_MILLIS = 2000;
+  public static final long REPORT_MILLIS = 250;
+  static final long TICK_MILLIS = 1000;
 
   /** More than one tick, because responses may still be unread after a local pause. */
-  static final int SILENT_TICKS = 3;
+  static final int SILENT_TICKS = 6;
 
   private int silentTicks;
+
+  /** The ticks with progress since a keep-alive was last quick. A silent peer shows no queue. */
+  private int queuedTicks;
+
+  /** The round trip without a queue. */
+  private long baseMillis = Long.MAX_VALUE;
 
   ProgressMonitor() {}
 
@@ -35,10 +44,32 @@ public final class ProgressMonitor {
     silentTicks = 0;
   }
 
+  /**
+   * Records the round trip of a keep-alive. One that was sent on an idle connection had no request
+   * to wait for, so it measures the distance to the peer, which changes with the route.
+   */
+  void keepAliveReturned(long roundTripMillis, boolean sentWhileIdle) {
+    baseMillis = sentWhileIdle ? roundTripMillis : Math.min(baseMillis, roundTripMillis);
+    if (roundTripMillis - baseMillis < SaturatedUplinks.QUEUE_DELAY_MILLIS) {
+      queuedTicks = 0;
+    }
+  }
+
+  /** Returns for how long a queue has been standing. Call it after {@link #tick}. */
+  long queuedMillis() {
+    return Math.max(0, queuedTicks - 1) * TICK_MILLIS;
+  }
+
   /** Returns whether the connection has stalled. Call it every {@link #TICK_MILLIS}. */
   boolean tick(boolean awaitsResponse) {
     boolean stalled = awaitsResponse && silentTicks == SILENT_TICKS;
-    silentTicks = awaitsResponse && !stalled ? silentTicks + 1 : 0;
+    if (stalled || !awaitsResponse) {
+      silentTicks = 0;
+      queuedTicks = 0;
+    } else {
+      queuedTicks += silentTicks == 0 ? 1 : 0;
+      silentTicks++;
+    }
     return stalled;
   }
 }

@@ -11,6 +11,8 @@ import io.millrace.broker.common.Platform;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.peer.LaggingBrokers;
 import io.millrace.broker.peer.PeerLinks;
+import io.millrace.broker.peer.PeerNetwork;
+import io.millrace.broker.peer.SaturatedUplinks;
 import io.millrace.broker.raft.Replica;
 import java.util.ArrayList;
 import java.util.List;
@@ -31,7 +33,8 @@ import org.slf4j.LoggerFactory;
  * <p>Also transfers all leaderships while the local disk is hung. Raft would never depose such a
  * leader, because heartbeats need no disk. Likewise, it transfers the leadership of the metadata
  * away from a failed link; see {@link PeerLinks}. A broker that does not keep up as a follower
- * gives up its leaderships too; see {@link LaggingBrokers}.
+ * gives up its leaderships too; see {@link LaggingBrokers}. One that does not keep up as a leader
+ * gives up the busy ones; see {@link SaturatedUplinks}.
  *
  * <p>Threading: thread-safe. Transfers take the node lock, so they run on a dedicated thread.
  */
@@ -47,14 +50,16 @@ public final class LeaderTransfers implements AutoCloseable {
 
   private static final long DISK_CHECK_MILLIS = 250;
 
-  /** Why this broker gives up all its leaderships. */
+  /** Why this broker gives up leaderships. */
   private enum Reason {
     /** A shutdown or a command. */
     REQUESTED,
     /** This broker cannot vote for its successor, because a vote needs the disk. */
     HUNG_DISK,
-    /** A successor that is slow too would be no better. */
-    LAGGING
+    /** This broker does not keep up as a follower. */
+    LAGGING,
+    /** This broker does not keep up as a leader. Its idle partitions stay. */
+    SATURATED_UPLINK
   }
 
   private final int brokerId;
@@ -63,6 +68,7 @@ public final class LeaderTransfers implements AutoCloseable {
   private final IntPredicate canLead;
   private final PeerLinks links;
   private final LaggingBrokers lagging;
+  private final SaturatedUplinks saturated;
   private final ScheduledExecutorService worker;
 
   /** The result of the previous check. Worker thread only. */
@@ -78,10 +84,10 @@ public final class LeaderTransfers implements AutoCloseable {
       LocalPartitions partitions,
       ReplicaManager replicas,
       IntPredicate canLead,
-      LaggingBrokers lagging,
-      PeerLinks links) {
-    this.lagging = lagging;
-    this.links = links;
+      PeerNetwork network) {
+    this.lagging = network.lagging();
+    this.saturated = network.saturatedUplinks();
+    this.links = network.links();
     this.brokerId = executors.brokerId();
     this.partitions = partitions;
     this.replicas = replicas;
@@ -97,19 +103,26 @@ public final class LeaderTransfers implements AutoCloseable {
         this::transferMetadataIfLinkFailed, CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
     if (balancing) {
       worker.scheduleWithFixedDelay(
-          this::transferIfLagging, CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
+          this::transferIfSlow, CHECK_MILLIS, CHECK_MILLIS, TimeUnit.MILLISECONDS);
     }
   }
 
-  private void transferIfLagging() {
-    if (lagging.lagsBehindSeveral(brokerId) && !replicas.isDiskHung()) {
+  private void transferIfSlow() {
+    if (replicas.isDiskHung()) {
+      return; // See checkDisk.
+    }
+    if (lagging.lagsBehindSeveral(brokerId)) {
       transferMetadata(Reason.LAGGING);
-      int led = beginTransfers(Reason.LAGGING).size();
-      if (led > 0) {
-        LOG.warn(
-            "This broker does not keep up as a follower; transferring leadership of {} partitions",
-            led);
-      }
+      handOver(Reason.LAGGING, "This broker does not keep up as a follower");
+    } else if (saturated.shouldHandOver()) {
+      handOver(Reason.SATURATED_UPLINK, "This broker's outgoing link is saturated");
+    }
+  }
+
+  private void handOver(Reason reason, String explanation) {
+    int led = beginTransfers(reason).size();
+    if (led > 0) {
+      LOG.warn("{}; transferring leadership of {} partitions", explanation, led);
     }
   }
 
@@ -155,10 +168,7 @@ public final class LeaderTransfers implements AutoCloseable {
 
   private void transferFromHungDisk() {
     transferMetadata(Reason.HUNG_DISK);
-    int led = beginTransfers(Reason.HUNG_DISK).size();
-    if (led > 0) {
-      LOG.warn("The disk is hung; transferring leadership of {} partitions", led);
-    }
+    handOver(Reason.HUNG_DISK, "The disk is hung");
   }
 
   private void transferMetadata(Reason reason) {
@@ -244,6 +254,9 @@ public final class LeaderTransfers implements AutoCloseable {
   private List<Partition> beginTransfers(Reason reason) {
     List<Partition> led = new ArrayList<>();
     for (Partition partition : partitions.all()) {
+      if (reason == Reason.SATURATED_UPLINK && !partition.hasProposalsInFlight()) {
+        continue;
+      }
       Replica replica =
           replicas.running(
               ReplicaId.raftGroupName(partition.id().topicId(), partition.id().partition()));
@@ -265,10 +278,11 @@ public final class LeaderTransfers implements AutoCloseable {
   private @Nullable Integer successor(Replica replica, Reason reason) {
     List<Integer> members = replica.memberBrokers();
     List<Integer> voters = members.stream().filter(b -> b != brokerId && canLead.test(b)).toList();
+    boolean isSlow = reason == Reason.LAGGING || reason == Reason.SATURATED_UPLINK;
     List<Integer> candidates =
         voters.stream()
             .filter(replica::canTransferTo)
-            .filter(voter -> reason != Reason.LAGGING || !lagging.lagsBehindSeveral(voter))
+            .filter(voter -> !isSlow || wouldDoBetter(voter))
             .toList();
     if (!candidates.stream().allMatch(lagging::isLoading)) {
       candidates = candidates.stream().filter(voter -> !lagging.isLoading(voter)).toList();
@@ -277,6 +291,11 @@ public final class LeaderTransfers implements AutoCloseable {
     return candidates.isEmpty() || voters.size() + ownVote <= members.size() / 2
         ? null
         : candidates.get(Platform.current().random().nextInt(candidates.size()));
+  }
+
+  /** Returns whether a voter would be a better leader than this slow broker. */
+  private boolean wouldDoBetter(int voter) {
+    return !lagging.lagsBehindSeveral(voter) && !saturated.isSharedWith(voter);
   }
 
   @Override

@@ -30,6 +30,43 @@ class ProgressMonitorTest {
     }
   }
 
+  private void respondFor(int ticks, long roundTripMillis) {
+    for (int tick = 0; tick < ticks; tick++) {
+      monitor.progressed();
+      monitor.keepAliveReturned(roundTripMillis, false);
+      monitor.tick(true);
+    }
+  }
+
+  @Test
+  void queueStandsUntilOneKeepAliveIsQuick() {
+    respondFor(5, 1);
+    respondFor(10, 2000);
+    assertThat(monitor.queuedMillis()).isEqualTo(10 * ProgressMonitor.TICK_MILLIS);
+
+    respondFor(1, 20);
+    assertThat(monitor.queuedMillis()).isZero();
+  }
+
+  @Test
+  void distanceIsNoQueue() {
+    respondFor(10, 80);
+    assertThat(monitor.queuedMillis()).isZero();
+
+    monitor.keepAliveReturned(300, true); // The route has changed.
+    respondFor(10, 300);
+    assertThat(monitor.queuedMillis()).isZero();
+  }
+
+  @Test
+  void pausedPeerShowsNoQueue() {
+    respondFor(5, 1);
+    stallsIn(SILENT_TICKS - 1, true);
+    respondFor(1, 5000);
+
+    assertThat(monitor.queuedMillis()).isLessThan(SaturatedUplinks.REPORT_AFTER_MILLIS);
+  }
+
   @Test
   void silenceCountsOnlyWhileAResponseIsAwaited() {
     assertThat(stallsIn(SILENT_TICKS, true)).isZero();

@@ -70,6 +70,24 @@ class SlowLinkIT {
                 .anyMatch(topic -> cluster.leaderOf(topic, 0) == 3));
   }
 
+  /** To a leader, slow links into both followers are the same as a slow link out of it. */
+  @Test
+  void leaderWithASaturatedUplinkHandsOverItsBusyPartition() throws Exception {
+    createTopic("orders", 3);
+    cluster.broker(1).faults().limitInbound(4 * BYTES_PER_SECOND);
+    cluster.broker(2).faults().limitInbound(4 * BYTES_PER_SECOND);
+
+    try (var producer = cluster.client().producer()) {
+      cluster.await(
+          "a transfer from broker 3",
+          () -> {
+            // A commit takes only a second, so no follower counts as lagging.
+            producer.send(ProducerRecord.of("orders", new byte[4 * BYTES_PER_SECOND])).join();
+            return cluster.leaderOf("orders", 0) != 3;
+          });
+    }
+  }
+
   private void createTopic(String topic, int leader) {
     cluster.client().admin().createTopic(TopicSpec.of(topic, 1, 3)).join();
     cluster.moveLeader(topic, 0, leader);

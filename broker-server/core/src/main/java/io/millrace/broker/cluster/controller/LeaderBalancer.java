@@ -42,6 +42,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   private final MetadataRaftGroup metadataGroup;
   private final LeaderDirectory leaders;
   private final IntPredicate reachable;
+  private final IntPredicate saturated;
   private final BooleanSupplier active;
   private final LeaderMover mover;
   private final Scheduler scheduler;
@@ -58,18 +59,21 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
    * Creates a balancer.
    *
    * @param reachable whether a broker can take more leaders
+   * @param saturated whether a broker's outgoing link has lately been too slow for its leaders
    * @param active whether this broker is the current metadata leader
    */
   public LeaderBalancer(
       MetadataRaftGroup metadataGroup,
       LeaderDirectory leaders,
       IntPredicate reachable,
+      IntPredicate saturated,
       BooleanSupplier active,
       LeaderMover mover,
       Scheduler scheduler) {
     this.metadataGroup = metadataGroup;
     this.leaders = leaders;
     this.reachable = reachable;
+    this.saturated = saturated;
     this.active = active;
     this.mover = mover;
     this.scheduler = scheduler;
@@ -162,11 +166,24 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
                   && !partition.isChanging()
                   && replicas.stream().allMatch(r -> r.started() && canLead.test(r.broker()));
           candidates.add(
-              new LeaderBalancePlanner.Candidate(key, leader, partition.voterBrokers(), movable));
+              new LeaderBalancePlanner.Candidate(
+                  key, leader, votersLike(leader, partition), movable));
         }
       }
     }
     return candidates;
+  }
+
+  /**
+   * Returns the voters whose uplink is saturated if the leader's is, and otherwise the others. A
+   * saturated broker hands over its busy partitions, so the balancer must not move them back. But
+   * if all brokers are saturated, an even spread makes the most of their links.
+   */
+  private List<Integer> votersLike(int leader, PartitionEntry partition) {
+    boolean isSaturated = saturated.test(leader);
+    return partition.voterBrokers().stream()
+        .filter(broker -> saturated.test(broker) == isSaturated)
+        .toList();
   }
 
   private void handleResult(

@@ -1,0 +1,109 @@
+package io.millrace.broker.peer;
+
+import java.util.HashMap;
+import java.util.Map;
+import java.util.function.LongSupplier;
+
+/**
+ * The brokers whose outgoing link has lately been too slow for the partitions that they led, as
+ * each reports in its pings.
+ *
+ * <p>A leader sends each record twice. If its link cannot carry that, no follower seems to lag,
+ * because the commit index is held back too. The acks just take longer and longer. What shows the
+ * cause is a standing queue on the data connections (CoDel, RFC 8289): for seconds, not one
+ * keep-alive gets through quickly. A queue towards one peer may be that peer's fault, but queues
+ * towards several are this broker's.
+ *
+ * <p>Such a broker hands its busy partitions to replicas whose uplink is not saturated. Its queues
+ * then disappear, although its link is as slow as before. So it keeps counting as saturated for a
+ * while, and for twice as long after each relapse:
+ *
+ * <pre>
+ * 0:00   queues begin to stand
+ * 0:03   the broker reports a saturated uplink
+ * 0:05   it hands over its busy partitions, and the queues drain
+ * 1:05   the report ends, and the balancer returns partitions
+ * 1:10   it hands them over again
+ * 3:10   the report ends
+ * </pre>
+ *
+ * <p>Thread-safe.
+ */
+public final class SaturatedUplinks {
+
+  /**
+   * A keep-alive has waited in a queue if it took this much longer than on an idle connection. The
+   * value is low, because a producer with few requests in flight keeps the queue short while its
+   * own backlog grows.
+   */
+  static final long QUEUE_DELAY_MILLIS = 50;
+
+  /** Queues that stand this long saturate the uplink. A burst drains sooner. */
+  static final long REPORT_AFTER_MILLIS = 3000;
+
+  /**
+   * Later than the report. When a load saturates all brokers at once, each thus learns that no
+   * other could do better, and keeps its partitions.
+   */
+  static final long HAND_OVER_AFTER_MILLIS = 5000;
+
+  static final long MIN_HOLD_MILLIS = 60_000;
+  static final long MAX_HOLD_MILLIS = 16 * MIN_HOLD_MILLIS;
+
+  private final int self;
+  private final LongSupplier nowMillis;
+  private final Map<Integer, Boolean> reports = new HashMap<>();
+
+  /** For how long a queue has been standing on the connection to each peer. */
+  private final Map<Integer, Long> queuedMillis = new HashMap<>();
+
+  private long holdMillis = MIN_HOLD_MILLIS;
+  private long saturatedUntilMillis = Long.MIN_VALUE;
+
+  SaturatedUplinks(int self, LongSupplier nowMillis) {
+    this.self = self;
+    this.nowMillis = nowMillis;
+  }
+
+  /** Returns whether the uplink of this broker or of a peer counts as saturated. */
+  public synchronized boolean contains(int brokerId) {
+    return brokerId == self
+        ? nowMillis.getAsLong() < saturatedUntilMillis
+        : reports.getOrDefault(brokerId, false);
+  }
+
+  /** Returns whether this broker should hand over its busy partitions now. */
+  public synchronized boolean shouldHandOver() {
+    return severalQueuesHaveStood(HAND_OVER_AFTER_MILLIS);
+  }
+
+  /**
+   * Returns whether a peer's uplink is saturated like this broker's, so that it would be no better
+   * as a leader. When a load fills every link, some follower always lags. If that broker gave up
+   * its partitions, the others would be slower still, until one of them led everything.
+   */
+  public boolean isSharedWith(int peer) {
+    return contains(self) && contains(peer);
+  }
+
+  synchronized void update(int peer, boolean saturated) {
+    reports.put(peer, saturated);
+  }
+
+  /** Records for how long a queue has been standing on the data connection to a peer, or 0. */
+  synchronized void observe(int peer, long millis) {
+    queuedMillis.put(peer, millis);
+    if (severalQueuesHaveStood(REPORT_AFTER_MILLIS)) {
+      long now = nowMillis.getAsLong();
+      if (now >= saturatedUntilMillis) {
+        boolean relapsed = now < saturatedUntilMillis + MAX_HOLD_MILLIS;
+        holdMillis = relapsed ? Math.min(2 * holdMillis, MAX_HOLD_MILLIS) : MIN_HOLD_MILLIS;
+      }
+      saturatedUntilMillis = now + holdMillis;
+    }
+  }
+
+  private boolean severalQueuesHaveStood(long millis) {
+    return queuedMillis.values().stream().filter(queued -> queued >= millis).count() > 1;
+  }
+}
