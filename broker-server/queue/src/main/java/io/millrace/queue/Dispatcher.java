@@ -1,10 +1,11 @@
 package io.millrace.queue;
 
 import com.google.protobuf.ByteString;
-import io.millrace.broker.common.ByteBudget;
+import io.millrace.broker.common.Account;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.partition.Partition;
 import io.millrace.broker.partition.PartitionError;
@@ -372,18 +373,21 @@ final class Dispatcher implements PartitionChooser.Candidate {
 
   private int lease(Poll poll, Turn turn) {
     QueueReceiveRequest request = poll.request;
-    ByteBudget budget = service.responses;
-    long wanted = request.getMaxBytes() == 0 ? MAX_RESPONSE_BYTES : request.getMaxBytes();
-    long maxBytes = Math.min(wanted, Math.min(MAX_RESPONSE_BYTES, budget.available() / 4));
-    var selection = select(poll, turn, maxBytes);
-    int bytes = selection.bytes();
-    if (!budget.tryAcquire(bytes)) {
+    SharedBudget budget = service.responses;
+    var account = new Account("queue " + queue.getName(), false);
+    long room = budget.room(account);
+    if (room <= 0) {
       poll.fail(
           ErrorCode.THROTTLED,
-          "the broker holds %s of %s response bytes; retry later"
-              .formatted(budget.used(), budget.limit()));
+          "too many bytes of responses are unsent: %s; retry later"
+              .formatted(budget.describeUse(account)));
       return 0;
     }
+    long wanted = request.getMaxBytes() == 0 ? MAX_RESPONSE_BYTES : request.getMaxBytes();
+    var selection = select(poll, turn, Math.min(wanted, Math.min(MAX_RESPONSE_BYTES, room / 2)));
+    int bytes = selection.bytes();
+    budget.charge(account, bytes); // A single large record may exceed the room.
+    Runnable release = () -> budget.release(account, bytes);
     long millis =
         request.getLeaseMillis() == 0
             ? queue.getSettings().getLeaseMillis()
@@ -410,10 +414,9 @@ final class Dispatcher implements PartitionChooser.Candidate {
                             .setLastAttempt(lastAttempt)
                             .setLeaseMillis(millis);
                     poll.response.complete(
-                        new Received(
-                            response.build(), selection.batches(), () -> budget.release(bytes)));
+                        new Received(response.build(), selection.batches(), release));
                   } else {
-                    budget.release(bytes);
+                    release.run();
                     poll.response.completeExceptionally(failure);
                   }
                   return null;

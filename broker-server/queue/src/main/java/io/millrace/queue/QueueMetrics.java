@@ -31,7 +31,7 @@ public final class QueueMetrics {
     deadLetters = sampler.metric(COUNTER, "millrace.queue.dead.letters", "Records dead-lettered");
     Meters.budget(meters, "queues", service.memory.total()::used, () -> service.maxMemoryBytes);
     service.memory.registerLeaderShare(meters, "queues_led");
-    Meters.budget(meters, "queue_responses", service.responses);
+    service.responses.register(meters, "queue_responses");
   }
 
   public void sample() {

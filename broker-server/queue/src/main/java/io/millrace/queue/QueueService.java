@@ -3,9 +3,9 @@ package io.millrace.queue;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.MetadataService;
 import io.millrace.broker.cluster.metadata.MetadataState;
-import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.datadir.DataLayout;
@@ -71,9 +71,12 @@ public final class QueueService implements AutoCloseable {
    */
   final long guaranteedBytes;
 
-  /** The heap for leased records that are not yet sent. */
-  final ByteBudget responses =
-      new ByteBudget(Math.min(64 << 20, Platform.current().maxHeapBytes() / 8));
+  /**
+   * The heap for leased records that are not yet sent. Each queue is an account, so that workers on
+   * a slow link cannot take all of it from the workers of other queues.
+   */
+  final SharedBudget responses =
+      new SharedBudget(Math.min(64 << 20, Platform.current().maxHeapBytes() / 8), 0);
 
   private final PartitionLookup partitions;
   private final List<QueueThread> threads;

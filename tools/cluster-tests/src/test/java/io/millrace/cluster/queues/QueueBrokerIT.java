@@ -2,10 +2,12 @@ package io.millrace.cluster.queues;
 
 import static java.util.Objects.requireNonNull;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatNoException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.broker.BrokerInternals;
+import io.millrace.broker.api.FakeConnection;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
@@ -27,6 +29,10 @@ import io.millrace.common.Compression;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.TopicPartition;
 import io.millrace.embedded.ClusterFixture;
+import io.millrace.protocol.message.QueueReceiveRequest;
+import io.millrace.queue.QueueApis;
+import io.millrace.queue.QueueExtension;
+import io.millrace.queue.Received;
 import java.io.IOException;
 import java.lang.ref.WeakReference;
 import java.net.HttpURLConnection;
@@ -65,6 +71,8 @@ class QueueBrokerIT {
 
   /** The name of both the topic and the queue. */
   private String name;
+
+  private long lastLease;
 
   @BeforeAll
   static void startCluster() throws IOException {
@@ -178,6 +186,42 @@ class QueueBrokerIT {
       loading.set(false);
     }
     cluster.moveLeader(name, 0, follower);
+  }
+
+  @Test
+  void unsentResponsesOfOneQueueDoNotStopAnother() {
+    create(queue());
+    create(QueueSpec.builder("slow", name).lease(Duration.ofHours(1)));
+    for (int i = 0; i < 70; i++) {
+      producer.send(ProducerRecord.of(name, "key", "x".repeat(1_000_000))).join();
+    }
+    List<Received> unsent = new ArrayList<>();
+    try {
+      assertThatThrownBy(
+              () -> Stream.generate(() -> leaseWithoutSending("slow")).forEach(unsent::add))
+          .hasMessageContaining("retry later");
+
+      assertThatNoException().isThrownBy(() -> unsent.add(leaseWithoutSending(name)));
+    } finally {
+      unsent.forEach(response -> response.release().run());
+    }
+  }
+
+  private Received leaseWithoutSending(String queue) {
+    var leader = BrokerInternals.servicesOf(cluster.broker(cluster.leaderOf(name, 0)));
+    var request =
+        QueueReceiveRequest.newBuilder()
+            .addPartitions(0)
+            .setLease(++lastLease)
+            .setMaxRecords(10)
+            .build();
+    var definition = QueueApis.definitions(leader.metadata().state()).get(queue);
+    var sources = List.of(new QueueApis.Source(definition, request));
+    QueueApis apis = leader.extension(QueueExtension.class).apis();
+    return await()
+        .until(
+            () -> apis.receiveAscending(sources, 1000, new FakeConnection()).join().received(),
+            response -> !response.batches().isEmpty());
   }
 
   @Test
