@@ -83,7 +83,7 @@ final class ClusterLayer {
             group,
             leaders,
             peers::isStable,
-            raft.network.saturatedUplinks()::contains,
+            raft.network.slowBrokers()::hasSlowUplink,
             group::isFresh,
             rpc,
             scheduler);

@@ -135,7 +135,7 @@ public final class ClusterPeers implements BrokerLiveness, AutoCloseable {
    * recovering and warming up, so a transfer to it would be slow.
    */
   public boolean isStable(int brokerId) {
-    if (network.lagging().lagsBehindAny(brokerId) || network.lagging().isLoading(brokerId)) {
+    if (network.slowBrokers().isBehind(brokerId) || network.lagging().isLoading(brokerId)) {
       return false;
     }
     return brokerId == self

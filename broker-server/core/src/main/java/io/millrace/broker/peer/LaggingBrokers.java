@@ -41,7 +41,7 @@ public final class LaggingBrokers {
   }
 
   /** Returns whether this broker or a peer lags. */
-  public boolean lagsBehindAny(int brokerId) {
+  boolean lagsBehindAny(int brokerId) {
     return leadersAheadOf(brokerId) > 0;
   }
 
@@ -49,7 +49,7 @@ public final class LaggingBrokers {
    * Returns whether a broker lags behind several others, so that it should give up its leaderships.
    * If it lags behind only one, that one may be the slow broker.
    */
-  public boolean lagsBehindSeveral(int brokerId) {
+  boolean lagsBehindSeveral(int brokerId) {
     return leadersAheadOf(brokerId) > 1;
   }
 

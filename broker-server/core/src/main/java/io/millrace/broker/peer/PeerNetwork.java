@@ -109,6 +109,7 @@ public final class PeerNetwork implements AutoCloseable {
   private final PeerDisks disks = new PeerDisks();
   private final PeerLinks links;
   private final LaggingBrokers lagging;
+  private final SlowBrokers slowBrokers;
   private final ClusterClock clock;
   private final Map<Integer, Peer> peers = new ConcurrentHashMap<>();
   private final List<IntConsumer> connectListeners = new CopyOnWriteArrayList<>();
@@ -160,6 +161,8 @@ public final class PeerNetwork implements AutoCloseable {
     this.clock = clock;
     this.links = new PeerLinks(identity.brokerId(), this::isUp);
     this.lagging = new LaggingBrokers(identity.brokerId(), nowMillis);
+    this.slowBrokers =
+        new SlowBrokers(identity.brokerId(), links::reachable, lagging, context.uplinks());
   }
 
   public LocalIdentity identity() {
@@ -240,8 +243,8 @@ public final class PeerNetwork implements AutoCloseable {
     return lagging;
   }
 
-  public SaturatedUplinks saturatedUplinks() {
-    return context.uplinks();
+  public SlowBrokers slowBrokers() {
+    return slowBrokers;
   }
 
   public PeerLinks links() {
@@ -256,7 +259,7 @@ public final class PeerNetwork implements AutoCloseable {
   public void pinged(int brokerId, PeerPingRequest ping) {
     disks.update(brokerId, ping.getDiskLow(), ping.getDiskHangs());
     lagging.update(brokerId, ping.getLeadersAhead(), ping.getLoading());
-    saturatedUplinks().update(brokerId, ping.getUplinkSaturated());
+    context.uplinks().update(brokerId, ping.getUplinkSaturated());
     links.update(brokerId, ping.getReachableList());
     if (ping.getClockMillis() != 0) {
       clock.updatePeer(
@@ -358,7 +361,7 @@ public final class PeerNetwork implements AutoCloseable {
                 .setDiskHangs(disks.ownHangs())
                 .setLeadersAhead(lagging.leadersAheadOf(identity().brokerId()))
                 .setLoading(lagging.isLoading(identity().brokerId()))
-                .setUplinkSaturated(saturatedUplinks().contains(identity().brokerId()))
+                .setUplinkSaturated(context.uplinks().contains(identity().brokerId()))
                 .addAllReachable(links.reachable())
                 .setClockMillis(time.localWallMillis())
                 .setElapsedMillis(time.elapsedMillis())

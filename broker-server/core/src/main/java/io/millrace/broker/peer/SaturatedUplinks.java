@@ -14,9 +14,9 @@ import java.util.function.LongSupplier;
  * keep-alive gets through quickly. A queue towards one peer may be that peer's fault, but queues
  * towards several are this broker's.
  *
- * <p>Such a broker hands its busy partitions to replicas whose uplink is not saturated. Its queues
- * then disappear, although its link is as slow as before. So it keeps counting as saturated for a
- * while, and for twice as long after each relapse:
+ * <p>Such a broker hands its busy partitions to other replicas, unless most brokers are saturated
+ * ({@link SlowBrokers}). Its queues then disappear, although its link is as slow as before. So it
+ * keeps counting as saturated for a while, and for twice as long after each relapse:
  *
  * <pre>
  * 0:00   queues begin to stand
@@ -29,7 +29,7 @@ import java.util.function.LongSupplier;
  *
  * <p>Thread-safe.
  */
-public final class SaturatedUplinks {
+final class SaturatedUplinks {
 
   /**
    * A keep-alive has waited in a queue if it took this much longer than on an idle connection. The
@@ -66,24 +66,15 @@ public final class SaturatedUplinks {
   }
 
   /** Returns whether the uplink of this broker or of a peer counts as saturated. */
-  public synchronized boolean contains(int brokerId) {
+  synchronized boolean contains(int brokerId) {
     return brokerId == self
         ? nowMillis.getAsLong() < saturatedUntilMillis
         : reports.getOrDefault(brokerId, false);
   }
 
-  /** Returns whether this broker should hand over its busy partitions now. */
-  public synchronized boolean shouldHandOver() {
+  /** Returns whether the queues are standing now, and have stood long enough for a hand-over. */
+  synchronized boolean shouldHandOver() {
     return severalQueuesHaveStood(HAND_OVER_AFTER_MILLIS);
-  }
-
-  /**
-   * Returns whether a peer's uplink is saturated like this broker's, so that it would be no better
-   * as a leader. When a load fills every link, some follower always lags. If that broker gave up
-   * its partitions, the others would be slower still, until one of them led everything.
-   */
-  public boolean isSharedWith(int peer) {
-    return contains(self) && contains(peer);
   }
 
   synchronized void update(int peer, boolean saturated) {

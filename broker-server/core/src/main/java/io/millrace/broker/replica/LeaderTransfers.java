@@ -12,7 +12,7 @@ import io.millrace.broker.partition.Partition;
 import io.millrace.broker.peer.LaggingBrokers;
 import io.millrace.broker.peer.PeerLinks;
 import io.millrace.broker.peer.PeerNetwork;
-import io.millrace.broker.peer.SaturatedUplinks;
+import io.millrace.broker.peer.SlowBrokers;
 import io.millrace.broker.raft.Replica;
 import java.util.ArrayList;
 import java.util.List;
@@ -33,8 +33,8 @@ import org.slf4j.LoggerFactory;
  * <p>Also transfers all leaderships while the local disk is hung. Raft would never depose such a
  * leader, because heartbeats need no disk. Likewise, it transfers the leadership of the metadata
  * away from a failed link; see {@link PeerLinks}. A broker that does not keep up as a follower
- * gives up its leaderships too; see {@link LaggingBrokers}. One that does not keep up as a leader
- * gives up the busy ones; see {@link SaturatedUplinks}.
+ * gives up its leaderships too. One that does not keep up as a leader gives up the busy ones; see
+ * {@link SlowBrokers}.
  *
  * <p>Threading: thread-safe. Transfers take the node lock, so they run on a dedicated thread.
  */
@@ -68,7 +68,7 @@ public final class LeaderTransfers implements AutoCloseable {
   private final IntPredicate canLead;
   private final PeerLinks links;
   private final LaggingBrokers lagging;
-  private final SaturatedUplinks saturated;
+  private final SlowBrokers slow;
   private final ScheduledExecutorService worker;
 
   /** The result of the previous check. Worker thread only. */
@@ -86,7 +86,7 @@ public final class LeaderTransfers implements AutoCloseable {
       IntPredicate canLead,
       PeerNetwork network) {
     this.lagging = network.lagging();
-    this.saturated = network.saturatedUplinks();
+    this.slow = network.slowBrokers();
     this.links = network.links();
     this.brokerId = executors.brokerId();
     this.partitions = partitions;
@@ -111,10 +111,10 @@ public final class LeaderTransfers implements AutoCloseable {
     if (replicas.isDiskHung()) {
       return; // See checkDisk.
     }
-    if (lagging.lagsBehindSeveral(brokerId)) {
+    if (slow.isSlowFollower(brokerId)) {
       transferMetadata(Reason.LAGGING);
       handOver(Reason.LAGGING, "This broker does not keep up as a follower");
-    } else if (saturated.shouldHandOver()) {
+    } else if (slow.ownUplinkDelaysAcks()) {
       handOver(Reason.SATURATED_UPLINK, "This broker's outgoing link is saturated");
     }
   }
@@ -137,7 +137,7 @@ public final class LeaderTransfers implements AutoCloseable {
     for (int peer : betterConnected) {
       if (previous.contains(peer)
           && canLead.test(peer)
-          && !lagging.lagsBehindSeveral(peer)
+          && !slow.isSlowFollower(peer)
           && metadata.canTransferTo(peer)
           && metadata.transferLeadership(peer)) {
         LOG.warn(
@@ -295,7 +295,7 @@ public final class LeaderTransfers implements AutoCloseable {
 
   /** Returns whether a voter would be a better leader than this slow broker. */
   private boolean wouldDoBetter(int voter) {
-    return !lagging.lagsBehindSeveral(voter) && !saturated.isSharedWith(voter);
+    return !slow.isSlowFollower(voter) && !slow.hasSlowUplink(voter);
   }
 
   @Override

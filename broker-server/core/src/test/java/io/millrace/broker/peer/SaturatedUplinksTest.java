@@ -53,16 +53,6 @@ class SaturatedUplinksTest {
   }
 
   @Test
-  void saturatedPeerIsNoBetterThanASaturatedBroker() {
-    saturated.update(2, true);
-    assertThat(saturated.isSharedWith(2)).isFalse();
-
-    queuesHaveStood(3000);
-    assertThat(saturated.isSharedWith(2)).isTrue();
-    assertThat(saturated.isSharedWith(3)).isFalse();
-  }
-
-  @Test
   void holdDoublesWithEachRelapseAndIsForgottenAfterACalmPeriod() {
     assertThat(Stream.generate(this::minutesHeld).limit(6)).containsExactly(1, 2, 4, 8, 16, 16);
 

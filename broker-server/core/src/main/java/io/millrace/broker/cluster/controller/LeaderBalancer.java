@@ -42,7 +42,7 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
   private final MetadataRaftGroup metadataGroup;
   private final LeaderDirectory leaders;
   private final IntPredicate reachable;
-  private final IntPredicate saturated;
+  private final IntPredicate hasSlowUplink;
   private final BooleanSupplier active;
   private final LeaderMover mover;
   private final Scheduler scheduler;
@@ -59,21 +59,21 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
    * Creates a balancer.
    *
    * @param reachable whether a broker can take more leaders
-   * @param saturated whether a broker's outgoing link has lately been too slow for its leaders
+   * @param hasSlowUplink whether a broker's outgoing link has lately been too slow for its leaders
    * @param active whether this broker is the current metadata leader
    */
   public LeaderBalancer(
       MetadataRaftGroup metadataGroup,
       LeaderDirectory leaders,
       IntPredicate reachable,
-      IntPredicate saturated,
+      IntPredicate hasSlowUplink,
       BooleanSupplier active,
       LeaderMover mover,
       Scheduler scheduler) {
     this.metadataGroup = metadataGroup;
     this.leaders = leaders;
     this.reachable = reachable;
-    this.saturated = saturated;
+    this.hasSlowUplink = hasSlowUplink;
     this.active = active;
     this.mover = mover;
     this.scheduler = scheduler;
@@ -166,24 +166,16 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
                   && !partition.isChanging()
                   && replicas.stream().allMatch(r -> r.started() && canLead.test(r.broker()));
           candidates.add(
-              new LeaderBalancePlanner.Candidate(
-                  key, leader, votersLike(leader, partition), movable));
+              new LeaderBalancePlanner.Candidate(key, leader, possibleLeaders(partition), movable));
         }
       }
     }
     return candidates;
   }
 
-  /**
-   * Returns the voters whose uplink is saturated if the leader's is, and otherwise the others. A
-   * saturated broker hands over its busy partitions, so the balancer must not move them back. But
-   * if all brokers are saturated, an even spread makes the most of their links.
-   */
-  private List<Integer> votersLike(int leader, PartitionEntry partition) {
-    boolean isSaturated = saturated.test(leader);
-    return partition.voterBrokers().stream()
-        .filter(broker -> saturated.test(broker) == isSaturated)
-        .toList();
+  /** Leaves out brokers with a slow uplink, which would only hand the partition over again. */
+  private List<Integer> possibleLeaders(PartitionEntry partition) {
+    return partition.voterBrokers().stream().filter(broker -> !hasSlowUplink.test(broker)).toList();
   }
 
   private void handleResult(

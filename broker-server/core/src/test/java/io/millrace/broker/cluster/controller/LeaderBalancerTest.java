@@ -21,7 +21,7 @@ class LeaderBalancerTest {
   private final FakeCluster cluster = FakeCluster.started(3);
   private final List<LeaderBalancePlanner.Move> moves = new ArrayList<>();
   private final List<CompletableFuture<LeaderMover.Result>> replies = new ArrayList<>();
-  private final List<Integer> saturated = new ArrayList<>();
+  private final List<Integer> slowUplinks = new ArrayList<>();
   private boolean active = true;
   private long term = 10;
   private LeaderBalancer driver;
@@ -56,7 +56,7 @@ class LeaderBalancerTest {
             cluster.node(1).group,
             cluster.node(1).leaders,
             b -> !cluster.unreachable.contains(b),
-            saturated::contains,
+            slowUplinks::contains,
             () -> active,
             mover,
             cluster.scheduler);
@@ -137,12 +137,12 @@ class LeaderBalancerTest {
   }
 
   @Test
-  void givesNothingToASaturatedBrokerUnlessAllAreSaturated() {
-    saturated.addAll(List.of(2, 3));
+  void givesNothingToABrokerWithASlowUplink() {
+    slowUplinks.addAll(List.of(2, 3));
     quiet();
     assertThat(moves).isEmpty();
 
-    saturated.add(1);
+    slowUplinks.clear();
     quiet();
     assertThat(moves).hasSize(1);
   }
