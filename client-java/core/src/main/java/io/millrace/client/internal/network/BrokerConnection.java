@@ -319,11 +319,24 @@ final class BrokerConnection {
             request.maybeSent() ? ErrorCode.REQUEST_TIMEOUT : ErrorCode.UNREACHABLE,
             "no response to %s from %s within %s ms"
                 .formatted(request.api.kind(), address, request.timeoutMillis)));
-    if (channel != null && channel.isOpen() && liveness.isDead(request.timeoutMillis)) {
+    if (channel != null
+        && channel.isOpen()
+        && liveness.isDead(request.timeoutMillis)
+        && !waitedBehindRestore(request)) {
       // Discard unsent bytes, which could otherwise arrive after the retried requests.
       channel.config().setOption(ChannelOption.SO_LINGER, 0);
       disconnect("no data received for " + request.timeoutMillis + " ms");
     }
+  }
+
+  /**
+   * Returns whether another request has timed out while a restore is uploading. The connection then
+   * stays open until the upload's own, longer timeout. Unlike a send, the upload is not retried, so
+   * one silent second during a metadata refresh would end the restore.
+   */
+  private boolean waitedBehindRestore(PendingRequest<?> request) {
+    return request.api != Api.RESTORE
+        && pending.values().stream().anyMatch(other -> other.api == Api.RESTORE);
   }
 
   private boolean isResponseArrivingSlowly() {

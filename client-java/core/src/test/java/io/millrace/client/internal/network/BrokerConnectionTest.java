@@ -174,6 +174,20 @@ class BrokerConnectionTest {
   }
 
   @Test
+  void requestThatTimesOutBehindARestoreDoesNotEndIt() {
+    send(Api.RESTORE, RestoreRequest.getDefaultInstance(), "upload", 3_600_000);
+    send(Api.METADATA, MetadataRequest.getDefaultInstance(), "refresh", 1_000);
+    await()
+        .until(
+            () -> {
+              channel.runPendingTasks();
+              return !outcomes.isEmpty();
+            });
+
+    assertThat(outcomes).containsExactly("refresh " + ErrorCode.REQUEST_TIMEOUT);
+  }
+
+  @Test
   void progressDoesNotExtendAnUploadBeyondItsDeadline() {
     deadlineNanos = Ticks.now();
     send(Api.PRODUCE, ProduceRequest.getDefaultInstance(), "produce", 60_000);
