@@ -13,6 +13,7 @@ import io.millrace.broker.credentials.PeerTranscript;
 import io.millrace.broker.credentials.ServerTls;
 import io.millrace.broker.peer.ProgressMonitor;
 import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.frame.FrameFormat;
 import io.millrace.protocol.frame.Frames;
 import io.millrace.protocol.message.PeerPingRequest;
 import io.netty.channel.Channel;
@@ -60,6 +61,12 @@ final class NettyConnection implements Connection {
   private static final int LINGER_MILLIS = 1_000;
 
   private static final int LAST_RESPONSE_MILLIS = 5_000;
+
+  /**
+   * The size of a progress report. One unsent report does not pause reading, because the end of a
+   * pause restarts the stall timer. A client could then trickle a request for ever.
+   */
+  private static final int REPORT_BYTES = FrameFormat.PREFIX_BYTES + 1;
 
   static final AtomicLong LAST_ID = new AtomicLong();
 
@@ -469,7 +476,7 @@ final class NettyConnection implements Connection {
   void pendingChanged() {
     long pending = writer.pendingBytes();
     boolean overBudget = shared.outBudget.available() < 0;
-    if (pending >= config.outBytesPerConnection() || overBudget && pending > 0) {
+    if (pending >= config.outBytesPerConnection() || overBudget && pending > REPORT_BYTES) {
       pause(OUTPUT);
     } else if (pending <= config.outBytesPerConnection() / 2) {
       resume(OUTPUT);
@@ -490,7 +497,7 @@ final class NettyConnection implements Connection {
       received.begin(now);
     }
     if (!receiving && role != Role.PEER) {
-      reportedNanos = now; // A client on a fast link gets no reports.
+      reportedNanos = now; // A request that arrives quickly gets no report.
     }
     receiving = partialFrame;
     if (partialFrame && role.isAdmitted() && reportsProgress) {

@@ -1074,8 +1074,10 @@ class NettyServerTest {
     assertThat(idleSeconds).containsExactly(60);
   }
 
-  @Test
-  void slowFrameLosesItsReservation() throws IOException {
+  /** With an exhausted budget for responses, a progress report must not restart the timer. */
+  @ParameterizedTest
+  @ValueSource(ints = {64 << 20, 1})
+  void slowFrameLosesItsReservation(int outBytes) throws IOException {
     start(
         new NetworkConfig(
             1,
@@ -1084,7 +1086,7 @@ class NettyServerTest {
             FRAME_BYTES,
             10,
             FRAME_BYTES,
-            64 << 20,
+            outBytes,
             4 << 20,
             100,
             600_000,
