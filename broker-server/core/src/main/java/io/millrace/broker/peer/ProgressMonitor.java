@@ -32,7 +32,10 @@ public final class ProgressMonitor {
 
   private int silentTicks;
 
-  /** The ticks with progress since a keep-alive was last quick. A silent peer shows no queue. */
+  /**
+   * The ticks since a keep-alive last returned without delay. A tick in which nothing arrived is
+   * not counted, because the peer may be paused.
+   */
   private int queuedTicks;
 
   /** The round trip without a queue. */
@@ -57,6 +60,7 @@ public final class ProgressMonitor {
 
   /** Returns for how long a queue has been standing. Call it after {@link #tick}. */
   long queuedMillis() {
+    // A connection without a queue also counts one tick between two keep-alives.
     return Math.max(0, queuedTicks - 1) * TICK_MILLIS;
   }
 

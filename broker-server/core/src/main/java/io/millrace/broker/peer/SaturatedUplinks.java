@@ -8,11 +8,11 @@ import java.util.function.LongSupplier;
  * The brokers whose outgoing link has lately been too slow for the partitions that they led, as
  * each reports in its pings.
  *
- * <p>A leader sends each record twice. If its link cannot carry that, no follower seems to lag,
- * because the commit index is held back too. The acks just take longer and longer. What shows the
- * cause is a standing queue on the data connections (CoDel, RFC 8289): for seconds, not one
- * keep-alive gets through quickly. A queue towards one peer may be that peer's fault, but queues
- * towards several are this broker's.
+ * <p>A leader sends each record twice. If its link cannot carry that, no follower needs to lag,
+ * because the commit index advances only as fast as the faster follower. The acks just take longer
+ * and longer. What shows the cause is a standing queue on the data connections (CoDel, RFC 8289):
+ * for seconds, not one keep-alive gets through quickly. A queue towards one peer may be that peer's
+ * fault, but queues towards several are this broker's.
  *
  * <p>Such a broker hands its busy partitions to other replicas, unless most brokers are saturated
  * ({@link SlowBrokers}). Its queues then disappear, although its link is as slow as before. So it
@@ -60,6 +60,12 @@ final class SaturatedUplinks {
   private long holdMillis = MIN_HOLD_MILLIS;
   private long saturatedUntilMillis = Long.MIN_VALUE;
 
+  /**
+   * Whether partitions were handed over during the last hold. Only then is the next hold longer.
+   * Otherwise, a periodic bulk load would soon make all brokers count as saturated all the time.
+   */
+  private boolean handedOver;
+
   SaturatedUplinks(int self, LongSupplier nowMillis) {
     this.self = self;
     this.nowMillis = nowMillis;
@@ -77,6 +83,11 @@ final class SaturatedUplinks {
     return severalQueuesHaveStood(HAND_OVER_AFTER_MILLIS);
   }
 
+  /** Records that this broker has given up partitions because of its uplink. */
+  synchronized void handedOver() {
+    handedOver = true;
+  }
+
   synchronized void update(int peer, boolean saturated) {
     reports.put(peer, saturated);
   }
@@ -87,8 +98,9 @@ final class SaturatedUplinks {
     if (severalQueuesHaveStood(REPORT_AFTER_MILLIS)) {
       long now = nowMillis.getAsLong();
       if (now >= saturatedUntilMillis) {
-        boolean relapsed = now < saturatedUntilMillis + MAX_HOLD_MILLIS;
+        boolean relapsed = handedOver && now < saturatedUntilMillis + MAX_HOLD_MILLIS;
         holdMillis = relapsed ? Math.min(2 * holdMillis, MAX_HOLD_MILLIS) : MIN_HOLD_MILLIS;
+        handedOver = false;
       }
       saturatedUntilMillis = now + holdMillis;
     }

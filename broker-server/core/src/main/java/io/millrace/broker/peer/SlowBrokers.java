@@ -7,8 +7,9 @@ import java.util.function.Supplier;
 /**
  * Tells a slow broker from an overloaded cluster. A broker should lose its leaderships for
  * {@linkplain LaggingBrokers lag} or a {@linkplain SaturatedUplinks saturated uplink} only if the
- * others do better. If most brokers have the same symptoms, the load is the cause. No broker then
- * counts as slow, so the balancer spreads the leaders evenly, which uses every link.
+ * others do better. If most uplinks are saturated, the load is the cause, and none of them counts
+ * as slow. If most brokers lag as well, their lag does not count either. The balancer then spreads
+ * the leaders evenly, which uses every link.
  *
  * <p>Without this rule, a cluster whose load needs all three links never recovers from a short
  * fault:
@@ -58,6 +59,11 @@ public final class SlowBrokers {
   /** Returns whether this broker's slow uplink is delaying the acks of its partitions now. */
   public boolean ownUplinkDelaysAcks() {
     return saturated.shouldHandOver() && hasSlowUplink(self);
+  }
+
+  /** Records that this broker has given up partitions because of its uplink. */
+  public void uplinkRelieved() {
+    saturated.handedOver();
   }
 
   /** Both conditions are needed, because one slow leader can make all other brokers lag. */

@@ -116,6 +116,7 @@ public final class LeaderTransfers implements AutoCloseable {
       handOver(Reason.LAGGING, "This broker does not keep up as a follower");
     } else if (slow.ownUplinkDelaysAcks()) {
       handOver(Reason.SATURATED_UPLINK, "This broker's outgoing link is saturated");
+      slow.uplinkRelieved();
     }
   }
 

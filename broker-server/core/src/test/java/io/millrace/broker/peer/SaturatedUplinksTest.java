@@ -19,8 +19,11 @@ class SaturatedUplinksTest {
   }
 
   /** Saturates the uplink briefly, and returns for how many minutes it then counts as saturated. */
-  private int minutesHeld() {
+  private int minutesHeld(boolean handsOver) {
     queuesHaveStood(5000);
+    if (handsOver) {
+      saturated.handedOver();
+    }
     queuesHaveStood(0);
     assertThat(saturated.shouldHandOver()).isFalse();
     int minutes = 0;
@@ -54,9 +57,15 @@ class SaturatedUplinksTest {
 
   @Test
   void holdDoublesWithEachRelapseAndIsForgottenAfterACalmPeriod() {
-    assertThat(Stream.generate(this::minutesHeld).limit(6)).containsExactly(1, 2, 4, 8, 16, 16);
+    assertThat(Stream.generate(() -> minutesHeld(true)).limit(6))
+        .containsExactly(1, 2, 4, 8, 16, 16);
 
     now += 16 * MINUTE;
-    assertThat(minutesHeld()).isOne();
+    assertThat(minutesHeld(true)).isOne();
+  }
+
+  @Test
+  void burstsWithoutAHandOverDoNotLengthenTheHold() {
+    assertThat(Stream.generate(() -> minutesHeld(false)).limit(3)).containsExactly(1, 1, 1);
   }
 }
