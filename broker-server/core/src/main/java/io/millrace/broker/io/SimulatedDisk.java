@@ -136,6 +136,7 @@ public final class SimulatedDisk implements Disk {
   private long killAt = -1;
   private long syncs;
   private long failSyncAt = -1;
+  private Path failNextSyncOf;
   private long failWriteAt = -1;
   private Predicate<Path> failNextWriteTo;
   private long writes;
@@ -201,6 +202,11 @@ public final class SimulatedDisk implements Disk {
     failSyncAt = syncs + more;
   }
 
+  /** Like {@link #failSync}, but another thread's fsync of another file cannot take the failure. */
+  public synchronized void failNextSyncOf(Path file) {
+    failNextSyncOf = file;
+  }
+
   /** The n-th write from now fails after a part of it. */
   public synchronized void failWrite(long more) {
     failWriteAt = writes + more;
@@ -245,6 +251,7 @@ public final class SimulatedDisk implements Disk {
     dead = false;
     killAt = -1;
     failSyncAt = -1;
+    failNextSyncOf = null;
     failWriteAt = -1;
     failNextWriteTo = null;
     generation++;
@@ -697,7 +704,8 @@ public final class SimulatedDisk implements Disk {
       synchronized (SimulatedDisk.this) {
         check();
         operation();
-        if (++syncs == failSyncAt) {
+        if (++syncs == failSyncAt || path.equals(failNextSyncOf)) {
+          failNextSyncOf = null;
           node.forgotten.addAll(node.oldPages.keySet());
           node.sizeForgotten = true;
           throw new IOException("simulated fsync failure of " + path);

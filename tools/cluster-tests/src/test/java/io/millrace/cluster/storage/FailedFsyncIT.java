@@ -111,7 +111,7 @@ class FailedFsyncIT {
     victim.beforeSync(
         path -> {
           if (failing.test(path) && armed.compareAndSet(true, false)) {
-            victim.failSync(1);
+            victim.failNextSyncOf(path);
             failed.set(true);
           }
         });
