@@ -29,7 +29,6 @@ import io.millrace.protocol.message.ResponseContext;
 import io.millrace.queue.QueueApis;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import org.apache.kafka.common.protocol.Errors;
 
@@ -174,10 +173,10 @@ record QueueCalls(BrokerServices broker, QueueApis apis) {
             });
   }
 
-  /** Returns a future that completes after a delay. */
+  /** Returns a future that completes after a delay, or never if the broker has stopped. */
   CompletableFuture<Void> pause(long millis) {
     CompletableFuture<Void> done = new CompletableFuture<>();
-    broker.timer().newTimeout(timeout -> done.complete(null), millis, TimeUnit.MILLISECONDS);
+    broker.scheduler().schedule(millis, () -> done.complete(null));
     return done;
   }
 }
