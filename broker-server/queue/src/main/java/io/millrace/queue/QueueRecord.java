@@ -8,7 +8,9 @@ import io.millrace.protocol.batch.RecordCursor;
 import io.millrace.protocol.message.QueuePriority;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 
 /**
@@ -16,8 +18,10 @@ import java.util.Objects;
  *
  * @param logTime the log time at which the record was appended
  * @param aborted whether its transaction was aborted
+ * @param queueHeaders the last value of each queue header that the record has
  */
-record QueueRecord(RecordCursor view, long logTime, boolean aborted) {
+record QueueRecord(
+    RecordCursor view, long logTime, boolean aborted, Map<String, ByteBuffer> queueHeaders) {
 
   /** A record is appended less than this long after its log time. */
   static final long LOG_TIME_RESOLUTION_MILLIS = 1000;
@@ -37,13 +41,47 @@ record QueueRecord(RecordCursor view, long logTime, boolean aborted) {
 
   private static final int INVALID = -1;
 
+  private static final List<String> NAMES =
+      List.of(
+          QueueHeaders.DELIVER_AT,
+          QueueHeaders.EXPIRES_AT,
+          QueueHeaders.DELAY,
+          QueueHeaders.TTL,
+          QueueHeaders.PRIORITY,
+          QueueHeaders.MESSAGE_ID,
+          QueueHeaders.REDRIVE_GROUP);
+
+  private static final byte[][] ENCODED_NAMES =
+      NAMES.stream().map(name -> name.getBytes(StandardCharsets.UTF_8)).toArray(byte[][]::new);
+
+  QueueRecord(RecordCursor view, long logTime, boolean aborted) {
+    this(view, logTime, aborted, view.headerCount() == 0 ? Map.of() : findQueueHeaders(view));
+  }
+
+  /**
+   * Finds all queue headers in one pass. Indexing asks for them over a dozen times. With a search
+   * for each, records with thousands of headers would hold up the thread that the queues share.
+   */
+  private static Map<String, ByteBuffer> findQueueHeaders(RecordCursor view) {
+    Map<String, ByteBuffer> found = new HashMap<>();
+    for (var each = view.headers(); each.next(); ) {
+      for (int i = 0; i < ENCODED_NAMES.length; i++) {
+        if (each.isNamed(ENCODED_NAMES[i])) {
+          found.put(NAMES.get(i), each.value());
+        }
+      }
+    }
+    return found;
+  }
+
   long offset() {
     return view.offset();
   }
 
   /** Returns the value of the last header with this name, or null. */
   ByteBuffer header(String name) {
-    return view.header(name);
+    ByteBuffer value = NAMES.contains(name) ? queueHeaders.get(name) : view.header(name);
+    return value == null ? null : value.duplicate();
   }
 
   /**

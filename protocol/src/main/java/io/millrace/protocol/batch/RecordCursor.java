@@ -236,7 +236,8 @@ public final class RecordCursor implements AutoCloseable {
       return !skip;
     }
 
-    private boolean isNamed(byte[] name) {
+    /** Returns whether the header has this name, given in UTF-8. */
+    public boolean isNamed(byte[] name) {
       boolean equal = name.length == nameLength;
       for (int i = 0; equal && i < nameLength; i++) {
         equal = name[i] == in.get(nameEnd - nameLength + i);
