@@ -365,6 +365,10 @@ final class BrokerConnection {
     ResponseContext context = Api.contextOf(response);
     pending.remove(request.correlation);
     liveness.responseRead(!pending.isEmpty());
+    if (request.api == Api.RESTORE) { // The next upload may have waited for the broker's disk.
+      liveness.bytesRead();
+      liveness.transferAdvanced();
+    }
     if (isReady()) {
       failures = 0;
     }

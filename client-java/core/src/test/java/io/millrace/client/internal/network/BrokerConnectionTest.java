@@ -13,6 +13,7 @@ import io.millrace.common.MillraceException;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.frame.Frames;
 import io.millrace.protocol.message.BackupRequest;
+import io.millrace.protocol.message.BareResponse;
 import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.FetchResponse;
 import io.millrace.protocol.message.HelloResponse;
@@ -151,6 +152,18 @@ class BrokerConnectionTest {
     channel.runPendingTasks();
 
     assertThat(outcomes).containsExactly("slow succeeded");
+  }
+
+  @Test
+  void restoreDoesNotTimeOutWhileASlowDiskStoresItsEarlierUploads() {
+    int first = send(Api.RESTORE, RestoreRequest.getDefaultInstance(), "first", 60_000);
+    send(Api.RESTORE, RestoreRequest.getDefaultInstance(), "second", 60_000);
+    channel.writeInbound(responseFrame(Api.RESTORE, first, BareResponse.getDefaultInstance(), 0));
+
+    channel.advanceTimeBy(61, TimeUnit.SECONDS);
+    channel.runPendingTasks();
+
+    assertThat(outcomes).containsExactly("first succeeded");
   }
 
   /** Lets a minute pass for the timers, during which the broker reports that it is receiving. */
