@@ -80,6 +80,9 @@ record QueueRecord(
 
   /** Returns the value of the last header with this name, or null. */
   ByteBuffer header(String name) {
+    if (view.headerCount() == 0) {
+      return null;
+    }
     ByteBuffer value = NAMES.contains(name) ? queueHeaders.get(name) : view.header(name);
     return value == null ? null : value.duplicate();
   }

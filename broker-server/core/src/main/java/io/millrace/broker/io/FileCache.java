@@ -29,8 +29,8 @@ public final class FileCache {
   /** Static, because the limit on file descriptors applies to the whole process. */
   private static final AtomicLong IDLE_IN_PROCESS = new AtomicLong();
 
-  /** The idle files of all logs together may take one in this many file descriptors. */
-  private static final int DESCRIPTORS_PER_IDLE_FILE = 16;
+  /** The share of the file descriptor limit that the idle files of all logs may take together. */
+  private static final double IDLE_SHARE = 1.0 / 16;
 
   /** An operation on an open file. */
   public interface FileFunction<T> {
@@ -49,7 +49,7 @@ public final class FileCache {
   private boolean closed;
 
   public FileCache(Disk disk, int maxIdle) {
-    this(disk, maxIdle, Platform.current().maxFileDescriptors() / DESCRIPTORS_PER_IDLE_FILE);
+    this(disk, maxIdle, (long) (Platform.current().maxFileDescriptors() * IDLE_SHARE));
   }
 
   FileCache(Disk disk, int maxIdle, long maxIdleInProcess) {

@@ -10,9 +10,10 @@ import java.util.function.LongSupplier;
  *
  * <p>A leader sends each record twice. If its link cannot carry that, no follower needs to lag,
  * because the commit index advances only as fast as the faster follower. The acks just take longer
- * and longer. What shows the cause is a standing queue on the data connections (CoDel, RFC 8289):
- * for seconds, not one keep-alive gets through quickly. A queue towards one peer may be that peer's
- * fault, but queues towards several are this broker's.
+ * and longer. What shows the cause is that bytes always wait in the buffers of the data
+ * connections: for seconds, not one keep-alive gets through quickly. CoDel (RFC 8289) calls that a
+ * standing queue. A queue towards one peer may be that peer's fault, but queues towards several are
+ * this broker's.
  *
  * <p>Such a broker hands its busy partitions to other replicas, unless most brokers are saturated
  * ({@link SlowBrokers}). Its queues then disappear, although its link is as slow as before. So it

@@ -115,16 +115,19 @@ public final class LeaderTransfers implements AutoCloseable {
       transferMetadata(Reason.LAGGING);
       handOver(Reason.LAGGING, "This broker does not keep up as a follower");
     } else if (slow.ownUplinkDelaysAcks()) {
-      handOver(Reason.SATURATED_UPLINK, "This broker's outgoing link is saturated");
-      slow.uplinkRelieved();
+      if (handOver(Reason.SATURATED_UPLINK, "This broker's outgoing link is saturated")) {
+        slow.uplinkRelieved();
+      }
     }
   }
 
-  private void handOver(Reason reason, String explanation) {
+  /** Returns whether any transfer began. */
+  private boolean handOver(Reason reason, String explanation) {
     int led = beginTransfers(reason).size();
     if (led > 0) {
       LOG.warn("{}; transferring leadership of {} partitions", explanation, led);
     }
+    return led > 0;
   }
 
   /** Acts only if two checks in a row agree, because brokers notice a crash at different times. */

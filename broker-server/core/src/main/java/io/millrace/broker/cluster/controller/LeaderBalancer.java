@@ -150,9 +150,8 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
 
   private List<LeaderBalancePlanner.Candidate> candidates() {
     List<LeaderBalancePlanner.Candidate> candidates = new ArrayList<>();
-    // Test each broker only once, because the test of the local one visits all of its replicas.
-    Map<Integer, Boolean> tested = new HashMap<>();
-    IntPredicate canLead = broker -> tested.computeIfAbsent(broker, reachable::test);
+    IntPredicate canLead = memoize(reachable);
+    IntPredicate isSlow = memoize(hasSlowUplink);
     for (TopicEntry topic : metadataGroup.state().topics()) {
       for (int p = 0; p < topic.partitions().size(); p++) {
         PartitionEntry partition = topic.partitions().get(p);
@@ -165,17 +164,20 @@ public final class LeaderBalancer implements LeaderDirectory.Listener, AutoClose
                   // A reassignment transfers leadership itself.
                   && !partition.isChanging()
                   && replicas.stream().allMatch(r -> r.started() && canLead.test(r.broker()));
-          candidates.add(
-              new LeaderBalancePlanner.Candidate(key, leader, possibleLeaders(partition), movable));
+          // A broker with a slow uplink would only hand the partition over again.
+          List<Integer> possibleLeaders =
+              partition.voterBrokers().stream().filter(broker -> !isSlow.test(broker)).toList();
+          candidates.add(new LeaderBalancePlanner.Candidate(key, leader, possibleLeaders, movable));
         }
       }
     }
     return candidates;
   }
 
-  /** Leaves out brokers with a slow uplink, which would only hand the partition over again. */
-  private List<Integer> possibleLeaders(PartitionEntry partition) {
-    return partition.voterBrokers().stream().filter(broker -> !hasSlowUplink.test(broker)).toList();
+  /** Tests each broker only once, because a test may visit all replicas or all peers. */
+  private static IntPredicate memoize(IntPredicate test) {
+    Map<Integer, Boolean> tested = new HashMap<>();
+    return broker -> tested.computeIfAbsent(broker, test::test);
   }
 
   private void handleResult(
