@@ -634,7 +634,8 @@ final class Dispatcher implements PartitionChooser.Candidate {
     } else if (queue.getSettings().getOrdered() && !barrier.describe().isEmpty()) {
       stats.setProblem(barrier.describe());
     } else {
-      stats.setProblem(partition.transactions().describeHold(state.firstUnfinished()));
+      String hold = partition.transactions().describeHold(state.firstUnfinished());
+      stats.setProblem(hold.isEmpty() ? engine.describeStall(stats.getHighWatermark()) : hold);
     }
     return stats.build();
   }

@@ -49,8 +49,8 @@ import java.util.stream.Stream;
  *
  * <p><b>Crashes.</b> A record that kills its consumer shows only as an expired lease, and the
  * leases of all its neighbours in that process expire with it. Counting these as failed attempts
- * would dead-letter good records. So an expired lease is excused, unless the record was running
- * alone:
+ * would dead-letter good records. A live consumer reports a record that has taken too long as a
+ * failure. So an expired lease is excused, unless the record was running alone:
  *
  * <pre>
  * A and B are leased together, and A crashes the process     both are excused
@@ -81,6 +81,9 @@ final class QueueEngine implements AutoCloseable {
 
   /** Ends the crashes of a consumer that dies before it can isolate a record, or never does so. */
   private static final int MAX_INTERRUPTIONS = 20;
+
+  /** Failures without an ack count as a stall after this time. */
+  private static final long STALL_MILLIS = 10_000;
 
   private static final double JITTER = 0.2;
 
@@ -119,6 +122,13 @@ final class QueueEngine implements AutoCloseable {
   /** Distinguishes a late ack from a repeated one when the record is already finished. */
   private final Set<Long> expiredLeases = new LinkedHashSet<>();
 
+  /** The waiting and leased records that {@link #isSuspect} holds for. */
+  private final OffsetSet suspects = new OffsetSet();
+
+  /** When the first attempt since the last ack has failed. Each leader finds that anew. */
+  private long failingSinceMillis = Long.MAX_VALUE;
+
+  private String lastFailure = "";
   private QueueSettings settings;
   private QueueIndex index;
   private long maxDeliveryBytes = Long.MAX_VALUE;
@@ -257,6 +267,9 @@ final class QueueEngine implements AutoCloseable {
     }
     update(timedOut, this::timeOut);
     index.advance(now);
+    if (deadlines.isEmpty() && due.isEmpty() && index.ready().freshCount() == 0) {
+      failingSinceMillis = Long.MAX_VALUE; // Nothing is left to attempt.
+    }
     if (canDiscard()) {
       discardUndeliverable();
     }
@@ -418,6 +431,7 @@ final class QueueEngine implements AutoCloseable {
     String reason = settlement.getReason();
     String stack = settlement.getStack();
     long millis = settlement.getMillis();
+    watchForStall(settlement);
     switch (settlement.getAction()) {
       case SETTLE_ACK -> finish(offsets, Disposition.ACKED);
       case SETTLE_RETRY ->
@@ -445,6 +459,31 @@ final class QueueEngine implements AutoCloseable {
       }
       default -> throw new IllegalArgumentException("unknown action " + settlement.getAction());
     }
+  }
+
+  private void watchForStall(Settlement settlement) {
+    SettleAction action = settlement.getAction();
+    if (action == SettleAction.SETTLE_ACK) {
+      failingSinceMillis = Long.MAX_VALUE;
+    } else if (action == SettleAction.SETTLE_RETRY || action == SettleAction.SETTLE_REJECT) {
+      failingSinceMillis = Math.min(failingSinceMillis, now.elapsed());
+      lastFailure = prefix(settlement.getReason(), MAX_REASON_CHARS);
+    }
+  }
+
+  /** Describes how crashes or failures of the consumers hold up the queue, or returns "". */
+  String describeStall(long highWatermark) {
+    if (!suspects.isEmpty()) {
+      return "%d records, such as offset %d, are suspected of crashing their consumers; each pauses a consumer while it runs alone"
+          .formatted(suspects.size(), suspects.first(1).get(0));
+    }
+    long failingMillis = now.elapsed() - failingSinceMillis;
+    if (failingMillis < STALL_MILLIS || state.countUnfinished(0, highWatermark) < 2) {
+      return "";
+    }
+    return "every attempt has failed for %d s%s"
+        .formatted(
+            failingMillis / 1000, lastFailure.isEmpty() ? "" : "; last failure: " + lastFailure);
   }
 
   private List<Long> leasedOffsets(Settlement settlement) {
@@ -745,6 +784,10 @@ final class QueueEngine implements AutoCloseable {
 
   private void track(long offset, Delivery delivery) {
     Phase phase = delivery.getPhase();
+    if ((phase == Phase.LEASED || phase == Phase.WAITING)
+        && delivery.getInterruptions() >= SUSPECT_INTERRUPTIONS) {
+      suspects.add(offset);
+    }
     if (phase == Phase.LEASED) {
       leases.computeIfAbsent(delivery.getLease(), lease -> new OffsetSet()).add(offset);
     }
@@ -769,6 +812,7 @@ final class QueueEngine implements AutoCloseable {
     dead.remove(offset);
     oversized.remove(offset);
     blocking.remove(offset);
+    suspects.remove(offset);
     OffsetSet held = leases.get(delivery.getLease());
     if (held != null && held.remove(offset) && held.isEmpty()) {
       leases.remove(delivery.getLease());

@@ -510,6 +510,7 @@ class QueueEngineTest {
     }
     catchUp();
     assertThat(engine.isSuspect(0)).isTrue();
+    assertThat(engine.describeStall(2)).contains("2 records", "suspected");
     assertThat(lease(2)).containsExactly(0L);
     engine.settle(settlement(SettleAction.SETTLE_ISOLATE, 0).build());
     assertThat(lease(2)).containsExactly(1L);
@@ -518,6 +519,26 @@ class QueueEngineTest {
     catchUp();
     assertThat(engine.pendingDeadLetters()).containsExactly(0L);
     assertThat(lease(2)).containsExactly(1L);
+  }
+
+  @Example
+  void failuresWithoutAnAckAreAStall() {
+    start(QueueSettings.newBuilder().setMaxAttempts(5));
+    for (int i = 0; i < 3; i++) {
+      append(null, Map.of());
+    }
+    catchUp();
+    lease(1);
+    engine.settle(settlement(SettleAction.SETTLE_RETRY, 0).setReason("down").build());
+    assertThat(engine.describeStall(3)).isEmpty();
+
+    model.now += 10_000;
+    catchUp();
+    assertThat(engine.describeStall(3))
+        .isEqualTo("every attempt has failed for 10 s; last failure: down");
+
+    engine.settle(settlement(SettleAction.SETTLE_ACK, lease(1).get(0)).build());
+    assertThat(engine.describeStall(3)).isEmpty();
   }
 
   @Example

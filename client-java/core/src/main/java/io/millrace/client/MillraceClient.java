@@ -1,9 +1,12 @@
 package io.millrace.client;
 
 import io.millrace.client.admin.Admin;
+import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.AsyncRecordHandler;
+import io.millrace.client.consumer.BatchHandler;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RecordHandler;
@@ -16,6 +19,8 @@ import io.millrace.client.internal.dispatch.FailurePublisher;
 import io.millrace.client.internal.dispatch.HandlerSubscription;
 import io.millrace.client.internal.dispatch.PollingConsumer;
 import io.millrace.client.internal.fetch.ReaderImpl;
+import io.millrace.client.internal.handle.Handler;
+import io.millrace.client.internal.handle.RecordDecoder;
 import io.millrace.client.internal.produce.ProducerImpl;
 import io.millrace.client.internal.queue.PollingQueueConsumer;
 import io.millrace.client.internal.queue.QueueWorkers;
@@ -24,7 +29,6 @@ import io.millrace.client.internal.transaction.TransactionalProducerImpl;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.FatalErrorHandler;
-import io.millrace.client.internal.util.HandlerCall;
 import io.millrace.client.internal.util.StagedClose;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
@@ -33,6 +37,7 @@ import io.millrace.client.queue.AsyncQueueHandler;
 import io.millrace.client.queue.QueueConsumer;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueHandler;
+import io.millrace.client.queue.QueueRecord;
 import io.millrace.client.queue.QueueSubscription;
 import io.millrace.client.serialization.Serde;
 import io.millrace.client.serialization.Serdes;
@@ -249,7 +254,9 @@ public final class MillraceClient implements AutoCloseable {
       ConsumerConfig config, Serde<K> keySerde, Serde<V> valueSerde) {
     checkOpen();
     FailurePublisher publisher = new FailurePublisher(context, admin, this::producer);
-    return start(new PollingConsumer<>(context, config, keySerde, valueSerde, publisher));
+    return start(
+        new PollingConsumer<>(
+            context, config, new RecordDecoder<>(keySerde, valueSerde), publisher));
   }
 
   /** Joins a consumer group and calls the handler with byte array records. */
@@ -261,12 +268,25 @@ public final class MillraceClient implements AutoCloseable {
   public <K, V> Subscription subscribe(
       ConsumerConfig config, Serde<K> keySerde, Serde<V> valueSerde, RecordHandler<K, V> handler) {
     Checks.notNull("handler", handler);
-    AsyncRecordHandler<K, V> blocking =
-        record -> {
-          handler.handle(record);
-          return HandlerCall.DONE;
-        };
-    return subscribe(config, keySerde, valueSerde, blocking, true);
+    return joinGroup(config, keySerde, valueSerde, Handler.blocking(handler::handle));
+  }
+
+  /**
+   * Joins a consumer group in the background and calls the handler with batches of records.
+   *
+   * @throws IllegalArgumentException in {@link AckMode#AT_MOST_ONCE}
+   */
+  public <K, V> Subscription subscribeBatch(
+      ConsumerConfig config,
+      Serde<K> keySerde,
+      Serde<V> valueSerde,
+      BatchHandler<ConsumerRecord<K, V>> handler) {
+    Checks.notNull("handler", handler);
+    if (Checks.notNull("config", config).ackMode() == AckMode.AT_MOST_ONCE) {
+      throw new IllegalArgumentException(
+          "ackMode is AT_MOST_ONCE, but a batch handler gets the records of a failed batch again; use another mode, or poll");
+    }
+    return joinGroup(config, keySerde, valueSerde, Handler.batch(handler::handle));
   }
 
   /** Joins a consumer group in the background and calls a handler that returns a stage. */
@@ -275,19 +295,20 @@ public final class MillraceClient implements AutoCloseable {
       Serde<K> keySerde,
       Serde<V> valueSerde,
       AsyncRecordHandler<K, V> handler) {
-    return subscribe(config, keySerde, valueSerde, Checks.notNull("handler", handler), false);
+    Checks.notNull("handler", handler);
+    return joinGroup(config, keySerde, valueSerde, Handler.async(handler::handle));
   }
 
-  private <K, V> Subscription subscribe(
+  private <K, V> Subscription joinGroup(
       ConsumerConfig config,
       Serde<K> keys,
       Serde<V> values,
-      AsyncRecordHandler<K, V> handler,
-      boolean blocks) {
+      Handler<ConsumerRecord<K, V>> handler) {
     checkOpen();
     FailurePublisher publisher = new FailurePublisher(context, admin, this::producer);
     return start(
-        new HandlerSubscription<>(context, config, keys, values, publisher, handler, blocks));
+        new HandlerSubscription<>(
+            context, config, new RecordDecoder<>(keys, values), publisher, handler));
   }
 
   private <M extends AbstractGroupMember<?, ?>> M start(M member) {
@@ -311,7 +332,11 @@ public final class MillraceClient implements AutoCloseable {
     checkOpen();
     return register(
         new PollingQueueConsumer<>(
-            context, queueJobs, config, keySerde, valueSerde, consumers::remove));
+            context,
+            queueJobs,
+            config,
+            new RecordDecoder<>(keySerde, valueSerde),
+            consumers::remove));
   }
 
   /** Consumes a queue and calls the handler with byte array records. */
@@ -327,12 +352,20 @@ public final class MillraceClient implements AutoCloseable {
       Serde<V> valueSerde,
       QueueHandler<K, V> handler) {
     Checks.notNull("handler", handler);
-    AsyncQueueHandler<K, V> blocking =
-        record -> {
-          handler.handle(record);
-          return HandlerCall.DONE;
-        };
-    return subscribeQueue(config, keySerde, valueSerde, blocking, true);
+    return startWorkers(config, keySerde, valueSerde, Handler.blocking(handler::handle));
+  }
+
+  /**
+   * Consumes a queue in the background and calls the handler with batches of records. An ordered
+   * queue leases one record per key, so a batch has no more records than there are keys.
+   */
+  public <K, V> QueueSubscription subscribeQueueBatch(
+      QueueConsumerConfig config,
+      Serde<K> keySerde,
+      Serde<V> valueSerde,
+      BatchHandler<QueueRecord<K, V>> handler) {
+    Checks.notNull("handler", handler);
+    return startWorkers(config, keySerde, valueSerde, Handler.batch(handler::handle));
   }
 
   /** Consumes a queue in the background and calls a handler that returns a stage. */
@@ -341,19 +374,24 @@ public final class MillraceClient implements AutoCloseable {
       Serde<K> keySerde,
       Serde<V> valueSerde,
       AsyncQueueHandler<K, V> handler) {
-    return subscribeQueue(config, keySerde, valueSerde, Checks.notNull("handler", handler), false);
+    Checks.notNull("handler", handler);
+    return startWorkers(config, keySerde, valueSerde, Handler.async(handler::handle));
   }
 
-  private <K, V> QueueSubscription subscribeQueue(
+  private <K, V> QueueSubscription startWorkers(
       QueueConsumerConfig config,
       Serde<K> keys,
       Serde<V> values,
-      AsyncQueueHandler<K, V> handler,
-      boolean blocks) {
+      Handler<QueueRecord<K, V>> handler) {
     checkOpen();
     return register(
         new QueueWorkers<>(
-            context, queueJobs, config, keys, values, handler, blocks, consumers::remove));
+            context,
+            queueJobs,
+            config,
+            new RecordDecoder<>(keys, values),
+            handler,
+            consumers::remove));
   }
 
   private <M extends StagedClose> M register(M member) {

@@ -6,7 +6,6 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.consumer.AckMode;
-import io.millrace.client.consumer.CircuitBreaker;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
@@ -236,10 +235,9 @@ class ConsumerFailuresTest extends ConsumerFixture {
   }
 
   @Test
-  void circuitBreakerOpensWithoutDroppingRecords() {
+  void outageSlowsDownWithoutDroppingRecords() {
     produce("one", 0, 0, 40);
     AtomicBoolean down = new AtomicBoolean(true);
-    AtomicInteger calls = new AtomicInteger();
     Subscription consumer =
         client.subscribe(
             config("one")
@@ -248,24 +246,18 @@ class ConsumerFailuresTest extends ConsumerFixture {
                         .finalAction(FailurePolicy.Action.DROP)
                         .maxAttempts(1_000_000)
                         .backoff(Duration.ofMillis(1), Duration.ofMillis(10))
-                        .retryBudget(1, 10_000)
-                        .circuitBreaker(new CircuitBreaker(10, 0.5, Duration.ofMillis(300), 2))
                         .build())
                 .build(),
             record -> {
-              calls.incrementAndGet();
               if (down.get()) {
                 throw new io.millrace.client.errors.RetryableFailureException("down");
               }
               see(record);
             });
-    await().until(() -> consumer.health().contains("the circuit breaker is open"));
-    int created = calls.get();
-    // Each time that the breaker reopens, it has let two probes through.
-    assertThat((long) created).isLessThan(18 + 2 * consumer.stats().circuitOpened());
+    await().until(() -> consumer.problem().orElse("").contains("slowed down"));
     down.set(false);
     await().until(() -> seen.size() == 40);
     assertThat(consumer.stats().dropped()).isZero();
-    assertThat(consumer.stats().circuitOpened()).isPositive();
+    assertThat(consumer.stats().slowdowns()).isPositive();
   }
 }

@@ -8,9 +8,9 @@ import ch.qos.logback.classic.Logger;
 import ch.qos.logback.classic.spi.ILoggingEvent;
 import ch.qos.logback.core.read.ListAppender;
 import io.millrace.client.consumer.AckMode;
-import io.millrace.client.consumer.CircuitBreaker;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.UnknownTopicException;
@@ -74,7 +74,17 @@ class ConsumerLogTest extends ConsumerFixture {
             number -> Records.bytes(number.toString()),
             bytes -> Integer.valueOf(Serdes.string().deserialize(bytes)));
     Consumer<String, Integer> consumer =
-        client.consumer(config("one").ackMode(mode).build(), Serdes.string(), numbers);
+        client.consumer(
+            config("one")
+                .ackMode(mode)
+                .failurePolicy(
+                    FailurePolicy.builder()
+                        .classifier(
+                            e -> e instanceof NumberFormatException ? FailureKind.PERMANENT : null)
+                        .build())
+                .build(),
+            Serdes.string(),
+            numbers);
     List<Integer> values = new ArrayList<>();
     while (committed("one", 0) < 3 || values.size() < 2) {
       for (ConsumerRecord<String, Integer> record : consumer.poll(Duration.ofMillis(50))) {
@@ -93,15 +103,14 @@ class ConsumerLogTest extends ConsumerFixture {
 
   @Test
   void logsRetriesAndDeadLettersWithStackTracesAtALimitedRate() {
-    produce("one", 0, 0, 40);
-    FailurePolicy policy =
-        FailurePolicy.builder().maxAttempts(2).circuitBreaker(CircuitBreaker.DISABLED).build();
+    produce("one", 0, 0, 15);
+    FailurePolicy policy = FailurePolicy.builder().maxAttempts(2).build();
     client.subscribe(
         config("one").failurePolicy(policy).build(),
         record -> {
           throw new IllegalStateException("broken");
         });
-    await().until(() -> committed("one", 0) == 40);
+    await().until(() -> committed("one", 0) == 15);
     for (String event : List.of("retrying in", "to dead-letter topic one.g.dlq")) {
       assertThat(logged(event))
           .hasSizeBetween(5, 10)
@@ -132,6 +141,19 @@ class ConsumerLogTest extends ConsumerFixture {
     client.subscribe(config("jbos").errorListener(errors::add).build(), this::see);
     await().until(() -> errors.size() == 2);
     assertThat(errors).hasOnlyElementsOfType(UnknownTopicException.class);
+  }
+
+  @Test
+  void forgottenAcksAreReportedAsAStall() {
+    produce("one", 0, 0, 3);
+    var config = config("one").ackMode(AckMode.MANUAL).sessionTimeout(Duration.ofHours(1)).build();
+    Subscription subscription = client.subscribe(config, this::see);
+    await().until(() -> seen.size() == 3);
+
+    new ManualClock(cluster, client)
+        .advanceUntil(
+            Duration.ofMillis(500), () -> !logged("none of 3 records has finished").isEmpty());
+    await().until(() -> subscription.problem().orElse("").contains("a missing ack"));
   }
 
   @Test

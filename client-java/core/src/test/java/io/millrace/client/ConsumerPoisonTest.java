@@ -4,14 +4,17 @@ import static io.millrace.client.Records.keyed;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import io.millrace.client.consumer.CircuitBreaker;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.FailurePolicy.Action;
+import io.millrace.client.consumer.GroupMember;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.PermanentFailureException;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
+import io.millrace.client.serialization.Serde;
+import io.millrace.client.serialization.Serdes;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -19,12 +22,14 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BiPredicate;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Checks under each policy that a failing key does not block other keys. */
 class ConsumerPoisonTest extends ConsumerFixture {
@@ -38,8 +43,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
 
   private enum Policy {
     IN_PLACE,
-    DEAD_LETTER,
-    CIRCUIT_BREAKER
+    DEAD_LETTER
   }
 
   private static FailurePolicy policy(Policy policy) {
@@ -49,18 +53,8 @@ class ConsumerPoisonTest extends ConsumerFixture {
               .finalAction(Action.DROP)
               .maxAttempts(1_000_000)
               .backoff(Duration.ofMillis(1), Duration.ofMillis(5))
-              .circuitBreaker(CircuitBreaker.DISABLED)
               .build();
       case DEAD_LETTER -> FailurePolicy.builder().build();
-      // One failing key must not open even a sensitive breaker with unlimited retries.
-      case CIRCUIT_BREAKER ->
-          FailurePolicy.builder()
-              .finalAction(Action.DROP)
-              .maxAttempts(1_000_000)
-              .backoff(Duration.ofMillis(5), Duration.ofMillis(10))
-              .retryBudget(1, 1_000_000)
-              .circuitBreaker(new CircuitBreaker(50, 0.5, Duration.ofHours(1), 3))
-              .build();
     };
   }
 
@@ -98,13 +92,60 @@ class ConsumerPoisonTest extends ConsumerFixture {
     assertOutcome(policy, consumer, poison);
   }
 
-  @Test
-  void badRecordOfABusyKeyGivesUpEarlyButItsSuccessorDoesNot() {
-    Map<String, Integer> failures = consumeTwoKeys((value, attempt) -> value.matches("a[01]"));
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void recordsBehindARetryCountOnlyAgainstTheByteLimit(boolean polls) {
+    produceKeyed(
+        "one",
+        IntStream.range(0, 6_000)
+            .mapToObj(i -> "ab".charAt(i % 2) + "" + i)
+            .toArray(String[]::new));
+    var down = new AtomicBoolean(true);
+    Serde<String> serde =
+        Serdes.of(
+            Records::bytes,
+            bytes -> {
+              if (bytes[0] == 'a' && down.get()) {
+                throw new IOException("down");
+              }
+              return Serdes.string().deserialize(bytes);
+            });
+    // The bytes fit about 2,000 records, which is above the limits on credit and on commit gaps.
+    var config =
+        config("one")
+            .prefetch(Prefetch.of(100).withBytes(512 << 10))
+            .failurePolicy(policy(Policy.IN_PLACE))
+            .build();
+    var consumer = polls ? client.consumer(config, Serdes.bytes(), serde) : null;
+    GroupMember member =
+        polls
+            ? consumer
+            : client.subscribe(config, Serdes.bytes(), serde, record -> seen.add(record.value()));
+    if (polls) {
+      new Thread(
+              () -> {
+                while (seen.size() < 6_000) {
+                  consumer.poll(Duration.ofSeconds(1)).forEach(record -> seen.add(record.value()));
+                }
+                consumer.commit(Duration.ofMinutes(3));
+              })
+          .start();
+    }
 
-    assertThat(failures.get("a0")).isLessThan(16);
-    assertThat(failures.get("a1")).isEqualTo(16);
-    assertThat(seen).hasSize(38);
+    await()
+        .until(
+            () ->
+                member.problem().orElse("").contains("fill prefetch.bytes") && seen.size() > 1_900);
+    assertThat(member.stats().unacknowledged()).isLessThan(2_200);
+
+    down.set(false);
+    await().until(() -> committed("one", 0) == 6_000);
+    assertThat(seen)
+        .hasSize(6_000)
+        .filteredOn(value -> value.startsWith("a"))
+        .map(value -> Integer.valueOf(value.substring(1)))
+        .isSorted();
+    assertThat(member.stats().unacknowledged()).isZero();
   }
 
   @Test
@@ -116,8 +157,8 @@ class ConsumerPoisonTest extends ConsumerFixture {
     assertThat(seen).hasSize(50);
   }
 
-  /** Consumes 20 records each of keys a and b, and returns how often each value has failed. */
-  private Map<String, Integer> consumeTwoKeys(BiPredicate<String, Integer> fails) {
+  /** Consumes 20 records each of keys a and b. */
+  private void consumeTwoKeys(BiPredicate<String, Integer> fails) {
     produceKeyed(
         "one",
         IntStream.range(0, 40)
@@ -135,32 +176,11 @@ class ConsumerPoisonTest extends ConsumerFixture {
           see(record);
         });
     await().until(() -> seen.containsAll(List.of("a19", "b19")));
-    return failures;
-  }
-
-  @Test
-  void retriesOfABadRecordDoNotOpenTheBreakerOfAQuietTopic() {
-    produceKeyed("one", "a", "b");
-    var policy =
-        FailurePolicy.builder()
-            .backoff(Duration.ofMillis(1), Duration.ofMillis(5))
-            .circuitBreaker(new CircuitBreaker(10, 0.8, Duration.ofMillis(1), 3));
-    Subscription consumer =
-        client.subscribe(
-            config("one").failurePolicy(policy.build()).build(),
-            record -> {
-              if (value(record).equals("a")) {
-                throw new IllegalStateException("simulated");
-              }
-            });
-
-    await().until(() -> committed("one", 0) == 2);
-    assertThat(consumer.stats().circuitOpened()).isZero();
   }
 
   private void assertOutcome(Policy policy, Subscription consumer, int poison) {
     switch (policy) {
-      case IN_PLACE, CIRCUIT_BREAKER -> {
+      case IN_PLACE -> {
         // The key's first record is retried indefinitely while its later records wait.
         await().until(() -> consumer.stats().retriedInPlace() > 0);
         assertThat(consumer.stats().dropped()).isZero();

@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.consumer.AckMode;
-import io.millrace.client.consumer.CircuitBreaker;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
@@ -83,8 +82,6 @@ class ConsumerProperties {
                     .finalAction(FailurePolicy.Action.DROP)
                     .maxAttempts(1_000)
                     .backoff(Duration.ZERO, Duration.ofMillis(2))
-                    .retryBudget(1, 1_000)
-                    .circuitBreaker(CircuitBreaker.DISABLED)
                     .build())
             .build();
     for (int life = 0; life <= deaths; life++) {

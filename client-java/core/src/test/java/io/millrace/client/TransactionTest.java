@@ -23,6 +23,7 @@ import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.errors.ClientClosedException;
+import io.millrace.client.errors.PostponedException;
 import io.millrace.client.errors.ProducerFencedException;
 import io.millrace.client.errors.RecordTooLargeException;
 import io.millrace.client.errors.TransactionAbortedException;
@@ -32,6 +33,7 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.client.producer.Transaction;
 import io.millrace.client.producer.TransactionalProducer;
+import io.millrace.client.serialization.Serde;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.Outcome;
@@ -50,6 +52,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -113,6 +116,38 @@ class TransactionTest extends ConsumerFixture {
 
   private static boolean isStaging(Message request) {
     return request instanceof CommitRequest commit && commit.getPartitions(0).hasTransaction();
+  }
+
+  /** A commit that lacked some of its ranges would have their records processed twice. */
+  @Test
+  void neverStagesMoreRangesThanACommitHolds() {
+    produceKeyed(
+        "one",
+        IntStream.range(0, 2_400)
+            .mapToObj(i -> "ab".charAt(i % 2) + "" + i)
+            .toArray(String[]::new));
+    Serde<byte[]> serde =
+        Serdes.of(
+            bytes -> bytes,
+            bytes -> {
+              if (bytes[0] == 'a') {
+                throw new PostponedException("not yet");
+              }
+              return bytes;
+            });
+    var consumer =
+        client.consumer(
+            config("one").sessionTimeout(LONG).ackMode(AckMode.MANUAL).build(), serde, serde);
+    List<ConsumerRecord<byte[], byte[]>> last = poll(consumer);
+    while (last.get(last.size() - 1).offset() < 2_399) {
+      last.forEach(consumer::ack);
+      last = poll(consumer);
+    }
+    var beyondTheLimit = last;
+
+    assertThatThrownBy(() -> process(consumer, beyondTheLimit))
+        .isInstanceOf(TransactionAbortedException.class);
+    assertThat(requests(ApiKind.COMMIT, CommitRequest.class)).noneMatch(TransactionTest::isStaging);
   }
 
   // Producing

@@ -8,12 +8,9 @@ import com.google.gson.JsonObject;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
-import io.millrace.client.consumer.CircuitBreaker;
 import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.errors.RetryableFailureException;
-import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
@@ -115,21 +112,15 @@ class GroupCommandIT {
 
   /** A member that is waiting for a failed dependency must not appear healthy. */
   @Test
-  void whyReportsAnOpenCircuitBreaker() throws Exception {
+  void whyReportsASlowdown() throws Exception {
     cluster.succeed("topic", "create", "stuck", "--partitions", "1");
-    cluster.succeedWith("a\nb\nc\nd\n", "produce", "stuck");
+    cluster.succeedWith("a\n".repeat(30), "produce", "stuck");
     String bootstrap = "127.0.0.1:" + cluster.basePort();
-    FailurePolicy policy =
-        FailurePolicy.builder()
-            .circuitBreaker(new CircuitBreaker(2, 0.8, Duration.ofSeconds(1), 1))
-            .build();
+
     try (MillraceClient client = MillraceClient.connect(ClientConfig.of(List.of(bootstrap)));
         Subscription consumer =
             client.subscribe(
-                ConsumerConfig.builder("stuck", "stuck")
-                    .start(OffsetSpec.earliest())
-                    .failurePolicy(policy)
-                    .build(),
+                ConsumerConfig.builder("stuck", "stuck").start(OffsetSpec.earliest()).build(),
                 record -> {
                   throw new RetryableFailureException("the database is gone");
                 })) {
@@ -137,7 +128,7 @@ class GroupCommandIT {
           .untilAsserted(
               () ->
                   assertThat(cluster.succeed("group", "why", "stuck").out())
-                      .contains("the circuit breaker is open", "the database is gone"));
+                      .contains("slowed down", "the database is gone"));
       assertThat(cluster.succeed("where", "stuck/0/3").out()).contains("the database is gone");
       assertThat(consumer.stats().handled()).isZero();
     }

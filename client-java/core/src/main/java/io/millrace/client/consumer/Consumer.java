@@ -23,9 +23,9 @@ import java.util.List;
  * }</pre>
  *
  * <p>By default, each poll acknowledges the records of the previous one; see {@link AckMode}. A
- * record that cannot be deserialized is not returned. It is logged and gets the final action of the
- * {@link FailurePolicy}, which by default writes its original bytes to the dead-letter topic. The
- * application handles all other failures itself.
+ * record that cannot be deserialized is not returned. The {@link FailurePolicy} applies to it as to
+ * the failure of a handler. Later polls make its retries, and meanwhile return the records of other
+ * keys. The application handles all other failures itself.
  *
  * <p>Only one thread at a time may call {@link #poll} or {@link #commit}. All other methods are
  * thread-safe.

@@ -32,6 +32,8 @@ public record ConsumerConfig(
     Ordering ordering,
     int workers,
     Optional<Executor> executor,
+    int batchSize,
+    Duration batchWait,
     Prefetch prefetch,
     OffsetSpec start,
     DataLossPolicy dataLossPolicy,
@@ -66,6 +68,8 @@ public record ConsumerConfig(
     Checks.notNull("ordering", ordering);
     Checks.between("workers", workers, 1, 10_000);
     Checks.notNull("executor", executor);
+    Checks.between("batchSize", batchSize, 1, 50_000);
+    Checks.between("batchWait", batchWait, Duration.ZERO, Duration.ofMinutes(10));
     Checks.notNull("prefetch", prefetch);
     Checks.notNull("start", start);
     Checks.notNull("dataLossPolicy", dataLossPolicy);
@@ -105,7 +109,8 @@ public record ConsumerConfig(
    *       auto.offset.reset} (earliest or latest), {@code session.timeout.ms} and {@code
    *       auto.commit.interval.ms}.
    *   <li>Named after builder methods: {@code ack.mode}, {@code ordering}, {@code workers}, {@code
-   *       data.loss.policy}, {@code release.timeout.ms} and {@code handler.timeout.ms}.
+   *       handler.batch.size}, {@code handler.batch.wait.ms}, {@code data.loss.policy}, {@code
+   *       release.timeout.ms} and {@code handler.timeout.ms}.
    *   <li>The keys of {@link FailurePolicy#builder(Properties)}.
    *   <li>The keys of {@link Prefetch}.
    * </ul>
@@ -125,6 +130,8 @@ public record ConsumerConfig(
         .enumValue("ack.mode", AckMode.class, builder::ackMode)
         .enumValue("ordering", Ordering.class, builder::ordering)
         .integer("workers", builder::workers)
+        .integer("handler.batch.size", builder::batchSize)
+        .millis("handler.batch.wait.ms", builder::batchWait)
         .enumValue("data.loss.policy", DataLossPolicy.class, builder::dataLossPolicy)
         .millis("release.timeout.ms", builder::releaseTimeout)
         .millis("handler.timeout.ms", builder::handlerTimeout);
@@ -187,6 +194,8 @@ public record ConsumerConfig(
     private Ordering ordering = Ordering.KEY;
     private int workers = 1;
     private Executor executor;
+    private int batchSize = 500;
+    private Duration batchWait = Duration.ofMillis(50);
     private Prefetch prefetch = Prefetch.of(Prefetch.DEFAULT_RECORDS);
     private OffsetSpec start = OffsetSpec.earliest();
     private DataLossPolicy dataLossPolicy = DataLossPolicy.SKIP;
@@ -260,6 +269,21 @@ public record ConsumerConfig(
      */
     public Builder executor(Executor executor) {
       this.executor = Checks.notNull("executor", executor);
+      return this;
+    }
+
+    /**
+     * Sets the most records in one call of a {@link BatchHandler}, from 1 to 50,000. The default
+     * prefetch grows to two batches per worker, and any other limits the batches. Default: 500.
+     */
+    public Builder batchSize(int batchSize) {
+      this.batchSize = batchSize;
+      return this;
+    }
+
+    /** Sets how long a record waits for its batch to fill, up to 10 minutes. Default: 50 ms. */
+    public Builder batchWait(Duration batchWait) {
+      this.batchWait = batchWait;
       return this;
     }
 
@@ -374,6 +398,8 @@ public record ConsumerConfig(
           ordering,
           workers,
           Optional.ofNullable(executor),
+          batchSize,
+          batchWait,
           prefetch,
           start,
           dataLossPolicy,

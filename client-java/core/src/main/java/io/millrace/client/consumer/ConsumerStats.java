@@ -1,7 +1,9 @@
 package io.millrace.client.consumer;
 
 /**
- * A snapshot of a group member's counters. Totals cover the member's lifetime.
+ * A snapshot of a consumer's counters. Totals cover its lifetime. A queue's consumer has no dropped
+ * or lost records, stale results or commits, and counts as dead letters the records that it has
+ * rejected or failed on their last attempt.
  *
  * @param handled records processed successfully
  * @param failed failed attempts, including deserialization failures
@@ -11,9 +13,10 @@ package io.millrace.client.consumer;
  * @param recordsLost records deleted by retention before they were processed
  * @param staleResults records that finished after their partition was lost or repositioned
  * @param unacknowledged records currently queued or being processed
- * @param maxUnacknowledged the peak of {@code unacknowledged}; never above the prefetch limit
+ * @param maxUnacknowledged the peak of {@code unacknowledged} without the records that wait behind
+ *     a retry; never above the prefetch limit
  * @param commits successful offset commits
- * @param circuitOpened the number of times the circuit breaker has opened
+ * @param slowdowns how often the consumer has slowed down because nearly all records failed
  */
 public record ConsumerStats(
     long handled,
@@ -26,4 +29,4 @@ public record ConsumerStats(
     long unacknowledged,
     long maxUnacknowledged,
     long commits,
-    long circuitOpened) {}
+    long slowdowns) {}

@@ -24,6 +24,8 @@ import java.util.function.Function;
  *         .build();
  * }</pre>
  *
+ * <p>While nearly all records fail, the consumer slows down, so the attempts take longer.
+ *
  * <p>A dead-lettered record is committed only after its copy is acknowledged, so it can be
  * duplicated but not lost. The copy has the original key, value and headers, plus {@link
  * FailureHeaders}. The {@link Builder} documents each setting.
@@ -32,13 +34,9 @@ public record FailurePolicy(
     Function<Throwable, FailureKind> classifier,
     int maxRetryableAttempts,
     int maxUnknownAttempts,
-    int maxBlockingAttempts,
     Duration initialBackoff,
     Duration maxBackoff,
-    double retriesPerSuccess,
-    double retriesPerSecond,
-    Action finalAction,
-    CircuitBreaker circuitBreaker) {
+    Action finalAction) {
 
   /** The action taken when a record has no attempts left. */
   public enum Action {
@@ -57,13 +55,9 @@ public record FailurePolicy(
   public FailurePolicy {
     Checks.notNull("classifier", classifier);
     Checks.atLeast("maxAttempts", Math.min(maxRetryableAttempts, maxUnknownAttempts), 1);
-    Checks.atLeast("maxBlockingAttempts", maxBlockingAttempts, 1);
     Checks.between("initial backoff", initialBackoff, Duration.ZERO, Duration.ofHours(1));
     Checks.between("max backoff", maxBackoff, initialBackoff, Duration.ofHours(1));
-    Checks.fraction("retriesPerSuccess", retriesPerSuccess);
-    Checks.notNegative("retriesPerSecond", retriesPerSecond);
     Checks.notNull("finalAction", finalAction);
-    Checks.notNull("circuitBreaker", circuitBreaker);
   }
 
   /** Returns a builder whose defaults retry in place and then write a dead letter. */
@@ -98,13 +92,9 @@ public record FailurePolicy(
     private Function<Throwable, FailureKind> classifier = FailureKind::of;
     private int maxRetryableAttempts = 30;
     private int maxUnknownAttempts = 16;
-    private int maxBlockingAttempts = 3;
     private Duration initialBackoff = Duration.ofMillis(100);
     private Duration maxBackoff = Duration.ofSeconds(5);
-    private double retriesPerSuccess = 0.2;
-    private double retriesPerSecond = 10;
     private Action finalAction = Action.DEAD_LETTER;
-    private CircuitBreaker circuitBreaker = CircuitBreaker.DEFAULT;
 
     private Builder() {}
 
@@ -121,15 +111,10 @@ public record FailurePolicy(
      * Sets the number of attempts in place, including the first. Default: 16 for {@link
      * FailureKind#UNKNOWN} failures, which take about 50 seconds and so outlast the restart of a
      * database, and 30 for {@link FailureKind#RETRYABLE} ones, which take two minutes.
-     *
-     * <p>By default, an unknown failure gets as few as 3 attempts if other keys of its partition
-     * succeed, and can then no longer be fetched because the records behind it fill the prefetch. A
-     * number that is set here always applies in full.
      */
     public Builder maxAttempts(int maxAttempts) {
       this.maxRetryableAttempts = maxAttempts;
       this.maxUnknownAttempts = maxAttempts;
-      this.maxBlockingAttempts = maxAttempts;
       return this;
     }
 
@@ -143,28 +128,9 @@ public record FailurePolicy(
       return this;
     }
 
-    /**
-     * Limits retries in place so that they do not overload a failing dependency. When the budget is
-     * exhausted, a record waits for the maximum backoff.
-     *
-     * @param perSuccess retries earned by each successful record, from 0 to 1. Default: 0.2.
-     * @param perSecond retries earned every second. Default: 10.
-     */
-    public Builder retryBudget(double perSuccess, double perSecond) {
-      this.retriesPerSuccess = perSuccess;
-      this.retriesPerSecond = perSecond;
-      return this;
-    }
-
     /** Sets the action taken after the last attempt. Default: {@link Action#DEAD_LETTER}. */
     public Builder finalAction(Action finalAction) {
       this.finalAction = finalAction;
-      return this;
-    }
-
-    /** Sets the circuit breaker. Default: {@link CircuitBreaker#DEFAULT}. */
-    public Builder circuitBreaker(CircuitBreaker circuitBreaker) {
-      this.circuitBreaker = circuitBreaker;
       return this;
     }
 
@@ -174,13 +140,9 @@ public record FailurePolicy(
           classifier,
           maxRetryableAttempts,
           maxUnknownAttempts,
-          maxBlockingAttempts,
           initialBackoff,
           maxBackoff,
-          retriesPerSuccess,
-          retriesPerSecond,
-          finalAction,
-          circuitBreaker);
+          finalAction);
     }
   }
 }

@@ -15,16 +15,21 @@ import java.util.Set;
  *
  * <p>The members of a consumer group divide the partitions of their topics among themselves. Each
  * member commits its progress in the background. A commit can contain gaps, so a slow record does
- * not hold back later ones, and only unprocessed records are redelivered after a restart.
+ * not hold back later ones, and only unprocessed records are redelivered after a restart. But it
+ * holds at most 1,000 gaps per partition. While more records than that wait behind a retry or for a
+ * batch, the processed ones beyond them are not committed yet, even by {@link #commit}.
  *
  * <p>Broker failures and leader changes are retried internally. These methods are thread-safe.
  */
 public interface GroupMember extends AutoCloseable {
 
+  /** Returns the name of the group. */
+  String group();
+
   /**
    * Acknowledges a record in {@link AckMode#MANUAL}. Records may be acknowledged in any order.
    *
-   * @param record the instance that this member delivered
+   * @param record the instance that this member delivered for the record's latest attempt
    * @return false if the record was already acknowledged or will be redelivered, for example
    *     because its partition was lost
    * @throws IllegalStateException in any other acknowledgement mode
@@ -77,8 +82,9 @@ public interface GroupMember extends AutoCloseable {
 
   /**
    * Describes why the member currently cannot join, claim, fetch or commit, or names a subscribed
-   * topic that does not exist. It is empty for a member that only waits for records or for its
-   * application. The format may change.
+   * topic that does not exist. It also reports a stall: nearly all records fail, records that wait
+   * behind retries fill their limit, or none has finished for a minute or a longer handler timeout.
+   * The format may change.
    */
   Optional<String> problem();
 

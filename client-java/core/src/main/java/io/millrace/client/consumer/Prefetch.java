@@ -16,11 +16,12 @@ import java.util.Objects;
  * perPartition}, or {@code records} below the default, turns this off.
  *
  * @param records the maximum number of delivered but unacknowledged records over all partitions,
- *     including those queued for a worker. Keep it well above the number of workers. Default:
- *     1,000.
+ *     including those queued for a worker, but not those that wait for or behind a retry. Keep it
+ *     well above the number of workers. Default: 1,000.
  * @param perPartition the same limit for each partition. Default: 0, which means its fair share.
  * @param bytes the maximum compressed size of fetched but undelivered batches. Each request in
- *     flight may exceed it by one batch. Default: 32 MiB.
+ *     flight may exceed it by one batch. The records that wait for or behind a retry may take as
+ *     much again. Default: 32 MiB.
  * @param maxPollRecords the maximum number of records per poll, at most {@code records}. Default:
  *     500.
  */

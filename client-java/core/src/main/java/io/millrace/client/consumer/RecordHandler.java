@@ -15,8 +15,9 @@ public interface RecordHandler<K, V> {
   /**
    * Processes one record. Returning acknowledges it, except in {@link AckMode#MANUAL}.
    *
-   * @throws Exception to pass the record to the {@link FailurePolicy}. An {@link Error} stops the
-   *     subscription instead, without acknowledging the record.
+   * @throws Exception to pass the record to the {@link FailurePolicy}. An {@link Error} other than
+   *     a {@link StackOverflowError} stops the subscription instead, without acknowledging the
+   *     record.
    */
   void handle(ConsumerRecord<K, V> record) throws Exception;
 }

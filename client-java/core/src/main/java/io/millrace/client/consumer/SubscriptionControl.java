@@ -20,7 +20,10 @@ public interface SubscriptionControl {
   /** Reverses {@link #pause}. */
   void resume();
 
-  /** Describes why records currently cannot be received, if that is so. The format may change. */
+  /**
+   * Describes why records currently cannot be received or make no progress, if that is so. The
+   * format may change.
+   */
   Optional<String> problem();
 
   /**

@@ -103,7 +103,7 @@ public final class ClientMetrics extends Instrumentation implements AutoCloseabl
     counter("dropped.records", "Records discarded after a failure", ConsumerStats::dropped);
     counter("lost.records", "Records deleted before processing", ConsumerStats::recordsLost);
     counter("commits", "Successful offset commits", ConsumerStats::commits);
-    counter("circuit.openings", "Times the circuit breaker opened", ConsumerStats::circuitOpened);
+    counter("slowdowns", "Times that nearly all records failed", ConsumerStats::slowdowns);
     memberMeters.add(
         Gauge.builder(PREFIX + "unacknowledged.records", () -> sum(ConsumerStats::unacknowledged))
             .description("Records queued or being processed")

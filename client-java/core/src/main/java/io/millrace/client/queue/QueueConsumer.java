@@ -24,7 +24,7 @@ import java.util.List;
  * <p>The application must settle or {@linkplain QueueRecord#extend extend} each record before its
  * lease ends. While jobs are quick, the consumer receives ahead between polls, and releases records
  * that wait for a poll longer than about a third of the lease. A record that cannot be deserialized
- * is rejected and not returned. Thread-safe.
+ * is not returned, and is retried or rejected as the classifier decides. Thread-safe.
  *
  * @param <K> the key type
  * @param <V> the value type
@@ -32,8 +32,9 @@ import java.util.List;
 public interface QueueConsumer<K, V> extends QueueMember {
 
   /**
-   * Returns records as soon as any are available, up to half of the prefetch. The result is empty
-   * after a timeout, a {@link #wakeup} or an interrupt. The interrupt flag stays set.
+   * Returns records as soon as any are available, up to half of the prefetch if that is set, and
+   * otherwise one. The result is empty after a timeout, a {@link #wakeup} or an interrupt. The
+   * interrupt flag stays set.
    *
    * @throws MillraceException with the code UNKNOWN_QUEUE if the queue does not exist or was
    *     deleted, WRONG_GROUP_TYPE if the name is a consumer group's, or CLIENT_CLOSED

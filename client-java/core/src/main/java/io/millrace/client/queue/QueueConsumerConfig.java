@@ -6,6 +6,7 @@ import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.ConfigProperties;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.Properties;
 import java.util.concurrent.Executor;
 import java.util.function.Function;
@@ -18,7 +19,9 @@ public record QueueConsumerConfig(
     String queue,
     int workers,
     Optional<Executor> executor,
-    int prefetch,
+    int batchSize,
+    Duration batchWait,
+    OptionalInt prefetch,
     Duration maxLeaseExtension,
     boolean waitForQueue,
     Function<Throwable, FailureKind> classifier,
@@ -28,7 +31,9 @@ public record QueueConsumerConfig(
     Checks.queueName(queue);
     Checks.between("workers", workers, 1, 10_000);
     Checks.notNull("executor", executor);
-    Checks.between("prefetch", prefetch, 1, 100_000);
+    Checks.between("batchSize", batchSize, 1, 50_000);
+    Checks.between("batchWait", batchWait, Duration.ZERO, Duration.ofMinutes(10));
+    Checks.between("prefetch", Checks.notNull("prefetch", prefetch).orElse(1), 1, 100_000);
     Checks.between("maxLeaseExtension", maxLeaseExtension, Duration.ZERO, Duration.ofDays(30));
     Checks.notNull("classifier", classifier);
     Checks.notNull("errorListener", errorListener);
@@ -45,8 +50,9 @@ public record QueueConsumerConfig(
   }
 
   /**
-   * Reads the keys {@code queue} (required), {@code workers}, {@code wait.for.queue}, {@code
-   * prefetch.records} and {@code max.lease.extension.ms}. Unknown keys are logged once.
+   * Reads the keys {@code queue} (required), {@code workers}, {@code handler.batch.size}, {@code
+   * handler.batch.wait.ms}, {@code wait.for.queue}, {@code prefetch.records} and {@code
+   * max.lease.extension.ms}. Unknown keys are logged once.
    */
   public static Builder builder(Properties properties) {
     ConfigProperties source = new ConfigProperties(properties);
@@ -54,6 +60,8 @@ public record QueueConsumerConfig(
     source
         .checkReadKeys()
         .integer("workers", builder::workers)
+        .integer("handler.batch.size", builder::batchSize)
+        .millis("handler.batch.wait.ms", builder::batchWait)
         .bool("wait.for.queue", builder::waitForQueue)
         .integer("prefetch.records", builder::prefetch)
         .millis("max.lease.extension.ms", builder::maxLeaseExtension);
@@ -65,6 +73,8 @@ public record QueueConsumerConfig(
     private final String queue;
     private int workers = 1;
     private Executor executor;
+    private int batchSize = 500;
+    private Duration batchWait = Duration.ofMillis(50);
     private Integer prefetch;
     private Duration maxLeaseExtension = Duration.ofHours(1);
     private boolean waitForQueue;
@@ -99,10 +109,27 @@ public record QueueConsumerConfig(
     }
 
     /**
+     * Sets the most records in one call of a {@link io.millrace.client.consumer.BatchHandler}, from
+     * 1 to 50,000. The default prefetch grows to two batches per worker, and any other limits the
+     * batches. Default: 500.
+     */
+    public Builder batchSize(int batchSize) {
+      this.batchSize = batchSize;
+      return this;
+    }
+
+    /** Sets how long a record waits for its batch to fill, up to 10 minutes. Default: 50 ms. */
+    public Builder batchWait(Duration batchWait) {
+      this.batchWait = batchWait;
+      return this;
+    }
+
+    /**
      * Sets the maximum number of unsettled records over all partitions, including those being
      * processed. Fast jobs need hundreds for full throughput. A large value does no harm to slow
      * jobs, because a consumer leases ahead only what it can start within about half a second.
-     * Default: two per worker.
+     * Default: two records or batches per worker. A polling consumer by default gets one record per
+     * poll, and may have 100 unsettled ones.
      */
     public Builder prefetch(int prefetch) {
       this.prefetch = prefetch;
@@ -111,7 +138,7 @@ public record QueueConsumerConfig(
 
     /**
      * Sets for how long a {@link QueueSubscription} extends a record's lease, so that a stuck
-     * handler cannot keep it forever. Default: 1 hour.
+     * handler cannot keep it forever. The attempt has then failed. Default: 1 hour.
      */
     public Builder maxLeaseExtension(Duration maxLeaseExtension) {
       this.maxLeaseExtension = maxLeaseExtension;
@@ -151,7 +178,9 @@ public record QueueConsumerConfig(
           queue,
           workers,
           Optional.ofNullable(executor),
-          prefetch == null ? 2 * workers : prefetch,
+          batchSize,
+          batchWait,
+          prefetch == null ? OptionalInt.empty() : OptionalInt.of(prefetch),
           maxLeaseExtension,
           waitForQueue,
           classifier,

@@ -17,7 +17,8 @@ public interface QueueHandler<K, V> {
    *
    * @throws Exception to retry the record after the queue's backoff. A {@link
    *     PermanentFailureException} rejects it instead, and a {@link PostponedException} returns it
-   *     after 5 seconds without using up an attempt. An {@link Error} also stops the subscription.
+   *     after 5 seconds without using up an attempt. An {@link Error} other than a {@link
+   *     StackOverflowError} also stops the subscription.
    */
   void handle(QueueRecord<K, V> record) throws Exception;
 }

@@ -1,11 +1,24 @@
 package io.millrace.client.queue;
 
+import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.common.MillraceException;
 import java.time.Duration;
 import java.util.Optional;
 
 /** The thread-safe operations that {@link QueueConsumer} and {@link QueueSubscription} share. */
 public interface QueueMember extends AutoCloseable {
+
+  /** Returns the name of the queue. */
+  String queue();
+
+  /** Returns a snapshot of this consumer's counters. */
+  ConsumerStats stats();
+
+  /**
+   * Describes the {@link #lastError}, or a stall: nearly all records fail, or a handler has
+   * outlasted its lease. The format may change.
+   */
+  Optional<String> problem();
 
   /** Returns the error that currently prevents receiving from a leader and is being retried. */
   Optional<MillraceException> lastError();

@@ -13,8 +13,8 @@ import java.util.concurrent.CompletableFuture;
  *
  * <p><em>Settle</em> the record once, with {@link #ack}, {@link #retry()}, {@link #release} or
  * {@link #reject}. Any call after that throws {@link IllegalStateException}. If the lease expires
- * first, the record is delivered again. That counts against its attempts only if it keeps happening
- * while the record runs alone, because a crash ends the leases of good records too.
+ * first, the attempt has failed, as with {@link #retry()}. A crash of the consumer counts against a
+ * record only if it keeps happening while the record runs alone.
  *
  * <p>The methods are thread-safe and do not block; calls are sent in batches. A future completes on
  * the client's callback thread when a majority of replicas has stored the change. It fails with
@@ -41,7 +41,7 @@ public interface QueueRecord<K, V> {
 
   /**
    * Returns the number of this delivery, starting at 1. Released deliveries are not counted. Those
-   * whose lease expired are, so the number can exceed the queue's maximum of attempts.
+   * whose consumer crashed are, so the number can exceed the queue's maximum of attempts.
    */
   int deliveryCount();
 

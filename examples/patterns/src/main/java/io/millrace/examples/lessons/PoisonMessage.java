@@ -2,7 +2,6 @@ package io.millrace.examples.lessons;
 
 import static io.millrace.client.serialization.Serdes.string;
 
-import io.millrace.client.consumer.CircuitBreaker;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ConsumerStats;
@@ -63,7 +62,6 @@ public final class PoisonMessage implements Example {
         FailurePolicy.builder()
             .maxAttempts(Integer.MAX_VALUE)
             .backoff(Duration.ZERO, Duration.ZERO)
-            .circuitBreaker(CircuitBreaker.DISABLED)
             .build();
     ConsumerConfig config = inPartitionOrder(sandbox.uniqueName("billing"), topic, policy);
     try (Subscription billing =

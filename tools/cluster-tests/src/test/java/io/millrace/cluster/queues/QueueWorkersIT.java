@@ -32,6 +32,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import net.jqwik.api.EdgeCasesMode;
 import net.jqwik.api.Example;
 import net.jqwik.api.ForAll;
@@ -164,6 +165,56 @@ class QueueWorkersIT {
               return counts(queue).unfinished() == 0;
             });
     assertThat(counts(queue)).extracting("acked", "deadLettered").containsExactly(2L, 1L);
+  }
+
+  @Example
+  void jobsThatAreNeverAcknowledgedFailWithoutBecomingSuspects() {
+    String queue = createQueue(1, SHORT_LEASE, 1);
+    send(Stream.of("a", "b", "c").map(name -> job(queue, name)).toList());
+    var consumer = client.queueConsumer(QueueConsumerConfig.builder(queue).build());
+    List<QueueRecord<byte[], byte[]>> jobs = new ArrayList<>();
+
+    await()
+        .until(
+            () -> {
+              jobs.addAll(consumer.poll(Duration.ofMillis(100)));
+              return counts(queue).deadLettered() == 3;
+            });
+
+    assertThat(jobs).hasSize(3);
+    assertThat(jobs.get(0).ack()).isCompletedExceptionally();
+  }
+
+  @Example
+  void unacknowledgedJobsDoNotStopAPollingConsumer() {
+    String queue = createQueue(1, HOUR, 1);
+    send(IntStream.range(0, 10).mapToObj(i -> job(queue, "job" + i)).toList());
+    var consumer = client.queueConsumer(QueueConsumerConfig.builder(queue).build());
+
+    IntStream.range(0, 10)
+        .forEach(i -> assertThat(consumer.poll(ConsumerTestBase.LONG)).hasSize(1));
+  }
+
+  @Example
+  void batchFillsFromAllLeadersAndAnOutageEndsItsSplit() {
+    String queue = createQueue(3, HOUR, 100);
+    send(IntStream.range(0, 300).mapToObj(i -> job(queue, "job" + i)).toList());
+    var config =
+        QueueConsumerConfig.builder(queue).batchSize(300).batchWait(Duration.ofMinutes(10));
+    Queue<Integer> sizes = new ConcurrentLinkedQueue<>();
+    var workers =
+        client.subscribeQueueBatch(
+            config.build(),
+            Serdes.bytes(),
+            Serdes.bytes(),
+            batch -> {
+              sizes.add(batch.size());
+              throw new IllegalStateException("down");
+            });
+
+    await().until(() -> workers.stats().failed() > 22);
+    assertThat(sizes).startsWith(300, 150).filteredOn(size -> size > 1).hasSizeLessThan(30);
+    assertThat(workers.problem().orElseThrow()).contains("slowed down");
   }
 
   /** Runs a process, and starts another whenever a job kills it. */

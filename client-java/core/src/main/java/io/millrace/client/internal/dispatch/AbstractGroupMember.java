@@ -13,12 +13,18 @@ import io.millrace.client.internal.group.MemberNotes;
 import io.millrace.client.internal.group.PendingRecord;
 import io.millrace.client.internal.group.SessionLock;
 import io.millrace.client.internal.group.TransactionAcks;
+import io.millrace.client.internal.handle.Attempt;
+import io.millrace.client.internal.handle.Handler;
+import io.millrace.client.internal.handle.RecordDecoder;
+import io.millrace.client.internal.handle.Stall;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.RateLimitedLog;
 import io.millrace.client.internal.util.StagedClose;
-import io.millrace.client.serialization.Serde;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
+import java.io.IOException;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -27,34 +33,42 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Implements the {@link GroupMember} operations that do not depend on the delivery style. */
 public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatcher, StagedClose {
 
+  private static final Logger LOG = LoggerFactory.getLogger(AbstractGroupMember.class);
+
   final ConsumerConfig config;
   final GroupSession session;
   final SessionLock lock;
-  final FinalActions finalActions;
+  final TaskScheduler scheduler;
+  final RecordDecoder<K, V> decoder;
 
   private final ClientContext context;
   private final FailurePublisher publisher;
-  private final Serde<K> keySerde;
-  private final Serde<V> valueSerde;
+  private final FinalActions finalActions;
+  private final StallMonitor monitor;
+  private final RateLimitedLog batchLog;
 
   AbstractGroupMember(
       ClientContext context,
       ConsumerConfig config,
-      Serde<K> keySerde,
-      Serde<V> valueSerde,
-      FailurePublisher publisher) {
+      RecordDecoder<K, V> decoder,
+      FailurePublisher publisher,
+      int batchSize) {
     this.context = context;
     this.config = Checks.notNull("config", config);
-    this.keySerde = Checks.notNull("keySerde", keySerde);
-    this.valueSerde = Checks.notNull("valueSerde", valueSerde);
+    this.decoder = decoder;
     this.publisher = publisher;
-    this.session = new GroupSession(context, config);
+    this.session = new GroupSession(context, config, batchSize);
     this.lock = session.lock();
     this.finalActions = new FinalActions(session, publisher);
+    this.scheduler = new TaskScheduler(session, finalActions, this::onTaskReady);
+    this.monitor = new StallMonitor(session, scheduler.slowdown, this::isPaused);
+    this.batchLog = new RateLimitedLog(LOG, config.group(), Runnable::run);
   }
 
   /** Joins the group. {@code onStopped} runs once the member has been closed or has failed. */
@@ -62,6 +76,7 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
     session.whenStopped().thenRun(onStopped);
     session.whenStopped().thenRunAsync(context.guard(this::releaseResources), context.callbacks());
     session.start(this);
+    lock.run(monitor::check);
   }
 
   /** Frees the resources of a stopped member. Idempotent, and called without the lock. */
@@ -69,9 +84,62 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
     publisher.close();
   }
 
-  /** Runs the application's serdes. Called without the lock. */
-  final ConsumerRecord<K, V> deserialize(PendingRecord record) {
-    return record.deserialize(keySerde, valueSerde);
+  /** Called under the lock when the scheduler may have a task. */
+  abstract void onTaskReady();
+
+  /** Called under the lock. */
+  boolean isPaused() {
+    return false;
+  }
+
+  /** An attempt at the tasks that the scheduler has started together. */
+  abstract class GroupAttempt extends Attempt<Task, ConsumerRecord<K, V>> {
+    final long startedNanos = Ticks.now();
+
+    GroupAttempt(List<Task> batch, Handler<ConsumerRecord<K, V>> handler) {
+      super(batch, handler, config.failurePolicy().classifier(), batchLog);
+    }
+
+    /** Run late, the record of a lost partition could overwrite what the next owner has done. */
+    @Override
+    protected final List<Task> runnable(List<Task> part) {
+      if (records.size() == 1 && config.executor().isEmpty()) {
+        return part; // The scheduler has only just chosen it.
+      }
+      return lock.get(
+          () -> {
+            List<Task> held = part.stream().filter(task -> task.isIn(records)).toList();
+            return held.stream().anyMatch(task -> task.pending.isStale()) ? List.of() : held;
+          });
+    }
+
+    @Override
+    protected final boolean maySplit() {
+      return lock.get(
+          () ->
+              !scheduler.slowdown.isActive()
+                  && !isPaused()
+                  && records.stream().allMatch(task -> task.partition().isActive()));
+    }
+
+    @Override
+    protected final ConsumerRecord<K, V> decode(Task task) throws IOException {
+      boolean acknowledged =
+          records.size() > 1
+              && config.ackMode() == AckMode.MANUAL
+              && lock.get(task.pending::isSettled);
+      return acknowledged ? null : task.pending.decode(decoder);
+    }
+
+    /** Called under the lock, after {@link #finish}. */
+    final void end() {
+      scheduler.end(records, Ticks.now() - startedNanos);
+    }
+  }
+
+  @Override
+  public final String group() {
+    return config.group();
   }
 
   @Override
@@ -158,7 +226,9 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
 
   @Override
   public final Optional<String> problem() {
-    return lock.get(session::problem);
+    return lock.get(
+        () ->
+            session.problem().or(() -> finalActions.stall().or(monitor::stall).map(Stall::reason)));
   }
 
   List<String> healthLines() {
@@ -174,11 +244,19 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
 
   /** Returns the conditions that currently delay records. Called under the lock. */
   Stream<Stall> stalls() {
-    return finalActions.stall().stream();
+    return Stream.concat(finalActions.stall().stream(), monitor.stall().stream());
   }
 
   @Override
   public final ConsumerStats stats() {
-    return lock.get(() -> session.counters().snapshot(session.fetcher()));
+    return lock.get(
+        () ->
+            session
+                .counters()
+                .snapshot(
+                    session.fetcher().recordsLost(),
+                    session.unacknowledged(),
+                    session.fetcher().maxUnacknowledged(),
+                    scheduler.slowdown.count()));
   }
 }

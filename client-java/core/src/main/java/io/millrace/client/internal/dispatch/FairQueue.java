@@ -2,10 +2,12 @@ package io.millrace.client.internal.dispatch;
 
 import java.util.ArrayDeque;
 import java.util.Comparator;
+import java.util.List;
 import java.util.Map;
 import java.util.TreeSet;
 import java.util.WeakHashMap;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
 
 /**
  * A queue that shares workers between partitions. Each partition has its own FIFO queue. The next
@@ -70,11 +72,14 @@ final class FairQueue<E> {
     return element;
   }
 
-  void remove(Object partition, E element) {
-    Flow flow = flows.get(partition);
-    if (flow != null && flow.elements.remove(element) && flow.elements.isEmpty()) {
-      backlogged.remove(flow);
-    }
+  /** Returns any {@code maxCount} elements, or all if there are fewer. */
+  List<E> peek(int maxCount) {
+    return backlogged.stream().flatMap(flow -> flow.elements.stream()).limit(maxCount).toList();
+  }
+
+  void removeIf(Predicate<E> filter) {
+    backlogged.forEach(flow -> flow.elements.removeIf(filter));
+    backlogged.removeIf(flow -> flow.elements.isEmpty());
   }
 
   boolean isEmpty() {

@@ -10,6 +10,7 @@ import io.millrace.client.internal.group.GroupErrors;
 import io.millrace.client.internal.group.GroupSession;
 import io.millrace.client.internal.group.PendingRecord;
 import io.millrace.client.internal.group.SessionLock;
+import io.millrace.client.internal.handle.Stall;
 import io.millrace.client.internal.util.Backoff;
 import io.millrace.client.internal.util.RateLimitedLog;
 import io.millrace.client.internal.util.Ticks;
@@ -30,7 +31,7 @@ final class FinalActions {
   private static final Backoff PUBLISH_BACKOFF = new Backoff(100, 5_000);
 
   /** The last of a record's failed attempts. */
-  record LastFailure(Exception cause, FailureKind kind, int attempts, long firstFailureMillis) {}
+  record LastFailure(Throwable cause, FailureKind kind, int attempts, long firstFailureMillis) {}
 
   private record DeadLetter(
       PendingRecord source, String topic, FailureHeaders headers, Runnable onDone) {}

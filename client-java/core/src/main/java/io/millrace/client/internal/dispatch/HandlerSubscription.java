@@ -1,29 +1,28 @@
 package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.consumer.AckMode;
-import io.millrace.client.consumer.AsyncRecordHandler;
 import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.Subscription;
-import io.millrace.client.errors.PostponedException;
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.dispatch.TaskScheduler.Failure;
 import io.millrace.client.internal.group.AssignedPartition;
 import io.millrace.client.internal.group.MemberNotes;
 import io.millrace.client.internal.group.PendingRecord;
+import io.millrace.client.internal.handle.Failure;
+import io.millrace.client.internal.handle.Handler;
+import io.millrace.client.internal.handle.RecordDecoder;
+import io.millrace.client.internal.handle.Stall;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.HandlerCall;
 import io.millrace.client.internal.util.RateLimitedLog;
 import io.millrace.client.internal.util.Ticks;
-import io.millrace.client.serialization.Serde;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionStage;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
@@ -39,9 +38,9 @@ import org.slf4j.LoggerFactory;
  * Implements {@link Subscription} with one thread that queues fetched records and a fixed number of
  * workers that call the handler.
  *
- * <p>A task occupies a worker from {@link #startNext} to {@link #finish}, wherever it runs. If the
- * handler blocks one of this class's threads, there is a thread for each worker. Otherwise, a
- * single thread starts all calls, and each is finished by the thread on which it ends.
+ * <p>A record or a batch occupies a worker from {@link #startNext} to {@link #freeWorker}, wherever
+ * it runs. If the handler blocks one of this class's threads, there is a thread for each worker.
+ * Otherwise, a single thread starts all calls, and each is finished by the thread on which it ends.
  *
  * <p>State is guarded by the session lock. Serdes, the handler and the failure classifier run
  * without it. Their exceptions go to the failure policy, and anything else that a thread throws is
@@ -60,13 +59,14 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   private static final long TIMEOUT_CHECK_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
   private static final long THREAD_EXIT_MILLIS = 5_000;
 
-  private final AsyncRecordHandler<K, V> handler;
+  private final Handler<ConsumerRecord<K, V>> handler;
+  private final int batchSize;
+  private final long batchWaitNanos;
   private final Executor executor;
   private final Executor callbacks;
   private final RateLimitedLog executorLog;
-  private final TaskScheduler scheduler;
   private final List<Thread> threads = new ArrayList<>();
-  private final Set<Task> running = new LinkedHashSet<>();
+  private final Set<WorkerAttempt> running = new LinkedHashSet<>();
   private final Condition workAvailable = lock.newCondition();
   private final Condition workerIdle = lock.newCondition();
   private final AtomicBoolean interrupted = new AtomicBoolean();
@@ -77,25 +77,56 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   /** Null unless the application has paused the subscription. */
   private Stall pause;
 
-  /**
-   * @param blocks whether the handler does its work before it returns
-   */
+  private final class WorkerAttempt extends GroupAttempt {
+    boolean timeoutLogged;
+
+    WorkerAttempt(List<Task> batch) {
+      super(batch, handler);
+    }
+
+    @Override
+    protected void succeeded(List<Task> part) {
+      List<PendingRecord> pending = new ArrayList<>(part.size());
+      part.forEach(task -> pending.add(task.pending));
+      lock.run(
+          () -> {
+            scheduler.succeeded(part);
+            session.counters().handled += part.size();
+            if (config.ackMode() != AckMode.MANUAL) {
+              session.acknowledge(pending);
+            }
+          });
+    }
+
+    @Override
+    protected void failed(Task task, Failure failure) {
+      lock.run(() -> scheduler.failed(task, failure, true));
+    }
+
+    @Override
+    public String toString() {
+      return records.get(0) + (records.size() == 1 ? "" : " in a batch of " + records.size());
+    }
+  }
+
   public HandlerSubscription(
       ClientContext context,
       ConsumerConfig config,
-      Serde<K> keySerde,
-      Serde<V> valueSerde,
+      RecordDecoder<K, V> decoder,
       FailurePublisher publisher,
-      AsyncRecordHandler<K, V> handler,
-      boolean blocks) {
-    super(context, config, keySerde, valueSerde, publisher);
+      Handler<ConsumerRecord<K, V>> handler) {
+    super(context, config, decoder, publisher, handler.takesBatches() ? config.batchSize() : 1);
+    this.batchSize =
+        handler.takesBatches()
+            ? Math.min(config.batchSize(), session.fetcher().prefetchRecords())
+            : 1;
+    this.batchWaitNanos = handler.takesBatches() ? config.batchWait().toNanos() : 0;
     this.handler = handler;
     this.executor = config.executor().orElse(Runnable::run);
     this.callbacks = context.callbacks();
     this.executorLog = new RateLimitedLog(LOG, config.group(), Runnable::run);
-    this.scheduler = new TaskScheduler(session, finalActions, workAvailable::signal);
     threads.add(newThread("intake", this::runIntake));
-    int workerThreads = blocks && config.executor().isEmpty() ? config.workers() : 1;
+    int workerThreads = handler.blocks() && config.executor().isEmpty() ? config.workers() : 1;
     for (int i = 1; i <= workerThreads; i++) {
       threads.add(newThread("worker-" + i, this::runWorker));
     }
@@ -142,7 +173,8 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
 
   @Override
   public void enqueue(List<PendingRecord> records) {
-    records.forEach(scheduler::add);
+    long now = Ticks.now();
+    records.forEach(record -> scheduler.add(record, now));
     for (int i = 0; i < Math.min(records.size(), idleWorkers); i++) {
       workAvailable.signal();
     }
@@ -153,90 +185,84 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
     return scheduler.withdraw(partition);
   }
 
+  @Override
+  void onTaskReady() {
+    workAvailable.signal();
+  }
+
+  @Override
+  boolean isPaused() {
+    return pause != null;
+  }
+
   private void runWorker() {
     while (!lock.get(session::isStopped)) {
-      Task task = lock.get(this::startNextOrWait);
-      while (task != null) {
-        task = process(task);
+      WorkerAttempt attempt = lock.get(this::startNextOrWait);
+      while (attempt != null) {
+        attempt = process(attempt);
       }
     }
   }
 
-  /** Returns a task, or waits until there may be one and returns null. */
-  private Task startNextOrWait() {
-    Task task = startNext();
-    if (task == null && !session.isStopped() && !mayStart()) {
+  /** Returns an attempt, or waits until there may be one and returns null. */
+  private WorkerAttempt startNextOrWait() {
+    WorkerAttempt attempt = startNext();
+    if (attempt == null && !session.isStopped() && !mayStart()) {
       lock.await(workAvailable, Ticks.NEVER);
-    } else if (task == null && !session.isStopped()) {
+    } else if (attempt == null && !session.isStopped()) {
       idleWorkers++;
       session.fetcher().setWorkersBusy(false);
       workerIdle.signal();
-      lock.await(workAvailable, scheduler.nextDueNanos());
+      lock.await(workAvailable, scheduler.nextDueNanos(batchSize, batchWaitNanos));
       idleWorkers--;
       session.fetcher().setWorkersBusy(idleWorkers == 0);
-      task = startNext();
+      attempt = startNext();
     }
-    return task;
+    return attempt;
   }
 
   private boolean mayStart() {
     return pause == null && running.size() < config.workers();
   }
 
-  private Task startNext() {
+  private WorkerAttempt startNext() {
     Thread.interrupted(); // An interrupt aimed at the previous record must not fail the next one.
-    Task task = session.isStopped() || !mayStart() ? null : scheduler.next();
-    if (task != null) {
-      task.call = new HandlerCall(() -> callHandler(task));
-      running.add(task);
-      if (scheduler.hasQueuedTasks()) {
-        workAvailable.signal(); // This worker may have been the only one timing the next retry.
-      }
+    List<Task> batch =
+        session.isStopped() || !mayStart() ? List.of() : scheduler.next(batchSize, batchWaitNanos);
+    if (batch.isEmpty()) {
+      return null;
     }
-    return task;
+    var attempt = new WorkerAttempt(batch);
+    running.add(attempt);
+    if (scheduler.hasQueuedTasks()) {
+      workAvailable.signal(); // This worker may have been the only one timing the next retry.
+    }
+    return attempt;
   }
 
-  /** Processes a task and returns the next one, so that a busy worker locks once per record. */
-  private Task process(Task task) {
-    CompletableFuture<Throwable> result = task.call.result();
-    task.call.start(executor, executorLog::warn);
+  /** Runs an attempt and returns the next one, or null. */
+  private WorkerAttempt process(WorkerAttempt attempt) {
+    CompletableFuture<Throwable> result = attempt.call.result();
+    attempt.call.start(executor, executorLog::warn);
     if (!result.isDone()) {
-      result.thenAccept(thrown -> finishLater(task, thrown));
+      result.thenAccept(thrown -> finishLater(attempt, thrown));
       return lock.get(this::startNext);
     }
-    Failure failure = classify(result.join());
+    attempt.finish(result.join());
     return lock.get(
         () -> {
-          finish(task, failure);
+          freeWorker(attempt);
           return startNext();
         });
   }
 
-  private CompletionStage<?> callHandler(Task task) throws Exception {
-    // Run late, the record could overwrite what the next owner has done for its key.
-    if (config.executor().isPresent() && lock.get(task.pending::isStale)) {
-      throw new PostponedException("the partition was lost while the executor was busy");
-    }
-    return handler.handle(deserialize(task.pending));
-  }
-
-  /** Returns null for a success, and throws an {@link Error} again. Called without the lock. */
-  private Failure classify(Throwable thrown) {
-    if (thrown instanceof Error error) {
-      throw error;
-    }
-    return thrown == null
-        ? null
-        : scheduler.classify(thrown instanceof Exception e ? e : new ExecutionException(thrown));
-  }
-
   /** Runs on one of the application's threads, which would not report a fatal error. */
-  private void finishLater(Task task, Throwable thrown) {
+  private void finishLater(WorkerAttempt attempt, Throwable thrown) {
     try {
-      Failure failure = classify(thrown);
+      attempt.finish(thrown);
       lock.run(
           () -> {
-            finish(task, failure);
+            freeWorker(attempt);
             workAvailable.signal();
           });
     } catch (RuntimeException | Error e) {
@@ -244,16 +270,9 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
     }
   }
 
-  private void finish(Task task, Failure failure) {
-    running.remove(task);
-    if (failure != null) {
-      scheduler.failed(task, failure);
-      return;
-    }
-    scheduler.succeeded(task);
-    if (config.ackMode() != AckMode.MANUAL) {
-      session.acknowledge(task.pending);
-    }
+  private void freeWorker(WorkerAttempt attempt) {
+    running.remove(attempt);
+    attempt.end();
   }
 
   @Override
@@ -282,17 +301,17 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
     if (session.isClosing()) {
       return;
     }
-    List<Task> timedOut = runningLongerThan(config.handlerTimeout().toNanos());
-    for (Task task : timedOut) {
-      if (!task.timeoutLogged) {
-        task.timeoutLogged = true;
-        LOG.warn("Group {}: handler timeout exceeded: {}", config.group(), describe(task));
+    List<WorkerAttempt> timedOut = runningLongerThan(config.handlerTimeout().toNanos());
+    for (WorkerAttempt attempt : timedOut) {
+      if (!attempt.timeoutLogged) {
+        attempt.timeoutLogged = true;
+        LOG.warn("Group {}: handler timeout exceeded: {}", config.group(), describe(attempt));
       }
     }
     if (!timedOut.isEmpty() && config.leaveOnHandlerTimeout() && !leftOnTimeout) {
       leftOnTimeout = true;
       session.leaveGroup();
-      List<HandlerCall> calls = timedOut.stream().map(task -> task.call).toList();
+      List<HandlerCall> calls = timedOut.stream().map(attempt -> attempt.call).toList();
       callbacks.execute(() -> calls.forEach(call -> call.cancel(true)));
     } else if (timedOut.isEmpty() && leftOnTimeout) {
       leftOnTimeout = false;
@@ -302,35 +321,35 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
     session.schedule(this::checkTimeouts, TIMEOUT_CHECK_NANOS);
   }
 
-  private List<Task> runningLongerThan(long nanos) {
+  private List<WorkerAttempt> runningLongerThan(long nanos) {
     long now = Ticks.now();
-    return running.stream().filter(task -> now - task.startedNanos >= nanos).toList();
+    return running.stream().filter(attempt -> now - attempt.startedNanos >= nanos).toList();
   }
 
-  private static String describe(Task task) {
-    long millis = TimeUnit.NANOSECONDS.toMillis(Ticks.now() - task.startedNanos);
-    return "handling " + task + " for " + millis + " ms";
+  private String describe(WorkerAttempt attempt) {
+    long millis = TimeUnit.NANOSECONDS.toMillis(Ticks.now() - attempt.startedNanos);
+    return "handling " + attempt + " for " + millis + " ms";
   }
 
   @Override
   Stream<Stall> stalls() {
-    return Stream.concat(super.stalls(), Optional.ofNullable(pause).or(scheduler::stall).stream());
+    return Stream.concat(super.stalls(), Stream.ofNullable(pause));
   }
 
   @Override
   public void addNotes(MemberNotes notes) {
     super.addNotes(notes);
-    for (Task task : runningLongerThan(SLOW_HANDLER_NANOS)) {
-      notes.add(task.pending, task.startedNanos, "handling " + task);
+    for (WorkerAttempt attempt : runningLongerThan(SLOW_HANDLER_NANOS)) {
+      notes.add(attempt.records.get(0).pending, attempt.startedNanos, "handling " + attempt);
     }
   }
 
   @Override
   List<String> healthLines() {
     List<String> lines = super.healthLines();
-    for (Task task : running) {
-      if (task.timeoutLogged || Ticks.now() - task.startedNanos >= SLOW_HANDLER_NANOS) {
-        lines.add(describe(task));
+    for (WorkerAttempt attempt : running) {
+      if (attempt.timeoutLogged || Ticks.now() - attempt.startedNanos >= SLOW_HANDLER_NANOS) {
+        lines.add(describe(attempt));
       }
     }
     return lines;
@@ -381,7 +400,7 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
   }
 
   private List<HandlerCall> runningCalls() {
-    return lock.get(() -> running.stream().map(task -> task.call).toList());
+    return lock.get(() -> running.stream().map(attempt -> attempt.call).toList());
   }
 
   @Override

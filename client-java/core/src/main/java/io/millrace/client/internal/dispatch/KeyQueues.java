@@ -3,18 +3,19 @@ package io.millrace.client.internal.dispatch;
 import io.millrace.client.internal.util.Ticks;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
-import java.util.PriorityQueue;
+import java.util.TreeSet;
 import java.util.function.Function;
 import java.util.function.Predicate;
 
 /**
- * Orders records by key. Each key has a FIFO queue of which only the head can be running, and
- * different keys never wait for each other.
+ * Orders records by key. Each key has a FIFO queue of which only the first items can be running, in
+ * one batch, and different keys never wait for each other.
  *
  * <pre>
  *   READY --take--&gt; RUNNING --done--&gt; READY, or removed if empty
@@ -43,6 +44,9 @@ final class KeyQueues<T> {
     private long dueNanos;
     private long sequence;
 
+    /** How many of the first items are running. */
+    private int running;
+
     /** The partition under which this queue was last scheduled. */
     private Object partition;
 
@@ -50,8 +54,24 @@ final class KeyQueues<T> {
       this.key = key;
     }
 
-    int size() {
-      return items.size();
+    Collection<T> items() {
+      return items;
+    }
+
+    /** Extends a running queue's run from its head to so many items, and adds them to a batch. */
+    void runFirst(int count, List<T> batch) {
+      running = Math.min(count, items.size());
+      Iterator<T> each = items.iterator();
+      for (int i = 0; i < running; i++) {
+        batch.add(each.next());
+      }
+    }
+
+    /** Undoes {@link #runFirst}, and returns the items that were running. */
+    List<T> runOnlyHead() {
+      List<T> before = items.stream().limit(running).toList();
+      running = 1;
+      return before;
     }
 
     T first() {
@@ -62,8 +82,8 @@ final class KeyQueues<T> {
   private final Map<OrderingKey, KeyQueue<T>> queues = new HashMap<>();
   private final FairQueue<KeyQueue<T>> ready;
   private final Function<T, ?> partitionOf;
-  private final PriorityQueue<KeyQueue<T>> waiting =
-      new PriorityQueue<>(
+  private final TreeSet<KeyQueue<T>> waiting =
+      new TreeSet<>(
           Comparator.<KeyQueue<T>>comparingLong(l -> l.dueNanos)
               .thenComparingLong(l -> l.sequence));
   private long nextSequence;
@@ -73,27 +93,49 @@ final class KeyQueues<T> {
     this.partitionOf = partitionOf;
   }
 
-  void add(OrderingKey key, T item) {
+  KeyQueue<T> add(OrderingKey key, T item) {
     KeyQueue<T> queue = queues.computeIfAbsent(key, KeyQueue::new);
     queue.items.addLast(item);
     if (queue.items.size() == 1) {
       makeReady(queue);
     }
+    return queue;
   }
 
-  /** Starts the next ready queue and returns it, or returns null. */
-  KeyQueue<T> take(long nowNanos) {
-    while (!waiting.isEmpty() && waiting.peek().dueNanos <= nowNanos) {
-      makeReady(waiting.poll());
+  /** Returns the newest item of a key, or null. */
+  T last(OrderingKey key) {
+    KeyQueue<T> queue = queues.get(key);
+    return queue == null ? null : queue.items.peekLast();
+  }
+
+  /** Makes up to {@code maxCount} queues ready whose backoff has ended. */
+  void resumeDue(long nowNanos, int maxCount) {
+    for (int i = 0; i < maxCount && nextDueNanos() <= nowNanos; i++) {
+      makeReady(waiting.pollFirst());
     }
+  }
+
+  /** Starts the head of the next ready queue and returns that queue, or returns null. */
+  KeyQueue<T> take() {
     KeyQueue<T> queue = ready.poll();
     if (queue != null) {
-      queue.state = State.RUNNING;
+      markRunning(queue);
     }
     return queue;
   }
 
-  /** Undoes {@link #take(long)}, keeping the queue first in its partition. */
+  /** Starts the head of a ready queue out of turn. */
+  void start(KeyQueue<T> queue) {
+    ready.removeIf(queue::equals);
+    markRunning(queue);
+  }
+
+  private void markRunning(KeyQueue<T> queue) {
+    queue.state = State.RUNNING;
+    queue.running = 1;
+  }
+
+  /** Undoes {@link #take}, keeping the queue first in its partition. */
   void putBack(KeyQueue<T> queue) {
     queue.state = State.READY;
     ready.addFirst(queue.partition, queue);
@@ -104,7 +146,7 @@ final class KeyQueues<T> {
     queue.items.removeFirst();
     if (queue.items.isEmpty()) {
       queues.remove(queue.key);
-    } else {
+    } else if (--queue.running == 0) {
       makeReady(queue);
     }
   }
@@ -132,12 +174,13 @@ final class KeyQueues<T> {
     for (KeyQueue<T> queue : new ArrayList<>(queues.values())) {
       removeFrom(queue, filter, removed);
     }
+    ready.removeIf(queue -> queue.items.isEmpty());
     return removed;
   }
 
   private void removeFrom(KeyQueue<T> queue, Predicate<T> filter, List<T> removed) {
     Iterator<T> items = queue.items.iterator();
-    if (queue.state == State.RUNNING && items.hasNext()) {
+    for (int i = 0; queue.state == State.RUNNING && i < queue.running; i++) {
       items.next();
     }
     T firstBefore = queue.items.peekFirst();
@@ -148,20 +191,25 @@ final class KeyQueues<T> {
         removed.add(item);
       }
     }
-    if (queue.items.isEmpty() && queue.state != State.RUNNING) {
-      ready.remove(queue.partition, queue);
-      waiting.remove(queue);
-      queues.remove(queue.key);
-    } else if (queue.state == State.WAITING && queue.items.peekFirst() != firstBefore) {
+    if (queue.state == State.WAITING && queue.items.peekFirst() != firstBefore) {
       // The backoff belonged to the removed head.
       waiting.remove(queue);
-      makeReady(queue);
+      if (!queue.items.isEmpty()) {
+        makeReady(queue);
+      }
+    }
+    if (queue.items.isEmpty()) {
+      queues.remove(queue.key);
     }
   }
 
   /** Returns when the next waiting queue becomes ready, or {@link Ticks#NEVER}. */
   long nextDueNanos() {
-    return waiting.isEmpty() ? Ticks.NEVER : waiting.peek().dueNanos;
+    return waiting.isEmpty() ? Ticks.NEVER : waiting.first().dueNanos;
+  }
+
+  boolean contains(Predicate<T> filter) {
+    return queues.values().stream().flatMap(queue -> queue.items.stream()).anyMatch(filter);
   }
 
   boolean hasReady() {

@@ -4,13 +4,14 @@ import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.Consumer;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.group.AssignedPartition;
 import io.millrace.client.internal.group.PendingRecord;
+import io.millrace.client.internal.handle.Failure;
+import io.millrace.client.internal.handle.Handler;
+import io.millrace.client.internal.handle.RecordDecoder;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Ticks;
-import io.millrace.client.serialization.Serde;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -18,9 +19,13 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /**
  * Implements {@link Consumer} on the application's thread.
+ *
+ * <p>Records are returned in offset order. Only one that fails to deserialize goes to the {@link
+ * TaskScheduler}, and the later records with its key follow it there.
  *
  * <p>State is guarded by the session lock. Serdes run without it.
  */
@@ -38,10 +43,9 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   public PollingConsumer(
       ClientContext context,
       ConsumerConfig config,
-      Serde<K> keySerde,
-      Serde<V> valueSerde,
+      RecordDecoder<K, V> decoder,
       FailurePublisher publisher) {
-    super(context, config, keySerde, valueSerde, publisher);
+    super(context, config, decoder, publisher, 1);
   }
 
   @Override
@@ -68,16 +72,25 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
 
   private List<ConsumerRecord<K, V>> pollUntil(long deadlineNanos) throws InterruptedException {
     while (true) {
-      session.takeRecords(config.prefetch().maxPollRecords());
-      List<PendingRecord> batch = lock.get(this::nextBatch);
-      List<ConsumerRecord<K, V>> records = deserializeAll(batch);
+      int max = config.prefetch().maxPollRecords();
+      session.takeRecords(max);
+      List<ConsumerRecord<K, V>> records = new ArrayList<>();
+      decodeScheduled(max, records);
+      decodeNew(lock.get(() -> nextBatch(max - records.size(), records.isEmpty())), records);
       if (wakeupRequested.getAndSet(false) || !records.isEmpty() || Ticks.now() >= deadlineNanos) {
         return records;
       }
-      if (batch.isEmpty()) {
-        session.fetcher().await(deadlineNanos - Ticks.now());
-      }
+      session.fetcher().await(Math.min(deadlineNanos, lock.get(this::nextDueNanos)) - Ticks.now());
     }
+  }
+
+  private long nextDueNanos() {
+    return ready.isEmpty() ? scheduler.nextDueNanos(1, 0) : scheduler.slowdown.nextStartNanos();
+  }
+
+  @Override
+  void onTaskReady() {
+    session.fetcher().wakeup();
   }
 
   private void finishLastPoll() {
@@ -95,44 +108,112 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
     session.acknowledge(record);
   }
 
-  private List<PendingRecord> nextBatch() {
+  /**
+   * @param mayThrow false if this poll has records already, which the next one would acknowledge
+   *     unseen
+   */
+  private List<PendingRecord> nextBatch(int max, boolean mayThrow) {
     session.checkOpen();
-    session.throwReadError(false, this::hasReadyRecords);
-    if (ready.isEmpty()) {
-      session.throwReadError(true, this::hasReadyRecords);
+    if (mayThrow) {
+      session.throwReadError(false, this::hasReadyRecords);
+      session.throwReadError(ready.isEmpty(), this::hasReadyRecords);
     }
+    long now = Ticks.now();
+    int size = Math.min(max, scheduler.slowdown.allowance(max, now));
     List<PendingRecord> batch = new ArrayList<>();
-    while (!ready.isEmpty() && batch.size() < config.prefetch().maxPollRecords()) {
-      batch.add(ready.poll());
+    while (!ready.isEmpty() && batch.size() < size) {
+      PendingRecord record = ready.poll();
+      if (scheduler.hasKeyOf(record)) {
+        scheduler.add(record, now);
+      } else {
+        batch.add(record);
+      }
     }
-    lastPoll.addAll(batch);
+    if (!batch.isEmpty()) {
+      scheduler.slowdown.started(now);
+    }
     return batch;
   }
 
   private boolean hasReadyRecords(AssignedPartition partition) {
-    return ready.stream().anyMatch(record -> record.partition() == partition);
+    return scheduler.hasTasksOf(partition)
+        || ready.stream().anyMatch(record -> record.partition() == partition);
   }
 
-  private List<ConsumerRecord<K, V>> deserializeAll(List<PendingRecord> batch) {
-    List<ConsumerRecord<K, V>> records = new ArrayList<>(batch.size());
-    for (PendingRecord record : batch) {
+  /** Deserializes records up to the first failure, and keeps the rest for the next round. */
+  private void decodeNew(List<PendingRecord> batch, List<ConsumerRecord<K, V>> out) {
+    for (int i = 0; i < batch.size(); i++) {
       try {
-        records.add(deserialize(record));
-      } catch (RuntimeException e) {
-        lock.run(() -> giveUp(record, e));
+        out.add(batch.get(i).decode(decoder));
+      } catch (Exception | StackOverflowError e) {
+        Failure failure = Failure.classify(e, config.failurePolicy().classifier());
+        int index = i;
+        lock.run(() -> onDecoded(batch, index, failure));
+        return;
       }
     }
-    return records;
+    lock.run(() -> onDecoded(batch, batch.size(), null));
   }
 
-  private void giveUp(PendingRecord record, Exception cause) {
-    session.checkOpen();
-    lastPoll.remove(record);
-    session.counters().failed++;
-    var failure =
-        new FinalActions.LastFailure(cause, FailureKind.PERMANENT, 1, System.currentTimeMillis());
-    finalActions.apply(record, failure, () -> {});
-    session.checkNotFailed(); // The final action may be to stop.
+  /** Handles a batch whose first records were decoded. The failure, if any, is that of the next. */
+  private void onDecoded(List<PendingRecord> batch, int decoded, Failure failure) {
+    if (decoded > 0) {
+      scheduler.slowdown.succeeded(decoded);
+      addToPoll(batch.subList(0, decoded));
+    }
+    for (int i = batch.size() - 1; i > decoded; i--) {
+      PendingRecord record = batch.get(i);
+      if (record.partition().isActive() || config.ackMode() == AckMode.AT_MOST_ONCE) {
+        ready.addFirst(record);
+      } else {
+        session.abandon(record);
+      }
+    }
+    if (failure != null) {
+      scheduler.failed(scheduler.addStarted(batch.get(decoded)), failure, false);
+      session.checkNotFailed(); // The final action may be to stop.
+    }
+  }
+
+  /** Deserializes a retry that is due, or records that have waited behind one. */
+  private void decodeScheduled(int max, List<ConsumerRecord<K, V>> out) {
+    // During a slowdown, new records go first.
+    List<Task> batch =
+        lock.get(
+            () ->
+                scheduler.slowdown.isActive() && !ready.isEmpty()
+                    ? List.of()
+                    : scheduler.next(max, 0));
+    if (batch.isEmpty()) {
+      return;
+    }
+    var attempt =
+        new GroupAttempt(batch, Handler.batch(out::addAll)) {
+          @Override
+          protected void succeeded(List<Task> part) {
+            lock.run(
+                () -> {
+                  scheduler.succeeded(part);
+                  addToPoll(part.stream().map(task -> task.pending).toList());
+                });
+          }
+
+          @Override
+          protected void failed(Task task, Failure failure) {
+            lock.run(() -> scheduler.failed(task, failure, false));
+          }
+        };
+    attempt.call.start(Runnable::run, (message, cause) -> {});
+    attempt.finish(attempt.call.result().join());
+    lock.run(attempt::end);
+  }
+
+  private void addToPoll(List<PendingRecord> records) {
+    if (session.isClosing()) {
+      records.forEach(session::abandon);
+    } else {
+      lastPoll.addAll(records);
+    }
   }
 
   @Override
@@ -149,7 +230,9 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
   @Override
   public List<PendingRecord> withdraw(AssignedPartition partition) {
     Predicate<PendingRecord> inPartition = record -> record.partition() == partition;
-    List<PendingRecord> withdrawn = ready.stream().filter(inPartition).toList();
+    List<PendingRecord> withdrawn =
+        Stream.concat(scheduler.withdraw(partition).stream(), ready.stream().filter(inPartition))
+            .toList();
     ready.removeIf(inPartition);
     return withdrawn;
   }

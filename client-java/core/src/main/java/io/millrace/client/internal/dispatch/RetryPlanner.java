@@ -6,34 +6,21 @@ import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.function.DoubleSupplier;
 
-/**
- * Decides whether and when the {@link FailurePolicy} retries a record, and keeps the retry budget.
- * Not thread-safe, except for {@link #classify}.
- */
+/** Decides whether and when the {@link FailurePolicy} retries a record. */
 final class RetryPlanner {
 
   private static final int MAX_DOUBLINGS = 40;
   private static final double JITTER = 0.2;
 
   private final FailurePolicy policy;
-  private final RetryBudget budget;
   private final DoubleSupplier random;
 
   /**
    * @param random returns values from 0 (inclusive) to 1 (exclusive)
    */
-  RetryPlanner(FailurePolicy policy, DoubleSupplier random, long nowNanos) {
+  RetryPlanner(FailurePolicy policy, DoubleSupplier random) {
     this.policy = policy;
-    this.budget = new RetryBudget(policy, nowNanos);
     this.random = random;
-  }
-
-  void succeeded() {
-    budget.succeeded();
-  }
-
-  FailureKind classify(Exception failure) {
-    return Classifiers.classify(policy.classifier(), failure);
   }
 
   /**
@@ -41,7 +28,7 @@ final class RetryPlanner {
    *
    * @param attempts attempts since the record was fetched, including the one that just failed
    */
-  OptionalLong nextDelay(FailureKind kind, int attempts, long nowNanos) {
+  OptionalLong nextDelay(FailureKind kind, int attempts) {
     int limit =
         switch (kind) {
           case PERMANENT -> 0;
@@ -52,9 +39,10 @@ final class RetryPlanner {
     if (attempts >= limit) {
       return OptionalLong.empty();
     }
-    // An exhausted budget slows retries down but does not end them.
-    boolean slow = kind == FailureKind.POSTPONED || !budget.tryAcquire(nowNanos);
-    return OptionalLong.of(slow ? jittered(policy.maxBackoff().toMillis()) : delayNanos(attempts));
+    return OptionalLong.of(
+        kind == FailureKind.POSTPONED
+            ? jittered(policy.maxBackoff().toMillis())
+            : delayNanos(attempts));
   }
 
   private long delayNanos(int attempts) {

@@ -2,44 +2,41 @@ package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.internal.group.AssignedPartition;
 import io.millrace.client.internal.group.PendingRecord;
-import io.millrace.client.internal.util.HandlerCall;
+import java.util.List;
 
 /** The processing state of one record. Guarded by the session lock. */
 final class Task {
 
   final PendingRecord pending;
 
-  /** The running queue whose head this task is. */
+  /** Orders the tasks of a batch as they were fetched. */
+  final long sequence;
+
+  final long arrivedNanos;
+
   KeyQueues.KeyQueue<Task> queue;
+
+  /** The tasks with which this one was started, or null unless it is waiting for an outcome. */
+  List<Task> batch;
 
   /** Failed attempts since the record was fetched. */
   int failures;
 
   long firstFailureMillis;
 
-  /** The number of attempts, at any record, that had started when this one first failed. */
-  long attemptsAtFirstFailure = Long.MAX_VALUE;
-
-  /** Whether this record waited behind one that has failed for good. */
-  boolean followsFailure;
-
-  // The current attempt.
-  long attempt;
-  HandlerCall call;
-  int circuitPhase;
-  long startedNanos;
-
-  boolean timeoutLogged;
-
-  /** Whether another record of the partition has run successfully since this one first failed. */
-  boolean othersSucceed;
-
-  Task(PendingRecord pending) {
+  Task(PendingRecord pending, long sequence, long arrivedNanos) {
     this.pending = pending;
+    this.sequence = sequence;
+    this.arrivedNanos = arrivedNanos;
   }
 
   AssignedPartition partition() {
     return pending.partition();
+  }
+
+  @SuppressWarnings("ReferenceEquality") // Another batch may have the same tasks by now.
+  boolean isIn(List<Task> started) {
+    return batch == started;
   }
 
   @Override

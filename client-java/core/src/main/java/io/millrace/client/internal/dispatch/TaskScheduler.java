@@ -2,7 +2,6 @@ package io.millrace.client.internal.dispatch;
 
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
-import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.internal.dispatch.FinalActions.LastFailure;
@@ -11,20 +10,24 @@ import io.millrace.client.internal.group.AssignedPartition;
 import io.millrace.client.internal.group.Counters;
 import io.millrace.client.internal.group.GroupSession;
 import io.millrace.client.internal.group.PendingRecord;
+import io.millrace.client.internal.handle.Failure;
+import io.millrace.client.internal.handle.Slowdown;
 import io.millrace.client.internal.util.RateLimitedLog;
 import io.millrace.client.internal.util.Ticks;
+import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
-import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Chooses the next record for a worker and applies the {@link FailurePolicy} to the result.
+ * Chooses the next records for a worker and applies the {@link FailurePolicy} to the result.
  *
  * <p>A record that waits for a retry or for its dead letter stays at the head of its key queue.
- * That keeps the key in order without occupying a worker.
+ * That keeps the key in order without occupying a worker. A record that waits for a retry is
+ * {@linkplain PendingRecord#park parked}, and so are the records behind it.
  *
  * <p>Guarded by the session lock.
  */
@@ -32,23 +35,26 @@ final class TaskScheduler {
 
   private static final Logger LOG = LoggerFactory.getLogger(TaskScheduler.class);
 
-  /** An exception from the application and its classification. */
-  record Failure(Exception cause, FailureKind kind) {}
+  /**
+   * During a slowdown, new records go first, and retries are at least this far apart. A long outage
+   * thus uses up the attempts of a backlog only slowly.
+   */
+  private static final long SLOW_RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(20);
+
+  final Slowdown slowdown = new Slowdown();
 
   private final FairQueue<KeyQueue<Task>> readyQueues = new FairQueue<>();
   private final KeyQueues<Task> queues = new KeyQueues<>(readyQueues, Task::partition);
   private final GroupSession session;
   private final ConsumerConfig config;
   private final Counters counters;
-  private final CircuitState circuit;
   private final RetryPlanner planner;
   private final FinalActions finalActions;
   private final Runnable onReady;
   private final RateLimitedLog retryLog;
-  private final RateLimitedLog circuitLog;
-  private final RateLimitedLog stallLog;
-  private String circuitReason = "";
-  private long attempts;
+
+  private long nextSequence;
+  private long nextSlowRetryNanos;
 
   /**
    * @param onReady called when {@link #next} or {@link #nextDueNanos} may have a new result
@@ -59,15 +65,36 @@ final class TaskScheduler {
     this.counters = session.counters();
     this.finalActions = finalActions;
     this.onReady = onReady;
-    this.circuit = new CircuitState(config.failurePolicy().circuitBreaker());
-    this.planner = new RetryPlanner(config.failurePolicy(), Math::random, Ticks.now());
+    this.planner = new RetryPlanner(config.failurePolicy(), Math::random);
     this.retryLog = new RateLimitedLog(LOG, config.group(), session.lock()::defer);
-    this.circuitLog = new RateLimitedLog(LOG, config.group(), session.lock()::defer);
-    this.stallLog = new RateLimitedLog(LOG, config.group(), session.lock()::defer);
   }
 
-  void add(PendingRecord record) {
-    queues.add(OrderingKey.of(config.ordering(), record.record()), new Task(record));
+  Task add(PendingRecord record, long now) {
+    var task = new Task(record, nextSequence++, now);
+    OrderingKey key = OrderingKey.of(config.ordering(), record.record());
+    Task previous = queues.last(key);
+    task.queue = queues.add(key, task);
+    if (previous != null && previous.pending.isParked()) {
+      record.park();
+    }
+    return task;
+  }
+
+  /** Returns whether a record must wait for one that was added earlier. */
+  boolean hasKeyOf(PendingRecord record) {
+    return !queues.isEmpty()
+        && queues.last(OrderingKey.of(config.ordering(), record.record())) != null;
+  }
+
+  boolean hasTasksOf(AssignedPartition partition) {
+    return queues.contains(task -> task.partition() == partition);
+  }
+
+  /** Adds a record that is already being attempted. No other record with its key may be here. */
+  Task addStarted(PendingRecord record) {
+    Task task = add(record, Ticks.now());
+    queues.start(task.queue);
+    return task;
   }
 
   /** Removes and returns the partition's queued records. */
@@ -77,28 +104,46 @@ final class TaskScheduler {
     return removed.stream().map(task -> task.pending).toList();
   }
 
-  /** Starts an attempt at the next runnable task and returns that task, or returns null. */
-  Task next() {
+  /**
+   * Starts and returns up to {@code size} tasks, once so many are runnable or one has waited for
+   * {@code waitNanos}. The caller must {@link #end} a batch that is not empty.
+   */
+  List<Task> next(int size, long waitNanos) {
     long now = Ticks.now();
-    KeyQueue<Task> queue = queues.take(now);
-    if (queue == null) {
-      return null;
+    if (!slowdown.isActive()) {
+      queues.resumeDue(now, Integer.MAX_VALUE);
+    } else if (!queues.hasReady() && now >= retryDueNanos()) {
+      queues.resumeDue(now, 1);
+      nextSlowRetryNanos = now + SLOW_RETRY_NANOS;
     }
-    Task task = queue.first();
-    task.circuitPhase = circuit.begin(now);
-    if (task.circuitPhase < 0) {
-      queues.putBack(queue);
-      return null;
+    if (now < batchDueNanos(size, waitNanos)) {
+      return List.of();
     }
-    task.queue = queue;
-    task.attempt = ++attempts;
-    task.othersSucceed = task.partition().hasSuccessAfter(task.attemptsAtFirstFailure);
-    task.startedNanos = now;
-    readyQueues.workerStarted(task.partition());
-    if (task.failures > 0) {
-      counters.retriedInPlace++;
+    List<Task> batch = takeBatch(slowdown.allowance(size, now));
+    batch.sort(Comparator.comparingLong(task -> task.sequence));
+    batch.forEach(task -> task.batch = batch);
+    slowdown.started(now);
+    readyQueues.workerStarted(batch.get(0).partition());
+    return batch;
+  }
+
+  /** A retry runs alone, so that a bad record fails only one batch. */
+  private List<Task> takeBatch(int size) {
+    List<Task> batch = new ArrayList<>();
+    while (batch.size() < size && queues.hasReady()) {
+      KeyQueue<Task> queue = queues.take();
+      if (queue.first().failures == 0) {
+        queue.runFirst(size - batch.size(), batch);
+      } else if (batch.isEmpty()) {
+        counters.retriedInPlace++;
+        batch.add(queue.first());
+        break;
+      } else {
+        queues.putBack(queue);
+        break;
+      }
     }
-    return task;
+    return batch;
   }
 
   /** Returns whether a task is runnable or waits for a retry. */
@@ -106,111 +151,120 @@ final class TaskScheduler {
     return queues.hasReady() || queues.nextDueNanos() != Ticks.NEVER;
   }
 
-  /** Returns when a backoff ends and {@link #next} should be called again, in {@link Ticks}. */
-  long nextDueNanos() {
-    return queues.hasReady() ? circuit.retryNanos() : queues.nextDueNanos();
+  /** Returns when {@link #next} should be called again, in {@link Ticks}. */
+  long nextDueNanos(int size, long waitNanos) {
+    long batchDue = batchDueNanos(size, waitNanos);
+    return slowdown.isActive() && queues.hasReady()
+        ? batchDue
+        : Math.min(batchDue, retryDueNanos());
   }
 
-  /** Ends a successful attempt. The caller acknowledges the record. */
-  void succeeded(Task task) {
-    readyQueues.workerFinished(task.partition(), Ticks.now() - task.startedNanos);
-    counters.handled++;
-    task.partition().attemptSucceeded(task.attempt);
-    circuit.succeeded(task.circuitPhase);
-    planner.succeeded();
-    queues.done(task.queue);
+  private long retryDueNanos() {
+    return Math.max(queues.nextDueNanos(), slowdown.isActive() ? nextSlowRetryNanos : 0);
   }
 
-  /** Runs the application's classifier. Called without the lock. */
-  Failure classify(Exception cause) {
-    return new Failure(cause, planner.classify(cause));
-  }
-
-  /** Ends a failed attempt. */
-  void failed(Task task, Failure failure) {
-    readyQueues.workerFinished(task.partition(), Ticks.now() - task.startedNanos);
-    recordFailure(task, failure);
-    if (task.pending.isStale() || session.isStopped()) {
-      leaveToNextOwner(task, failure);
-      return;
+  private long batchDueNanos(int size, long waitNanos) {
+    if (!queues.hasReady()) {
+      return Ticks.NEVER;
     }
-    boolean givesUpEarly = blocksOtherKeys(task, failure);
-    if (givesUpEarly) {
-      stallLog.warn(
-          "giving up on %s after %d attempts, because the %d records of its key keep other keys from being fetched. If one key can have an outage of its own, throw RetryableFailureException or set maxAttempts"
-              .formatted(task, task.failures, task.queue.size()),
-          null);
+    if (slowdown.isActive() || waitNanos == 0) {
+      return slowdown.nextStartNanos();
+    }
+    int runnable = 0;
+    long oldestNanos = Ticks.NEVER;
+    for (KeyQueue<Task> queue : readyQueues.peek(size)) {
+      runnable += queue.items().size();
+      oldestNanos = Math.min(oldestNanos, queue.first().arrivedNanos);
+    }
+    return runnable >= size ? 0 : oldestNanos + waitNanos;
+  }
+
+  /** Lets the next records of these tasks' keys run. The caller acknowledges the records. */
+  void succeeded(List<Task> tasks) {
+    slowdown.succeeded(tasks.size());
+    for (Task task : tasks) {
+      task.batch = null;
+      queues.done(task.queue);
+    }
+  }
+
+  /**
+   * Retries a task that has failed alone, or gives it up.
+   *
+   * @param awaitDeadLetter whether the key's next record waits until the dead letter is written
+   */
+  void failed(Task task, Failure failure, boolean awaitDeadLetter) {
+    List<Task> stopped = stopRunning(task.queue);
+    if (failure.kind() != FailureKind.POSTPONED && task.failures++ == 0) {
+      task.firstFailureMillis = System.currentTimeMillis();
     }
     OptionalLong delay =
-        config.ackMode() == AckMode.AT_MOST_ONCE || givesUpEarly
+        config.ackMode() == AckMode.AT_MOST_ONCE
             ? OptionalLong.empty()
-            : planner.nextDelay(failure.kind(), task.failures, Ticks.now());
-    if (delay.isEmpty()) {
-      var last =
-          new LastFailure(failure.cause(), failure.kind(), task.failures, task.firstFailureMillis);
-      finalActions.apply(task.pending, last, () -> dequeueFailed(task));
+            : planner.nextDelay(failure.kind(), task.failures);
+    if (failure.kind() != FailureKind.POSTPONED) {
+      counters.failed++;
+      slowdown.failed(task.failures, delay.isPresent(), failure.reason(), Ticks.now());
+    }
+    if (task.pending.isStale() || session.isStopped()) {
+      leaveToNextOwner(task, failure);
+    } else if (delay.isEmpty()) {
+      giveUp(task, failure, awaitDeadLetter);
     } else if (task.partition().isActive()) {
       retryInPlace(task, failure, delay.getAsLong());
     } else {
       leaveToNextOwner(task, failure); // A rebalance must not wait for a backoff.
     }
+    withdrawRevoked(stopped);
   }
 
-  /**
-   * Returns whether a record should give up its remaining attempts. The default attempts outlast an
-   * outage, but meanwhile the later records of the key use up the partition's credit:
-   *
-   * <pre>
-   * a1 fails          waits for a retry
-   * b1, c1 succeed    so this is no outage
-   * a2, a3, ...       wait behind a1, until b2 and c2 cannot be fetched
-   * a1 fails again    dead-lettered, and the partition continues
-   * </pre>
-   *
-   * <p>If a2 fails too, key a may need something that is down, so a2 gets all of its attempts.
-   */
-  private boolean blocksOtherKeys(Task task, Failure failure) {
-    return failure.kind() == FailureKind.UNKNOWN
-        && task.failures >= config.failurePolicy().maxBlockingAttempts()
-        && task.othersSucceed
-        && !task.followsFailure
-        && task.partition().isStalledBy(task.queue.size());
-  }
-
-  private void recordFailure(Task task, Failure failure) {
-    if (failure.kind() != FailureKind.POSTPONED) {
-      counters.failed++;
-      task.failures++;
-      if (task.firstFailureMillis == 0) {
-        task.firstFailureMillis = System.currentTimeMillis();
-        task.attemptsAtFirstFailure = attempts;
+  /** Frees a batch's worker. The tasks that have had no outcome run again later. */
+  void end(List<Task> batch, long elapsedNanos) {
+    readyQueues.workerFinished(batch.get(0).partition(), elapsedNanos);
+    List<Task> stopped = new ArrayList<>();
+    for (Task task : batch) {
+      if (task.isIn(batch)) {
+        stopped.addAll(stopRunning(task.queue));
+        queues.putBack(task.queue);
       }
     }
-    if (failure.kind() == FailureKind.PERMANENT
-        || failure.kind() == FailureKind.POSTPONED
-        || task.othersSucceed) {
-      circuit.ignored(task.circuitPhase);
-      return;
+    withdrawRevoked(stopped);
+  }
+
+  /** Takes the tasks of one key out of their batch, and returns them. */
+  private static List<Task> stopRunning(KeyQueue<Task> queue) {
+    List<Task> tasks = queue.runOnlyHead();
+    tasks.forEach(task -> task.batch = null);
+    return tasks;
+  }
+
+  /** Leaves tasks to the next owner if their partition was revoked while they were in a batch. */
+  private void withdrawRevoked(List<Task> stopped) {
+    if (!stopped.isEmpty() && config.ackMode() != AckMode.AT_MOST_ONCE) {
+      stopped.stream()
+          .map(Task::partition)
+          .distinct()
+          .filter(partition -> !partition.isActive())
+          .forEach(partition -> withdraw(partition).forEach(session::abandon));
     }
-    circuit.failed(task.circuitPhase, Ticks.now());
-    if (circuit.openCount() > counters.circuitOpened) {
-      counters.circuitOpened++;
-      long millis = config.failurePolicy().circuitBreaker().openDuration().toMillis();
-      circuitReason =
-          "the circuit breaker is open and retries every %d ms; last failure: %s"
-              .formatted(millis, FailureHeaders.reasonOf(failure.cause()));
-      circuitLog.warn(circuitReason, null);
+  }
+
+  private void giveUp(Task task, Failure failure, boolean awaitDeadLetter) {
+    var last =
+        new LastFailure(failure.cause(), failure.kind(), task.failures, task.firstFailureMillis);
+    if (awaitDeadLetter) {
+      finalActions.apply(task.pending, last, () -> dequeue(task));
+    } else {
+      dequeue(task);
+      finalActions.apply(task.pending, last, () -> {});
     }
   }
 
   private void retryInPlace(Task task, Failure failure, long delayNanos) {
-    String consequence = "retrying in " + TimeUnit.NANOSECONDS.toMillis(delayNanos) + " ms";
-    if (task.partition().isFull() && !queues.hasReady()) {
-      consequence +=
-          ". The waiting records keep the rest of the partition from being fetched; throw PermanentFailureException if a retry cannot help";
-    }
-    log(task, failure, consequence);
+    log(task, failure, "retrying in " + TimeUnit.NANOSECONDS.toMillis(delayNanos) + " ms");
     queues.retryAt(task.queue, Ticks.now() + delayNanos);
+    task.queue.items().forEach(waiting -> waiting.pending.park());
+    session.fetcher().wakeup(); // Intake may have stopped at the limit of commit gaps.
     onReady.run();
   }
 
@@ -218,13 +272,6 @@ final class TaskScheduler {
     log(task, failure, "leaving it to the partition's next owner");
     dequeue(task);
     session.abandon(task.pending);
-  }
-
-  private void dequeueFailed(Task task) {
-    dequeue(task);
-    if (task.queue.size() > 0) {
-      task.queue.first().followsFailure = true;
-    }
   }
 
   private void dequeue(Task task) {
@@ -238,12 +285,5 @@ final class TaskScheduler {
           "failed to process " + task + " (attempt " + task.failures + "); " + consequence,
           failure.cause());
     }
-  }
-
-  /** Describes the circuit breaker unless it is closed. */
-  Optional<Stall> stall() {
-    return circuit.state() == CircuitState.State.CLOSED
-        ? Optional.empty()
-        : Optional.of(new Stall(circuit.failingSinceNanos(), circuitReason));
   }
 }

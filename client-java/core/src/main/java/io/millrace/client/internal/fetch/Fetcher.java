@@ -207,6 +207,11 @@ public final class Fetcher {
     return state.withLock(() -> state.recordsLost);
   }
 
+  /** Returns the limit of {@link #unacknowledged}. */
+  public int prefetchRecords() {
+    return state.prefetch.records();
+  }
+
   /** Returns the credit in use, in records. */
   public long unacknowledged() {
     return state.withLock(state::unacknowledged);
@@ -327,14 +332,6 @@ public final class Fetcher {
     /** Returns true from a retriable error until the next successful fetch. */
     public boolean isRetrying() {
       return state.withLock(() -> !cursor.lastError.isEmpty());
-    }
-
-    /** Returns true if the partition has more records, but no credit to deliver them. */
-    public boolean lacksCredit() {
-      return state.withLock(
-          () ->
-              cursor.demand() > cursor.unacknowledged
-                  && new FairCredit(state).availableTo(cursor) == 0);
     }
 
     /** Returns true if the partition is healthy and only waits for new records. */

@@ -47,6 +47,7 @@ public final class AssignedPartition {
   /** An at-most-once record that may be delivered once this progress version is committed. */
   record AwaitingCommit(PendingRecord record, long version) {}
 
+  final GroupSession session;
   final Assigned assignment;
   final TopicPartition name;
   final boolean atMostOnce;
@@ -61,8 +62,8 @@ public final class AssignedPartition {
   State state = State.CLAIMING;
   int pendingRecords;
 
-  /** The number of the newest attempt that has succeeded. The dispatcher numbers the attempts. */
-  private long lastSuccess;
+  /** How many of the pending records are parked. */
+  int parkedRecords;
 
   // Null until the claim is granted.
   PartitionProgress progress;
@@ -121,7 +122,9 @@ public final class AssignedPartition {
   /** Whether this instance was closed by something other than a final commit or a seek. */
   boolean lost;
 
-  AssignedPartition(Assigned assignment, ConsumerConfig config) {
+  AssignedPartition(Assigned assignment, GroupSession session) {
+    ConsumerConfig config = session.config;
+    this.session = session;
     this.assignment = assignment;
     this.name = new TopicPartition(assignment.topic(), assignment.id().partition());
     this.group = config.group();
@@ -133,26 +136,13 @@ public final class AssignedPartition {
     return state == State.ACTIVE;
   }
 
-  public void attemptSucceeded(long attempt) {
-    lastSuccess = Math.max(lastSuccess, attempt);
-  }
-
-  /** Returns whether an attempt with a higher number has succeeded. */
-  public boolean hasSuccessAfter(long attempt) {
-    return lastSuccess > attempt;
-  }
-
   /**
-   * Returns whether the partition has no more than these pending records, and cannot take others
-   * until one of them is finished.
+   * Returns whether the limit on a commit's ranges allows another open record. Parked records and
+   * batches may exceed it, at the price of more duplicates for the next owner. Transactions cannot
+   * pay that price.
    */
-  public boolean isStalledBy(int records) {
-    return pendingRecords <= records && isFull();
-  }
-
-  /** Returns whether the partition cannot take its next record until a pending one is finished. */
-  public boolean isFull() {
-    return isActive() && (gapLimitReached || fetch.lacksCredit());
+  boolean mayTake() {
+    return progress.mayTake(session.usesTransactions ? 0 : parkedRecords + session.batchedRecords);
   }
 
   /** Returns whether progress can be committed. */
@@ -199,7 +189,7 @@ public final class AssignedPartition {
     if (record.offset() < progress.position() || progress.isInherited(record.offset())) {
       return Fetcher.Verdict.SKIP;
     }
-    if (!progress.mayTake()) {
+    if (!mayTake()) {
       gapLimitReached = true;
       return Fetcher.Verdict.PAUSE;
     }

@@ -1,7 +1,6 @@
 package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.ConsumerStats;
-import io.millrace.client.internal.fetch.Fetcher;
 
 /** The running totals behind {@link ConsumerStats}. Guarded by the session lock. */
 public final class Counters {
@@ -10,23 +9,24 @@ public final class Counters {
   public long retriedInPlace;
   public long deadLetters;
   public long dropped;
-  public long circuitOpened;
+
   long lostBeforeClaim;
   long staleResults;
   long commits;
 
-  public ConsumerStats snapshot(Fetcher fetcher) {
+  public ConsumerStats snapshot(
+      long lostWhileFetching, long unacknowledged, long maxUnacknowledged, long slowdowns) {
     return new ConsumerStats(
         handled,
         failed,
         retriedInPlace,
         deadLetters,
         dropped,
-        lostBeforeClaim + fetcher.recordsLost(),
+        lostBeforeClaim + lostWhileFetching,
         staleResults,
-        fetcher.unacknowledged(),
-        fetcher.maxUnacknowledged(),
+        unacknowledged,
+        maxUnacknowledged,
         commits,
-        circuitOpened);
+        slowdowns);
   }
 }

@@ -5,6 +5,7 @@ import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
+import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.consumer.RebalanceListener;
 import io.millrace.client.errors.AuthenticationException;
@@ -75,6 +76,13 @@ public final class GroupSession {
   /** Signalled when a commit finishes or a partition is closed. */
   final Condition changed = lock.newCondition();
 
+  /** The open records of a partition that only its batches need. */
+  final int batchedRecords;
+
+  /** Whether a transaction has acknowledged records, so that all commits must be exact. */
+  volatile boolean usesTransactions;
+
+  private final ParkedRecords parked;
   private final Counters counters = new Counters();
   private final Fetcher fetcher;
   private final CoordinatorClient coordinator;
@@ -102,14 +110,25 @@ public final class GroupSession {
     }
   }
 
-  public GroupSession(ClientContext context, ConsumerConfig config) {
+  /**
+   * @param batchSize the most records that a worker takes at once. The default prefetch grows to
+   *     two batches per worker.
+   */
+  public GroupSession(ClientContext context, ConsumerConfig config, int batchSize) {
+    Prefetch prefetch = config.prefetch();
+    if (batchSize > 1 && prefetch.records() == Prefetch.DEFAULT_RECORDS) {
+      int records = Math.max(prefetch.records(), 2 * batchSize * config.workers());
+      prefetch =
+          new Prefetch(
+              records, prefetch.perPartition(), prefetch.bytes(), prefetch.maxPollRecords());
+    }
+    this.batchedRecords =
+        batchSize > 1 && config.ackMode() != AckMode.MANUAL ? prefetch.records() : 0;
+    this.parked = new ParkedRecords(prefetch.bytes());
     this.context = context;
     this.config = config;
     ReaderConfig fetchConfig =
-        ReaderConfig.builder()
-            .prefetch(config.prefetch())
-            .dataLossPolicy(config.dataLossPolicy())
-            .build();
+        ReaderConfig.builder().prefetch(prefetch).dataLossPolicy(config.dataLossPolicy()).build();
     this.fetcher = new Fetcher(context, fetchConfig, config.group(), memberId);
     this.claims = new Claims(this);
     this.commits = new Commits(this);
@@ -135,6 +154,15 @@ public final class GroupSession {
 
   public Fetcher fetcher() {
     return fetcher;
+  }
+
+  public ParkedRecords parked() {
+    return parked;
+  }
+
+  /** Returns the number of records that are queued, parked or being processed. */
+  public long unacknowledged() {
+    return fetcher.unacknowledged() + parked.count();
   }
 
   public Counters counters() {
@@ -174,7 +202,7 @@ public final class GroupSession {
   }
 
   private void claim(Assigned assignment) {
-    var partition = new AssignedPartition(assignment, config);
+    var partition = new AssignedPartition(assignment, this);
     AssignedPartition sameName = partitions.get(partition.name);
     if (sameName != null && !sameName.topicId().equals(partition.topicId())) {
       lose(sameName, "the topic was deleted and recreated");
@@ -292,7 +320,7 @@ public final class GroupSession {
   }
 
   private AssignedPartition replace(AssignedPartition closed) {
-    var next = new AssignedPartition(closed.assignment, config);
+    var next = new AssignedPartition(closed.assignment, this);
     next.paused = closed.paused;
     next.announced = closed.announced;
     partitions.put(next.name, next);
@@ -433,7 +461,7 @@ public final class GroupSession {
     if (!partition.isActive()) {
       return;
     }
-    partition.gapLimitReached &= !partition.progress.mayTake();
+    partition.gapLimitReached &= !partition.mayTake();
     Fetcher.Status status = partition.fetch.status();
     if (status.paused() && !partition.gapLimitReached && !partition.paused) {
       partition.fetch.resume();
@@ -499,7 +527,7 @@ public final class GroupSession {
   public PendingRecord findPending(ConsumerRecord<?, ?> record) {
     AssignedPartition partition = partitions.get(record.topicPartition());
     PendingRecord pending = partition == null ? null : partition.awaitingAck.get(record.offset());
-    return pending != null && pending.deserialized() == record ? pending : null;
+    return pending != null && pending.delivered() == record ? pending : null;
   }
 
   /** Marks a record as processed, so that the next commit includes it. */
@@ -536,7 +564,7 @@ public final class GroupSession {
       partition.progress.done(record.record().offset());
       partition.progress.skipTo(partition.fetchPosition);
       partition.acknowledgedVersion = partition.progress.version();
-      if (partition.gapLimitReached && partition.progress.mayTake()) {
+      if (partition.gapLimitReached) {
         fetcher.wakeup();
       }
     }
@@ -610,9 +638,12 @@ public final class GroupSession {
             + ": "
             + (fatalError == null ? state : "failed: " + fatalError.getMessage()));
     missingTopics.forEach(topic -> lines.add(missingTopic(topic)));
-    if (fetcher.unacknowledged() >= config.prefetch().records()) {
+    if (fetcher.unacknowledged() >= fetcher.prefetchRecords()) {
       lines.add(
-          "at the prefetch limit of " + config.prefetch().records() + " unacknowledged records");
+          "at the prefetch limit of " + fetcher.prefetchRecords() + " unacknowledged records");
+    }
+    if (parked.count() > 0) {
+      lines.add(parked.count() + " records wait for or behind a retry");
     }
     List<AssignedPartition> busy =
         partitions.values().stream().filter(partition -> !partition.isCaughtUp()).toList();

@@ -47,6 +47,11 @@ final class OpenOffsets {
       if (at < 0) {
         return false;
       }
+      if (end - at < at - start) { // Move the shorter side.
+        System.arraycopy(offsets, at + 1, offsets, at, end - at - 1);
+        end--;
+        return true;
+      }
       System.arraycopy(offsets, start, offsets, start + 1, at - start);
     }
     start++;

@@ -19,8 +19,9 @@ import java.util.TreeMap;
  * position is done or holds no record. Inherited ranges were processed by a previous owner.
  *
  * <p>With n open offsets and k inherited ranges, a commit needs at most n + k ranges in any
- * completion order. {@link #mayTake} keeps that sum within {@code maxRanges}, so every commit is
- * exact. Not thread-safe.
+ * completion order. {@link #mayTake} keeps that sum within {@code maxRanges}, so that every commit
+ * is exact. The caller can exempt records from that limit. A commit may then lack its highest
+ * ranges, whose records the next owner would process again. Not thread-safe.
  */
 final class PartitionProgress {
 
@@ -51,8 +52,13 @@ final class PartitionProgress {
   }
 
   /** Returns whether another record may be open. One is always allowed, to ensure progress. */
-  boolean mayTake() {
-    return open.isEmpty() || open.size() + inherited.size() < maxRanges;
+  boolean mayTake(int exempt) {
+    return open.size() <= exempt || open.size() - exempt + inherited.size() < maxRanges;
+  }
+
+  /** Returns whether every commit is exact, in whatever order the open records finish. */
+  boolean staysExact() {
+    return mayTake(1);
   }
 
   /** Opens a record. Offsets must ascend. */
@@ -60,9 +66,6 @@ final class PartitionProgress {
     if (offset < position || isInherited(offset)) {
       throw new IllegalArgumentException(
           "offset " + offset + " was already taken or processed; the position is " + position);
-    }
-    if (!mayTake()) {
-      throw new IllegalStateException(open.size() + " open records have reached the range limit");
     }
     open.add(offset);
     if (!inherited.isEmpty()) {
@@ -85,7 +88,7 @@ final class PartitionProgress {
   /** Undoes {@link #done}. Returns false without a change if that needs too many ranges. */
   boolean reopen(Collection<Long> offsets) {
     offsets.stream().sorted().forEach(open::add);
-    if (current().above().size() > maxRanges) {
+    if (ranges().size() > maxRanges) {
       offsets.forEach(open::remove);
       return false;
     }
@@ -139,6 +142,11 @@ final class PartitionProgress {
   }
 
   ProcessedOffsets current() {
+    List<ProcessedRange> above = ranges();
+    return new ProcessedOffsets(committed(), above.subList(0, Math.min(above.size(), maxRanges)));
+  }
+
+  private List<ProcessedRange> ranges() {
     List<ProcessedRange> above = new ArrayList<>();
     for (int i = 0; i < open.size(); i++) {
       long first = open.get(i) + 1;
@@ -148,7 +156,7 @@ final class PartitionProgress {
       }
     }
     inherited.forEach((first, end) -> above.add(new ProcessedRange(first, end)));
-    return new ProcessedOffsets(committed(), above);
+    return above;
   }
 
   /** Returns what {@link #current} would be if these open offsets were done. Changes nothing. */

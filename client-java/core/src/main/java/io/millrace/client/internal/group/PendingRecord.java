@@ -1,17 +1,20 @@
 package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.serialization.Serde;
+import io.millrace.client.internal.handle.Failure;
+import io.millrace.client.internal.handle.RecordDecoder;
+import java.io.IOException;
 
 /**
  * A record that has been taken from the fetcher and not yet acknowledged or abandoned. It holds one
- * unit of prefetch credit. Guarded by the session lock.
+ * unit of prefetch credit, unless it is parked. Guarded by the session lock.
  */
 public final class PendingRecord {
 
   private final AssignedPartition partition;
   private final ConsumerRecord<byte[], byte[]> record;
-  private volatile ConsumerRecord<?, ?> deserialized;
+  private volatile ConsumerRecord<?, ?> delivered;
+  private boolean parked;
   private boolean settled;
 
   /** The acks of the unfinished transaction that includes this record, or null. */
@@ -34,22 +37,36 @@ public final class PendingRecord {
     return record;
   }
 
-  /**
-   * Returns the record as the application sees it. Every attempt gets the same instance, which
-   * identifies the record in an acknowledgement. Called without the session lock.
-   */
-  @SuppressWarnings("unchecked") // A member always passes the same serdes.
-  public <K, V> ConsumerRecord<K, V> deserialize(Serde<K> keys, Serde<V> values) {
-    if (deserialized == null) {
-      deserialized =
-          record.withKeyValue(keys.deserialize(record.key()), values.deserialize(record.value()));
+  /** Returns the record for one attempt. Called without the session lock. */
+  public <K, V> ConsumerRecord<K, V> decode(RecordDecoder<K, V> decoder) throws IOException {
+    ConsumerRecord<K, V> decoded = decoder.decode(record);
+    if (partition.manualAck) {
+      delivered = decoded;
     }
-    return (ConsumerRecord<K, V>) deserialized;
+    return decoded;
   }
 
-  /** Returns the result of {@link #deserialize}, or null if it has not succeeded. */
-  public ConsumerRecord<?, ?> deserialized() {
-    return deserialized;
+  /** Returns the instance of the latest attempt, which identifies the record in a manual ack. */
+  ConsumerRecord<?, ?> delivered() {
+    return delivered;
+  }
+
+  /** Exchanges the record's credit for room among the {@link ParkedRecords}, if there is any. */
+  public void park() {
+    if (!parked && !settled && !partition.session.parked().isFull()) {
+      parked = true;
+      accountParked(1);
+      partition.releaseCredit(1);
+    }
+  }
+
+  public boolean isParked() {
+    return parked;
+  }
+
+  private void accountParked(int sign) {
+    partition.parkedRecords += sign;
+    partition.session.parked().account(record, sign);
   }
 
   /** Returns whether the result no longer matters, because the record will be redelivered. */
@@ -57,7 +74,7 @@ public final class PendingRecord {
     return !partition.isClaimed() && !partition.atMostOnce;
   }
 
-  boolean isSettled() {
+  public boolean isSettled() {
     return settled;
   }
 
@@ -68,7 +85,7 @@ public final class PendingRecord {
     }
   }
 
-  /** Returns true on the first call, whose caller must release the record's credit. */
+  /** Returns whether the caller must release the record's credit. Idempotent. */
   boolean stopTracking() {
     if (settled) {
       return false;
@@ -78,11 +95,14 @@ public final class PendingRecord {
     if (partition.manualAck) {
       partition.awaitingAck.remove(record.offset());
     }
-    return true;
+    if (parked) {
+      accountParked(-1);
+    }
+    return !parked;
   }
 
   @Override
   public String toString() {
-    return "offset " + record.offset() + " of " + partition;
+    return Failure.describe(record);
   }
 }

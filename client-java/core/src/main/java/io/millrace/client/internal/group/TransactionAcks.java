@@ -37,6 +37,7 @@ public final class TransactionAcks {
 
   public TransactionAcks(GroupSession session) {
     this.session = session;
+    session.usesTransactions = true;
   }
 
   /** Adds records. One that is not pending makes {@link #stage} fail. */
@@ -100,6 +101,12 @@ public final class TransactionAcks {
       throw new MillraceException(
           interrupted ? ErrorCode.INTERRUPTED : ErrorCode.REQUEST_TIMEOUT,
           "the consumer's last seek is not committed yet");
+    }
+    // Before the member's first transaction, parked records may have exceeded the range limit.
+    if (records.keySet().stream().anyMatch(p -> p.isClaimed() && !p.progress.staysExact())) {
+      reclaim(
+          new MillraceException(
+              ErrorCode.CLAIM_FENCED, "too many records wait behind retries for an exact commit"));
     }
     checkPending();
     Map<TopicPartition, CommitPartition> entries = new HashMap<>();

@@ -1,6 +1,7 @@
 package io.millrace.client.internal.queue;
 
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.internal.handle.Failure;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.protocol.message.QueuePriority;
 
@@ -22,6 +23,12 @@ final class Delivery {
 
   /** The client's estimate of when the lease ends. The leader has the last word. */
   volatile long expiresNanos;
+
+  /** When the application's time for a taken record ends. The lease is kept alive until then. */
+  long deadlineNanos;
+
+  /** Whether the session has failed the attempt at its deadline. */
+  volatile boolean timedOut;
 
   boolean extending;
   boolean settled;
@@ -51,6 +58,6 @@ final class Delivery {
 
   @Override
   public String toString() {
-    return "offset " + record.offset() + " of " + record.topicPartition();
+    return Failure.describe(record);
   }
 }

@@ -3,7 +3,6 @@ package io.millrace.client.internal.queue;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.queue.QueueRecord;
-import io.millrace.client.serialization.Serde;
 import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.message.SettleAction;
 import java.time.Duration;
@@ -12,15 +11,6 @@ import java.util.concurrent.CompletableFuture;
 /** A deserialized {@link Delivery}, as the application sees it. */
 record LeasedRecord<K, V>(QueueSession session, Delivery delivery, ConsumerRecord<K, V> record)
     implements QueueRecord<K, V> {
-
-  static <K, V> QueueRecord<K, V> deserialize(
-      QueueSession session, Delivery delivery, Serde<K> keys, Serde<V> values) {
-    var raw = delivery.record;
-    return new LeasedRecord<>(
-        session,
-        delivery,
-        raw.withKeyValue(keys.deserialize(raw.key()), values.deserialize(raw.value())));
-  }
 
   @Override
   public int deliveryCount() {
@@ -58,7 +48,7 @@ record LeasedRecord<K, V>(QueueSession session, Delivery delivery, ConsumerRecor
   @Override
   public CompletableFuture<Void> extend(Duration timeout) {
     long millis = Checks.delay("timeout", timeout, Duration.ofMillis(100), Duration.ofHours(12));
-    return session.settle(delivery, Settler.extension(millis));
+    return session.extend(delivery, millis);
   }
 
   @Override

@@ -1,13 +1,15 @@
 package io.millrace.client.internal.queue;
 
+import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.handle.Failure;
+import io.millrace.client.internal.handle.RecordDecoder;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.StagedClose;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.queue.QueueConsumer;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueRecord;
-import io.millrace.client.serialization.Serde;
 import io.millrace.common.MillraceException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -19,8 +21,11 @@ import java.util.function.Consumer;
 /** Implements {@link QueueConsumer} on the application's threads. */
 public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, StagedClose {
 
-  private final Serde<K> keySerde;
-  private final Serde<V> valueSerde;
+  /** Leaves room for records that the application never settles, and that wait for their lease. */
+  private static final int DEFAULT_PREFETCH = 100;
+
+  private final QueueConsumerConfig config;
+  private final RecordDecoder<K, V> decoder;
   private final Consumer<StagedClose> onClose;
   private final QueueSession session;
 
@@ -28,13 +33,19 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
       ClientContext context,
       RunningJobs jobs,
       QueueConsumerConfig config,
-      Serde<K> keySerde,
-      Serde<V> valueSerde,
+      RecordDecoder<K, V> decoder,
       Consumer<StagedClose> onClose) {
-    this.keySerde = Checks.notNull("keySerde", keySerde);
-    this.valueSerde = Checks.notNull("valueSerde", valueSerde);
+    this.config = Checks.notNull("config", config);
+    this.decoder = decoder;
     this.onClose = onClose;
-    this.session = new QueueSession(context, jobs, Checks.notNull("config", config), Duration.ZERO);
+    this.session =
+        new QueueSession(
+            context,
+            jobs,
+            config,
+            config.prefetch().orElse(DEFAULT_PREFETCH),
+            Duration.ZERO,
+            false);
   }
 
   @Override
@@ -42,20 +53,36 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
     long deadline =
         Ticks.now() + TimeUnit.MILLISECONDS.toNanos(Checks.millis("timeout", timeout, 0));
     while (true) {
-      List<Delivery> deliveries = session.take(session.batchSize(), deadline);
+      List<Delivery> deliveries =
+          session.take(config.prefetch().isPresent() ? session.batchSize() : 1, deadline);
       session.checkOpen();
       List<QueueRecord<K, V>> records = new ArrayList<>(deliveries.size());
       for (Delivery delivery : deliveries) {
         try {
-          records.add(LeasedRecord.deserialize(session, delivery, keySerde, valueSerde));
-        } catch (RuntimeException e) {
-          session.settleFailed(delivery, e);
+          records.add(new LeasedRecord<>(session, delivery, decoder.decode(delivery.record)));
+        } catch (Exception | StackOverflowError e) {
+          session.settleFailed(delivery, Failure.classify(e, config.classifier()));
         }
       }
       if (deliveries.isEmpty() || !records.isEmpty() || Ticks.now() >= deadline) {
         return records;
       }
     }
+  }
+
+  @Override
+  public String queue() {
+    return config.queue();
+  }
+
+  @Override
+  public ConsumerStats stats() {
+    return session.stats();
+  }
+
+  @Override
+  public Optional<String> problem() {
+    return session.problem();
   }
 
   @Override

@@ -1,12 +1,16 @@
 package io.millrace.client.internal.queue;
 
+import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.LeaseLostException;
 import io.millrace.client.internal.ClientContext;
-import io.millrace.client.internal.dispatch.Classifiers;
+import io.millrace.client.internal.group.Counters;
 import io.millrace.client.internal.group.SessionLock;
+import io.millrace.client.internal.handle.Failure;
+import io.millrace.client.internal.handle.Slowdown;
+import io.millrace.client.internal.handle.Stall;
 import io.millrace.client.internal.metadata.RequestDriver;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.queue.Isolation.Stage;
@@ -21,6 +25,7 @@ import io.millrace.common.Outcome;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueListRequest;
 import io.millrace.protocol.message.QueueListResponse;
+import io.millrace.protocol.message.QueueSettings;
 import io.millrace.protocol.message.SettleAction;
 import io.millrace.protocol.message.Settlement;
 import java.time.Duration;
@@ -46,8 +51,11 @@ import org.slf4j.LoggerFactory;
  * </pre>
  *
  * <p>A record uses one credit until its settlement is sent or its lease ends. Leases are extended
- * when a third of their time has passed. After the extension limit, a buffered record is released
- * and a taken one is left to expire.
+ * when a third of their time has passed. After the extension limit, a buffered record is released.
+ *
+ * <p>The session keeps the lease of a taken record alive even if the application never settles it.
+ * When the application's time is up, the session fails the attempt. So a lease expires at the
+ * leader only if the consumer has vanished, and only that can make a record a suspect.
  *
  * <p>The prefetch is only an upper limit. The session leases what the application is waiting for,
  * plus a {@link ReadAhead}. A record that may be crashing consumers bypasses the buffer and gets an
@@ -73,7 +81,12 @@ final class QueueSession {
   private final RunningJobs running;
   private final QueueConsumerConfig config;
   private final long maxExtensionNanos;
-  private final RateLimitedLog log;
+  private final int prefetch;
+  private final boolean fillsBatches;
+  private final Slowdown slowdown = new Slowdown();
+  private final Counters counters = new Counters();
+  private final RateLimitedLog stallLog;
+  final RateLimitedLog log;
   private final SessionLock lock = new SessionLock();
   private final Condition available = lock.newCondition();
   private final Condition requestFinished = lock.newCondition();
@@ -86,6 +99,7 @@ final class QueueSession {
   // Set when the queue's definition arrives, and replaced if the queue is created again.
   private Settler settler;
   private Receiver receiver;
+  private QueueSettings settings;
   private long leaseNanos;
 
   /** Counts the changes of {@link #leaseNanos}, each of which replaces the timer of the checks. */
@@ -106,6 +120,8 @@ final class QueueSession {
   /** The number of records that the last call asked for, if it returned none. */
   private int unmet;
 
+  private long maxUnsettled;
+  private boolean stallLogged;
   private boolean woken;
   private boolean paused;
   private volatile boolean closing;
@@ -117,17 +133,25 @@ final class QueueSession {
   private volatile MillraceException lookupError;
   private volatile MillraceException fatalError;
 
+  /**
+   * @param fillsBatches whether {@link #take} serves a batch handler
+   */
   QueueSession(
       ClientContext context,
       RunningJobs running,
       QueueConsumerConfig config,
-      Duration maxExtension) {
+      int prefetch,
+      Duration maxExtension,
+      boolean fillsBatches) {
+    this.prefetch = prefetch;
+    this.fillsBatches = fillsBatches;
     this.running = running;
     this.context = context;
     this.config = config;
     this.maxExtensionNanos = maxExtension.toNanos();
-    this.readAhead = new ReadAhead(config.prefetch());
+    this.readAhead = new ReadAhead(prefetch);
     this.log = new RateLimitedLog(LOG, config.queue(), context.callbacks());
+    this.stallLog = new RateLimitedLog(LOG, config.queue(), context.callbacks());
     lookUp(Deadline.after(context.config().unknownTopicMillis()));
   }
 
@@ -191,7 +215,8 @@ final class QueueSession {
     lookupError = null;
     settler = new Settler(context, queue, this::onSettled);
     receiver = new Receiver(context, this, queue, settler);
-    setLease(queue.getSettings().getLeaseMillis());
+    settings = queue.getSettings();
+    setLease(settings.getLeaseMillis());
     if (first) {
       checkPace();
     }
@@ -217,14 +242,15 @@ final class QueueSession {
             return 0;
           }
           int held = buffered.size() + taken.size() + unsent.size();
-          long wanted = Math.max(awaited, unmet) + readAhead.limit() - buffered.size();
-          return (int) Math.min(config.prefetch() - held - requested, wanted - expected);
+          long demand = Math.min(Math.max(awaited, unmet), slowdown.isActive() ? 1 : prefetch);
+          long wanted = demand + readAhead.limit() - buffered.size();
+          return (int) Math.min(prefetch - held - requested, wanted - expected);
         });
   }
 
   /** Returns the number of records that are received, and settled, together. */
   int batchSize() {
-    return (config.prefetch() + Receiver.PIPELINE_DEPTH - 1) / Receiver.PIPELINE_DEPTH;
+    return (prefetch + Receiver.PIPELINE_DEPTH - 1) / Receiver.PIPELINE_DEPTH;
   }
 
   private void receiveSoon() {
@@ -259,6 +285,7 @@ final class QueueSession {
               available.signal();
             }
           }
+          maxUnsettled = Math.max(maxUnsettled, buffered.size() + taken.size());
           return true;
         });
   }
@@ -272,11 +299,11 @@ final class QueueSession {
           List<Delivery> deliveries = takeAvailable(max);
           if (deliveries.isEmpty()) {
             awaited += max;
-            if (readAhead.limit() < config.prefetch()) {
+            if (readAhead.limit() < prefetch) {
               receiveSoon(); // Otherwise the credit does not depend on this call.
             }
             while (deliveries.isEmpty() && mayWait(deadlineNanos)) {
-              lock.await(available, deadlineNanos);
+              lock.await(available, Math.min(deadlineNanos, nextTakeNanos(max)));
               deliveries = takeAvailable(max);
             }
             awaited -= max;
@@ -299,14 +326,17 @@ final class QueueSession {
     if (isolation != null) {
       advanceIsolation(deliveries);
     }
-    if (Isolation.pauses(running)) {
+    long now = Ticks.now();
+    if (now < nextTakeNanos(max)) {
       return deliveries;
     }
+    int size = slowdown.allowance(max, now);
+    slowdown.started(now);
     if (buffered.bytes() >= MAX_BUFFERED_BYTES) {
       receiveSoon();
     }
-    while (deliveries.size() < max && !buffered.isEmpty()) {
-      if (!deliveries.isEmpty() && (deliveries.get(0).lastAttempt || buffered.peek().lastAttempt)) {
+    while (deliveries.size() < size && !buffered.isEmpty()) {
+      if (!deliveries.isEmpty() && (runsAlone(deliveries.get(0)) || runsAlone(buffered.peek()))) {
         break;
       }
       handOver(buffered.removeNext(), deliveries);
@@ -314,10 +344,34 @@ final class QueueSession {
     return deliveries;
   }
 
+  /** Returns when buffered records may be taken, unless something changes before that. */
+  private long nextTakeNanos(int max) {
+    if (buffered.isEmpty() || Isolation.pauses(running)) {
+      return Ticks.NEVER;
+    }
+    boolean full = buffered.size() >= max || buffered.bytes() >= MAX_BUFFERED_BYTES;
+    if (!fillsBatches || full || slowdown.isActive() || runsAlone(buffered.peek())) {
+      return slowdown.nextStartNanos();
+    }
+    Delivery first = buffered.peek();
+    // The backlog of a few ordered keys never fills a batch, so its time in the queue counts too.
+    long ageMillis = System.currentTimeMillis() - first.record.timestampMillis();
+    return settings.getOrdered() && ageMillis >= config.batchWait().toMillis()
+        ? 0
+        : first.sinceNanos + config.batchWait().toNanos();
+  }
+
+  /** A batch handler gets every retry alone, so that a bad record fails only one batch. */
+  private boolean runsAlone(Delivery delivery) {
+    return delivery.lastAttempt || (fillsBatches && delivery.count > 1);
+  }
+
   private void handOver(Delivery delivery, List<Delivery> deliveries) {
     long now = Ticks.now();
     if (now < delivery.expiresNanos) {
       delivery.sinceNanos = now;
+      delivery.deadlineNanos = now + Math.max(leaseNanos, maxExtensionNanos);
+      counters.retriedInPlace += delivery.count > 1 ? 1 : 0;
       taken.add(delivery);
       running.add(1);
       deliveries.add(delivery);
@@ -331,7 +385,8 @@ final class QueueSession {
     if (closing) {
       return;
     }
-    boolean busy = (awaited == 0 && unmet == 0) || Isolation.pauses(running);
+    logStall();
+    boolean busy = (awaited == 0 && unmet == 0) || slowdown.isActive() || Isolation.pauses(running);
     readAhead.intervalEnded(busy);
     if (busy && buffered.size() > readAhead.limit()) {
       // Keeping the most urgent records instead would take every turn of a low priority away again.
@@ -454,11 +509,42 @@ final class QueueSession {
           if (closed) {
             return CompletableFuture.failedFuture(context.closedError("consumer"));
           }
+          if (delivery.timedOut) {
+            String message = "the lease of " + delivery + " has ended; settle or extend it sooner";
+            return CompletableFuture.failedFuture(
+                new LeaseLostException(message, Outcome.NOT_DONE));
+          }
           if (delivery.settled) {
             throw new IllegalStateException(delivery + " is already settled");
           }
           return enqueue(delivery, action);
         });
+  }
+
+  /** Gives the application so much time from now, and a handler at least its extension limit. */
+  CompletableFuture<Void> extend(Delivery delivery, long millis) {
+    return lock.get(
+        () -> {
+          delivery.deadlineNanos =
+              Math.max(
+                  Ticks.now() + TimeUnit.MILLISECONDS.toNanos(millis),
+                  delivery.sinceNanos + maxExtensionNanos);
+          return settle(
+              delivery,
+              Settler.extension(Math.max(millis, TimeUnit.NANOSECONDS.toMillis(leaseNanos))));
+        });
+  }
+
+  /** Returns the records that are unsettled and still leased. */
+  List<Delivery> stillHeld(List<Delivery> deliveries) {
+    long now = Ticks.now();
+    return lock.get(
+        () ->
+            deliveries.stream().filter(each -> !each.settled && now < each.expiresNanos).toList());
+  }
+
+  void settleByDefault(List<Delivery> deliveries, Settlement action) {
+    lock.run(() -> deliveries.forEach(delivery -> settleByDefault(delivery, action)));
   }
 
   /** Settles a record unless the application has done so. */
@@ -472,8 +558,9 @@ final class QueueSession {
   }
 
   /** Settles a record whose serde or handler has thrown. */
-  void settleFailed(Delivery delivery, Exception cause) {
-    FailureKind kind = Classifiers.classify(config.classifier(), cause);
+  void settleFailed(Delivery delivery, Failure failure) {
+    FailureKind kind = failure.kind();
+    Throwable cause = failure.cause();
     if (kind == FailureKind.POSTPONED) {
       settleByDefault(delivery, Settler.releaseAfter(POSTPONE_MILLIS));
       return;
@@ -482,8 +569,7 @@ final class QueueSession {
     var action =
         kind == FailureKind.PERMANENT ? SettleAction.SETTLE_REJECT : SettleAction.SETTLE_RETRY;
     settleByDefault(
-        delivery,
-        Settler.failure(action, FailureHeaders.reasonOf(cause), FailureHeaders.stackOf(cause)));
+        delivery, Settler.failure(action, failure.reason(), FailureHeaders.stackOf(cause)));
   }
 
   private CompletableFuture<Void> enqueue(Delivery delivery, Settlement action) {
@@ -493,6 +579,7 @@ final class QueueSession {
       delivery.settled = true;
       if (taken.remove(delivery)) {
         running.add(-1);
+        countOutcome(delivery, action);
         readAhead.jobFinished(Ticks.now() - delivery.sinceNanos);
       }
     }
@@ -504,6 +591,22 @@ final class QueueSession {
       context.schedule(() -> lock.run(() -> flushIfOldest(item)), LINGER_NANOS);
     }
     return item.result();
+  }
+
+  private void countOutcome(Delivery delivery, Settlement action) {
+    boolean rejected = action.getAction() == SettleAction.SETTLE_REJECT;
+    if (action.getAction() == SettleAction.SETTLE_ACK) {
+      counters.handled++;
+      slowdown.succeeded(1);
+    } else if (rejected || action.getAction() == SettleAction.SETTLE_RETRY) {
+      boolean dead = rejected || delivery.lastAttempt || settings.getMaxAttempts() == 1;
+      counters.failed++;
+      counters.deadLetters += dead ? 1 : 0;
+      if (!action.hasMillis()) { // An application that chooses the delays sets its own pace.
+        String reason = action.getReason().isEmpty() ? "retry() was called" : action.getReason();
+        slowdown.failed(delivery.count, !dead, reason, Ticks.now());
+      }
+    }
   }
 
   private void flushIfOldest(Item item) {
@@ -562,6 +665,7 @@ final class QueueSession {
     int before = taken.size();
     taken.removeIf(delivery -> delivery.hasExpired(now));
     running.add(taken.size() - before);
+    taken.stream().filter(each -> now >= each.deadlineNanos).toList().forEach(this::timeOut);
     if (isolation != null) {
       checkIsolation(now);
     }
@@ -571,7 +675,11 @@ final class QueueSession {
             .filter(each -> !each.extending && each.expiresNanos - now < leaseNanos * 2 / 3)
             .toList();
     for (Delivery delivery : due) {
-      if (now - delivery.sinceNanos < maxExtensionNanos && now < delivery.expiresNanos) {
+      boolean wanted =
+          taken.contains(delivery)
+              || now - delivery.sinceNanos
+                  < maxExtensionNanos + (fillsBatches ? config.batchWait().toNanos() : 0);
+      if (wanted && now < delivery.expiresNanos) {
         enqueue(delivery, extension);
       } else if (!taken.contains(delivery)) {
         unmet = 0;
@@ -582,6 +690,13 @@ final class QueueSession {
     receiveSoon();
     context.schedule(
         () -> lock.run(() -> checkLeases(version)), Math.min(leaseNanos / 10, MAX_CHECK_NANOS));
+  }
+
+  private void timeOut(Delivery delivery) {
+    String reason = "the lease expired before the record was settled";
+    warn("failed to process %s (attempt %d): %s".formatted(delivery, delivery.count, reason), null);
+    delivery.timedOut = true;
+    enqueue(delivery, Settler.failure(SettleAction.SETTLE_RETRY, reason, ""));
   }
 
   private static void onExtended(Delivery delivery, long expiresNanos, MillraceException error) {
@@ -613,6 +728,29 @@ final class QueueSession {
 
   void warn(String message, Throwable cause) {
     log.warn(message, cause);
+  }
+
+  boolean isAtFullSpeed() {
+    return lock.get(() -> !closing && !paused && !slowdown.isActive());
+  }
+
+  ConsumerStats stats() {
+    return lock.get(
+        () -> counters.snapshot(0, buffered.size() + taken.size(), maxUnsettled, slowdown.count()));
+  }
+
+  Optional<String> problem() {
+    return lastError()
+        .map(MillraceException::getMessage)
+        .or(() -> lock.get(() -> slowdown.stall(Ticks.now())).map(Stall::reason));
+  }
+
+  private void logStall() {
+    Optional<Stall> stall = slowdown.stall(Ticks.now());
+    if (stall.isPresent() && !stallLogged) {
+      stallLog.warn(stall.get().reason(), null);
+    }
+    stallLogged = stall.isPresent();
   }
 
   Optional<MillraceException> lastError() {

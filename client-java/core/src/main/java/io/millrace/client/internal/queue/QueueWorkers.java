@@ -1,23 +1,27 @@
 package io.millrace.client.internal.queue;
 
+import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.group.SessionLock;
+import io.millrace.client.internal.handle.Attempt;
+import io.millrace.client.internal.handle.Failure;
+import io.millrace.client.internal.handle.Handler;
+import io.millrace.client.internal.handle.RecordDecoder;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.HandlerCall;
 import io.millrace.client.internal.util.StagedClose;
 import io.millrace.client.internal.util.Ticks;
-import io.millrace.client.queue.AsyncQueueHandler;
 import io.millrace.client.queue.QueueConsumerConfig;
+import io.millrace.client.queue.QueueRecord;
 import io.millrace.client.queue.QueueSubscription;
-import io.millrace.client.serialization.Serde;
 import io.millrace.common.MillraceException;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import java.util.concurrent.CompletionStage;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -36,12 +40,13 @@ import java.util.function.Consumer;
 public final class QueueWorkers<K, V> implements QueueSubscription, StagedClose {
 
   private static final long THREAD_EXIT_MILLIS = 5_000;
+  private static final int MAX_PREFETCH = 100_000;
 
   private final ClientContext context;
-  private final Serde<K> keySerde;
-  private final Serde<V> valueSerde;
+  private final RecordDecoder<K, V> decoder;
+  private final int batchSize;
   private final QueueConsumerConfig config;
-  private final AsyncQueueHandler<K, V> handler;
+  private final Handler<QueueRecord<K, V>> handler;
   private final Consumer<StagedClose> onClose;
   private final QueueSession session;
   private final List<Thread> threads = new ArrayList<>();
@@ -49,33 +54,71 @@ public final class QueueWorkers<K, V> implements QueueSubscription, StagedClose 
   private final SessionLock lock = new SessionLock();
   private final Condition callEnded = lock.newCondition();
 
-  /** One call for each busy worker. Guarded by the lock. */
-  private final Set<HandlerCall> calls = new HashSet<>();
+  /** One attempt for each busy worker. Guarded by the lock. */
+  private final Set<QueueAttempt> attempts = new HashSet<>();
 
   private final CountDownLatch terminated = new CountDownLatch(1);
   private volatile boolean interrupted;
 
-  /**
-   * @param blocks whether the handler does its work before it returns
-   */
+  private final class QueueAttempt extends Attempt<Delivery, QueueRecord<K, V>> {
+
+    QueueAttempt(List<Delivery> deliveries) {
+      super(deliveries, handler, config.classifier(), session.log);
+    }
+
+    /**
+     * Skips a job whose lease has ended while it waited, as in an executor. Another consumer may
+     * have done it since, and the next job with its key too, so running it now would break key
+     * order.
+     */
+    @Override
+    protected List<Delivery> runnable(List<Delivery> part) {
+      return session.stillHeld(part);
+    }
+
+    @Override
+    protected boolean maySplit() {
+      return session.isAtFullSpeed();
+    }
+
+    @Override
+    protected QueueRecord<K, V> decode(Delivery delivery) throws IOException {
+      return new LeasedRecord<>(session, delivery, decoder.decode(delivery.record));
+    }
+
+    @Override
+    protected void succeeded(List<Delivery> part) {
+      session.settleByDefault(part, Settler.ACK);
+    }
+
+    @Override
+    protected void failed(Delivery delivery, Failure failure) {
+      if (!interrupted) {
+        session.settleFailed(delivery, failure);
+      }
+    }
+  }
+
   public QueueWorkers(
       ClientContext context,
       RunningJobs jobs,
       QueueConsumerConfig config,
-      Serde<K> keySerde,
-      Serde<V> valueSerde,
-      AsyncQueueHandler<K, V> handler,
-      boolean blocks,
+      RecordDecoder<K, V> decoder,
+      Handler<QueueRecord<K, V>> handler,
       Consumer<StagedClose> onClose) {
     this.context = context;
-    this.keySerde = Checks.notNull("keySerde", keySerde);
-    this.valueSerde = Checks.notNull("valueSerde", valueSerde);
+    this.decoder = decoder;
     this.handler = handler;
     this.onClose = onClose;
     this.config = Checks.notNull("config", config);
-    int threadCount = blocks && config.executor().isEmpty() ? config.workers() : 1;
+    int threadCount = handler.blocks() && config.executor().isEmpty() ? config.workers() : 1;
     this.liveThreads = new AtomicInteger(threadCount);
-    this.session = new QueueSession(context, jobs, config, config.maxLeaseExtension());
+    int wanted = handler.takesBatches() ? config.batchSize() : 1;
+    int prefetch = config.prefetch().orElse(Math.min(MAX_PREFETCH, 2 * wanted * config.workers()));
+    this.batchSize = Math.min(wanted, prefetch);
+    this.session =
+        new QueueSession(
+            context, jobs, config, prefetch, config.maxLeaseExtension(), handler.takesBatches());
     for (int i = 1; i <= threadCount; i++) {
       Thread thread = new Thread(this::work, "millrace-" + config.queue() + "-worker-" + i);
       thread.setDaemon(true);
@@ -92,7 +135,13 @@ public final class QueueWorkers<K, V> implements QueueSubscription, StagedClose 
   private void work() {
     while (!session.isClosing()) {
       int free = awaitFreeWorkers(1);
-      session.take(threads.size() == 1 ? free : 1, Ticks.NEVER).forEach(this::start);
+      if (handler.takesBatches()) {
+        start(session.take(batchSize, Ticks.NEVER));
+      } else {
+        session
+            .take(threads.size() == 1 ? free : 1, Ticks.NEVER)
+            .forEach(job -> start(List.of(job)));
+      }
       Thread.interrupted(); // An interrupt aimed at one record must not fail the next one.
     }
     onThreadExit();
@@ -102,82 +151,56 @@ public final class QueueWorkers<K, V> implements QueueSubscription, StagedClose 
   private int awaitFreeWorkers(int count) {
     return lock.get(
         () -> {
-          while (config.workers() - calls.size() < count) {
+          while (config.workers() - attempts.size() < count) {
             callEnded.awaitUninterruptibly();
           }
-          return config.workers() - calls.size();
+          return config.workers() - attempts.size();
         });
   }
 
-  private void start(Delivery delivery) {
-    if (session.isClosing()) { // The close began while an earlier record of this batch started.
-      session.settleByDefault(delivery, Settler.RELEASE);
+  private void start(List<Delivery> deliveries) {
+    if (session.isClosing()) { // The close began after the records were taken.
+      session.settleByDefault(deliveries, Settler.RELEASE);
       return;
     }
-    var call = new HandlerCall(() -> callHandler(delivery));
-    lock.run(() -> calls.add(call));
-    call.result().thenAccept(thrown -> finish(call, delivery, thrown));
+    var attempt = new QueueAttempt(deliveries);
+    lock.run(() -> attempts.add(attempt));
+    attempt.call.result().thenAccept(thrown -> finish(attempt, thrown));
     if (interrupted) {
-      call.cancel(false); // The close may have missed this call.
+      attempt.call.cancel(false); // The close may have missed this call.
     }
     try {
-      call.start(config.executor().orElse(Runnable::run), session::warn);
+      attempt.call.start(config.executor().orElse(Runnable::run), session::warn);
     } catch (RejectedExecutionException e) {
       session.fail(e);
-      session.settleByDefault(delivery, Settler.RELEASE);
-      freeWorker(call);
+      freeWorker(attempt);
     }
-  }
-
-  /**
-   * Skips a job whose lease has ended while it waited in the executor. Another consumer may have
-   * done it since, and the next job with its key too, so running it now would break key order.
-   */
-  private CompletionStage<?> callHandler(Delivery delivery) throws Exception {
-    if (Ticks.now() >= delivery.expiresNanos) {
-      session.settleByDefault(delivery, Settler.RELEASE);
-      return HandlerCall.DONE;
-    }
-    return handler.handle(LeasedRecord.deserialize(session, delivery, keySerde, valueSerde));
   }
 
   /** May run on one of the application's threads, which would not report a fatal error. */
-  private void finish(HandlerCall call, Delivery delivery, Throwable thrown) {
+  private void finish(QueueAttempt attempt, Throwable thrown) {
     try {
-      settle(delivery, thrown);
+      attempt.finish(thrown);
     } catch (RuntimeException | Error e) {
+      // A record that causes an Error must use up its attempts. But any record of a batch may be
+      // the
+      // cause, and the job of any worker may have filled the heap.
+      boolean toBlame = attempt.records.size() == 1 && !(e instanceof OutOfMemoryError);
+      session.settleByDefault(attempt.records, toBlame ? Settler.RETRY : Settler.ABANDON);
       session.fail(e);
     } finally {
-      freeWorker(call);
+      freeWorker(attempt);
     }
   }
 
-  private void freeWorker(HandlerCall call) {
+  /** Also gives back the records that have had no outcome. */
+  private void freeWorker(QueueAttempt attempt) {
+    session.settleByDefault(attempt.records, Settler.RELEASE);
     lock.run(
         () -> {
-          calls.remove(call);
+          attempts.remove(attempt);
           callEnded.signalAll();
         });
-  }
-
-  private void settle(Delivery delivery, Throwable thrown) {
-    if (thrown == null) {
-      session.settleByDefault(delivery, Settler.ACK);
-    } else if (!(thrown instanceof Exception exception)) {
-      // A record that causes an Error must use up its attempts. But the job of any worker may have
-      // filled the heap.
-      boolean blameless = thrown instanceof OutOfMemoryError;
-      session.settleByDefault(delivery, blameless ? Settler.ABANDON : Settler.RETRY);
-      session.fail(thrown);
-    } else if (interrupted) {
-      session.settleByDefault(delivery, Settler.RELEASE);
-    } else {
-      try {
-        session.settleFailed(delivery, exception);
-      } finally {
-        session.settleByDefault(delivery, Settler.RETRY); // Describing the exception may throw.
-      }
-    }
   }
 
   private void onThreadExit() {
@@ -204,8 +227,32 @@ public final class QueueWorkers<K, V> implements QueueSubscription, StagedClose 
   }
 
   @Override
+  public String queue() {
+    return config.queue();
+  }
+
+  @Override
+  public ConsumerStats stats() {
+    return session.stats();
+  }
+
+  @Override
   public Optional<String> problem() {
-    return lastError().map(MillraceException::getMessage);
+    return session.problem().or(this::hungHandler);
+  }
+
+  private Optional<String> hungHandler() {
+    return lock.get(
+            () ->
+                attempts.stream()
+                    .flatMap(attempt -> attempt.records.stream())
+                    .filter(job -> job.timedOut)
+                    .findAny())
+        .map(
+            job ->
+                "the handler of "
+                    + job
+                    + " has outlasted maxLeaseExtension, and still occupies a worker");
   }
 
   @Override
@@ -256,7 +303,7 @@ public final class QueueWorkers<K, V> implements QueueSubscription, StagedClose 
   }
 
   private List<HandlerCall> runningCalls() {
-    return lock.get(() -> List.copyOf(calls));
+    return lock.get(() -> attempts.stream().map(attempt -> attempt.call).toList());
   }
 
   private boolean awaitWorkers(long millis) {

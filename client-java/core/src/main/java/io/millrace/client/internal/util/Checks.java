@@ -78,18 +78,6 @@ public final class Checks {
     return millis == 0 ? Integer.signum(value.compareTo(Duration.ZERO)) : millis;
   }
 
-  public static void notNegative(String name, double value) {
-    if (!(value >= 0)) {
-      throw invalid(name, value, "0 or more");
-    }
-  }
-
-  public static void fraction(String name, double value) {
-    if (!(value >= 0 && value <= 1)) {
-      throw invalid(name, value, "a value from 0 to 1");
-    }
-  }
-
   public static <T> T notNull(String name, T value) {
     if (value == null) {
       throw new IllegalArgumentException(name + " is null");

@@ -39,6 +39,7 @@ final class PropertyKeys {
       queue max.lease.extension.ms enable.auto.commit isolation.level
       partition.assignment.strategy
       failure.backoff.ms failure.backoff.max.ms wait.for.queue
+      handler.batch.size handler.batch.wait.ms
       """;
 
   static final Set<String> KNOWN =

@@ -38,7 +38,8 @@ class KeyQueuesProperties {
       switch (random.nextInt(drain ? 4 : 6)) {
         case 0, 1 -> {
           if (running.size() < workers) {
-            KeyQueue<Item> queue = queues.take(now);
+            queues.resumeDue(now, Integer.MAX_VALUE);
+            KeyQueue<Item> queue = queues.take();
             if (queue != null) {
               Item item = queue.first();
               assertThat(running.stream().map(l -> l.first().key())).doesNotContain(item.key());

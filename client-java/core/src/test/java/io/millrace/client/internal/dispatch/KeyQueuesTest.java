@@ -18,7 +18,8 @@ class KeyQueuesTest {
   }
 
   private String takeAndFinish(long now) {
-    KeyQueue<String> queue = queues.take(now);
+    queues.resumeDue(now, 1);
+    KeyQueue<String> queue = queues.take();
     if (queue == null) {
       return null;
     }
@@ -33,14 +34,14 @@ class KeyQueuesTest {
     queues.add(key("a"), "a2");
     queues.add(key("b"), "b1");
 
-    KeyQueue<String> a = queues.take(0);
+    KeyQueue<String> a = queues.take();
     assertThat(a.first()).isEqualTo("a1");
-    KeyQueue<String> b = queues.take(0);
+    KeyQueue<String> b = queues.take();
     assertThat(b.first()).isEqualTo("b1");
-    assertThat(queues.take(0)).isNull();
+    assertThat(queues.take()).isNull();
 
     queues.done(a);
-    KeyQueue<String> again = queues.take(0);
+    KeyQueue<String> again = queues.take();
     assertThat(again.first()).isEqualTo("a2");
     queues.done(again);
     queues.done(b);
@@ -62,7 +63,7 @@ class KeyQueuesTest {
   void retryBlocksOnlyItsKey() {
     queues.add(key("a"), "a1");
     queues.add(key("a"), "a2");
-    queues.retryAt(queues.take(0), 50);
+    queues.retryAt(queues.take(), 50);
     queues.add(key("b"), "b1");
     assertThat(queues.nextDueNanos()).isEqualTo(50);
     assertThat(takeAndFinish(49)).isEqualTo("b1");
@@ -76,10 +77,10 @@ class KeyQueuesTest {
   void runningItemIsNeitherRemovedNorOvertaken() {
     queues.add(key("a"), "old1");
     queues.add(key("a"), "old2");
-    KeyQueue<String> running = queues.take(0);
+    KeyQueue<String> running = queues.take();
     assertThat(queues.remove(item -> item.startsWith("old"))).containsExactly("old2");
     queues.add(key("a"), "new1");
-    assertThat(queues.take(0)).isNull();
+    assertThat(queues.take()).isNull();
     queues.done(running);
     assertThat(takeAndFinish(0)).isEqualTo("new1");
     assertThat(queues.isEmpty()).isTrue();
@@ -88,7 +89,7 @@ class KeyQueuesTest {
   @Test
   void removingTheHeadCancelsItsBackoff() {
     queues.add(key("a"), "old");
-    queues.retryAt(queues.take(0), 1_000);
+    queues.retryAt(queues.take(), 1_000);
     queues.add(key("a"), "new");
     assertThat(queues.remove("old"::equals)).containsExactly("old");
     assertThat(takeAndFinish(0)).isEqualTo("new");
@@ -99,7 +100,7 @@ class KeyQueuesTest {
   void putBackKeepsTheQueueFirst() {
     queues.add(key("a"), "a1");
     queues.add(key("b"), "b1");
-    queues.putBack(queues.take(0));
+    queues.putBack(queues.take());
     assertThat(takeAndFinish(0)).isEqualTo("a1");
   }
 

@@ -107,10 +107,10 @@ class PartitionProgressTest {
   void takesNoMoreRecordsAtTheRangeLimit() {
     PartitionProgress progress = new PartitionProgress(new ProcessedOffsets(0, List.of()), 3);
     take(progress, 0, 1, 2);
-    assertThat(progress.mayTake()).isFalse();
-    assertThatThrownBy(() -> progress.take(3)).isInstanceOf(IllegalStateException.class);
+    assertThat(progress.mayTake(0)).isFalse();
+    assertThat(progress.mayTake(1)).isTrue();
     progress.done(1);
-    assertThat(progress.mayTake()).isTrue();
+    assertThat(progress.mayTake(0)).isTrue();
   }
 
   /** With the maximum number of inherited ranges, the first gap must still be processed. */
@@ -120,9 +120,9 @@ class PartitionProgressTest {
         new PartitionProgress(
             new ProcessedOffsets(0, List.of(new ProcessedRange(2, 3), new ProcessedRange(4, 5))),
             2);
-    assertThat(progress.mayTake()).isTrue();
+    assertThat(progress.mayTake(0)).isTrue();
     progress.take(0);
-    assertThat(progress.mayTake()).isFalse();
+    assertThat(progress.mayTake(0)).isFalse();
     progress.done(0);
     progress.take(1);
     assertThat(progress.current().above()).hasSize(2);
@@ -143,6 +143,22 @@ class PartitionProgressTest {
     assertThat(progress.reopen(List.of(2L, 5L, 6L, 7L))).isTrue();
     assertThat(progress.current())
         .isEqualTo(new ProcessedOffsets(2, List.of(new ProcessedRange(3, 5))));
+  }
+
+  @Test
+  void commitBeyondTheRangeLimitKeepsTheLowestRanges() {
+    PartitionProgress progress = new PartitionProgress(new ProcessedOffsets(0, List.of()), 1);
+    take(progress, 0, 1, 2, 3);
+    progress.done(1);
+    progress.done(3);
+    assertThat(progress.staysExact()).isFalse();
+    assertThat(progress.current())
+        .isEqualTo(new ProcessedOffsets(0, List.of(new ProcessedRange(1, 2))));
+
+    progress.done(0);
+    assertThat(progress.staysExact()).isTrue();
+    assertThat(progress.current())
+        .isEqualTo(new ProcessedOffsets(2, List.of(new ProcessedRange(3, 4))));
   }
 
   @Test

@@ -1,0 +1,120 @@
+package io.millrace.client;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.millrace.client.consumer.AckMode;
+import io.millrace.client.consumer.BatchHandler;
+import io.millrace.client.consumer.ConsumerConfig;
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailurePolicy;
+import io.millrace.client.consumer.Subscription;
+import io.millrace.client.serialization.Serdes;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Test;
+
+/** Tests the batch handler of a group. */
+class ConsumerBatchesTest extends ConsumerFixture {
+
+  private static final Duration LONG = Duration.ofMinutes(10);
+
+  /** Subscribes with batches that start only when they are full. Each call is added to seen. */
+  private Subscription subscribe(
+      ConsumerConfig.Builder config,
+      int size,
+      BatchHandler<ConsumerRecord<byte[], byte[]>> handler) {
+    return client.subscribeBatch(
+        config.batchSize(size).batchWait(LONG).build(),
+        Serdes.bytes(),
+        Serdes.bytes(),
+        batch -> {
+          seen.add(String.join(" ", Records.values(batch)));
+          handler.handle(batch);
+        });
+  }
+
+  @Test
+  void batchWaitsToFillAndMayExceedTheDefaultPrefetch() {
+    produce("one", 0, 0, 10);
+    Subscription subscription = subscribe(config("one"), 2_000, batch -> {});
+    await().until(() -> subscription.stats().maxUnacknowledged() == 10);
+    produce("one", 0, 10, 1_990);
+
+    await().until(() -> committed("one", 0) == 2_000);
+    assertThat(seen).containsExactly(String.join(" ", numbers(0, 2_000)));
+  }
+
+  @Test
+  void splitFindsTheBadRecordAndHoldsBackItsKey() {
+    produceKeyed("one", "a1", "a2", "b1", "a3");
+    var policy = FailurePolicy.builder().backoff(LONG, LONG).build();
+    Subscription subscription =
+        subscribe(
+            config("one").failurePolicy(policy),
+            4,
+            batch -> {
+              if (Records.values(batch).contains("a2")) {
+                throw new IllegalStateException("bad");
+              }
+            });
+
+    await().until(() -> subscription.stats().handled() >= 2);
+    assertThat(seen).containsExactly("a1 a2 b1 a3", "a1 a2", "a1", "a2", "b1");
+    assertThat(subscription.stats().failed()).isOne();
+  }
+
+  @Test
+  void splitLeavesOutWhatTheHandlerHasAcknowledged() {
+    var member = new CompletableFuture<Subscription>();
+    member.complete(
+        subscribe(
+            config("one").ackMode(AckMode.MANUAL),
+            2,
+            batch -> {
+              member.join().ack(batch.get(0));
+              if (batch.size() > 1) {
+                throw new IllegalStateException("too many");
+              }
+            }));
+    produceKeyed("one", "a1", "a2");
+
+    await().until(() -> committed("one", 0) == 2);
+    assertThat(seen).containsExactly("a1 a2", "a2");
+  }
+
+  @Test
+  void outageEndsTheSplit() {
+    produce("one", 0, 0, 500);
+    Subscription subscription =
+        subscribe(
+            config("one"),
+            500,
+            batch -> {
+              throw new IllegalStateException("down");
+            });
+
+    await().until(() -> subscription.stats().failed() > 22);
+    assertThat(List.copyOf(seen)).filteredOn(call -> call.contains(" ")).hasSizeLessThan(30);
+  }
+
+  @Test
+  void closeLeavesAFailedBatchToTheNextOwner() throws InterruptedException {
+    var member = new CompletableFuture<Subscription>();
+    member.complete(
+        subscribe(
+            config("one"),
+            3,
+            batch -> {
+              member.join().close(LONG);
+              throw new IllegalStateException("down");
+            }));
+    produceKeyed("one", "a1", "a2", "a3");
+    member.join().awaitTermination();
+
+    client.subscribe(config("one").build(), this::see);
+    await().until(() -> committed("one", 0) == 3);
+    assertThat(seen).containsExactly("a1 a2 a3", "a1", "a2", "a3");
+  }
+}
