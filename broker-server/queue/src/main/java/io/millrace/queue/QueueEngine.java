@@ -465,7 +465,8 @@ final class QueueEngine implements AutoCloseable {
     SettleAction action = settlement.getAction();
     if (action == SettleAction.SETTLE_ACK) {
       failingSinceMillis = Long.MAX_VALUE;
-    } else if (action == SettleAction.SETTLE_RETRY || action == SettleAction.SETTLE_REJECT) {
+    } else if ((action == SettleAction.SETTLE_RETRY && !settlement.hasMillis())
+        || action == SettleAction.SETTLE_REJECT) {
       failingSinceMillis = Math.min(failingSinceMillis, now.elapsed());
       lastFailure = prefix(settlement.getReason(), MAX_REASON_CHARS);
     }

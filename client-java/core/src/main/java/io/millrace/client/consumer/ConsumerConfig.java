@@ -273,8 +273,9 @@ public record ConsumerConfig(
     }
 
     /**
-     * Sets the most records in one call of a {@link BatchHandler}, from 1 to 50,000. The default
-     * prefetch grows to two batches per worker, and any other limits the batches. Default: 500.
+     * Sets the most records in one call of a {@link BatchHandler}, from 1 to 50,000. A prefetch of
+     * 1,000, which is the default, grows to two batches per worker. Any other limits the batches.
+     * Default: 500.
      */
     public Builder batchSize(int batchSize) {
       this.batchSize = batchSize;

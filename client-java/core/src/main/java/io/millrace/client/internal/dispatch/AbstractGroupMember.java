@@ -7,6 +7,7 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.consumer.GroupMember;
 import io.millrace.client.internal.ClientContext;
+import io.millrace.client.internal.group.AssignedPartition;
 import io.millrace.client.internal.group.Dispatcher;
 import io.millrace.client.internal.group.GroupSession;
 import io.millrace.client.internal.group.MemberNotes;
@@ -67,7 +68,7 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
     this.lock = session.lock();
     this.finalActions = new FinalActions(session, publisher);
     this.scheduler = new TaskScheduler(session, finalActions, this::onTaskReady);
-    this.monitor = new StallMonitor(session, scheduler.slowdown, this::isPaused);
+    this.monitor = new StallMonitor(session, scheduler, this::isPaused);
     this.batchLog = new RateLimitedLog(LOG, config.group(), Runnable::run);
   }
 
@@ -96,6 +97,9 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
   abstract class GroupAttempt extends Attempt<Task, ConsumerRecord<K, V>> {
     final long startedNanos = Ticks.now();
 
+    /** Null until the batch is split. */
+    private List<AssignedPartition> partitions;
+
     GroupAttempt(List<Task> batch, Handler<ConsumerRecord<K, V>> handler) {
       super(batch, handler, config.failurePolicy().classifier(), batchLog);
     }
@@ -115,19 +119,20 @@ public abstract class AbstractGroupMember<K, V> implements GroupMember, Dispatch
 
     @Override
     protected final boolean maySplit() {
+      if (partitions == null) {
+        partitions = records.stream().map(Task::partition).distinct().toList();
+      }
       return lock.get(
           () ->
               !scheduler.slowdown.isActive()
                   && !isPaused()
-                  && records.stream().allMatch(task -> task.partition().isActive()));
+                  && partitions.stream().allMatch(AssignedPartition::isActive));
     }
 
     @Override
     protected final ConsumerRecord<K, V> decode(Task task) throws IOException {
       boolean acknowledged =
-          records.size() > 1
-              && config.ackMode() == AckMode.MANUAL
-              && lock.get(task.pending::isSettled);
+          config.ackMode() == AckMode.MANUAL && lock.get(task.pending::isSettled);
       return acknowledged ? null : task.pending.decode(decoder);
     }
 

@@ -91,6 +91,9 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
       lock.run(
           () -> {
             scheduler.succeeded(part);
+            if (part.size() < records.size()) {
+              onTaskReady(); // This worker is still busy with the rest of the batch.
+            }
             session.counters().handled += part.size();
             if (config.ackMode() != AckMode.MANUAL) {
               session.acknowledge(pending);

@@ -29,7 +29,7 @@ final class StallMonitor {
   private static final long HANDLER_NANOS = TimeUnit.MINUTES.toNanos(1);
 
   private final GroupSession session;
-  private final Slowdown slowdown;
+  private final TaskScheduler scheduler;
   private final BooleanSupplier paused;
   private final RateLimitedLog log;
 
@@ -37,9 +37,9 @@ final class StallMonitor {
   private long progressNanos = Ticks.now();
   private boolean logged;
 
-  StallMonitor(GroupSession session, Slowdown slowdown, BooleanSupplier paused) {
+  StallMonitor(GroupSession session, TaskScheduler scheduler, BooleanSupplier paused) {
     this.session = session;
-    this.slowdown = slowdown;
+    this.scheduler = scheduler;
     this.paused = paused;
     this.log = new RateLimitedLog(LOG, session.config().group(), session.lock()::defer);
   }
@@ -55,7 +55,10 @@ final class StallMonitor {
     }
   }
 
-  /** A single unfinished record is no stall, because nothing waits for it. */
+  /**
+   * Notes any progress, and returns the current stall. A single unfinished record is no stall,
+   * because nothing waits for it.
+   */
   Optional<Stall> stall() {
     long now = Ticks.now();
     Counters counters = session.counters();
@@ -67,26 +70,26 @@ final class StallMonitor {
       finished = total;
       progressNanos = now;
     }
-    return idle
-        ? Optional.empty()
-        : slowdown
-            .stall(now)
-            .or(
-                () ->
-                    lackOfProgress(unfinished, now)
-                        .map(reason -> new Stall(progressNanos, reason)));
+    if (idle && !scheduler.slowdown.isActive()) {
+      return Optional.empty();
+    }
+    return scheduler
+        .slowdown
+        .stall(now)
+        .or(() -> lackOfProgress(unfinished, now).map(reason -> new Stall(progressNanos, reason)));
   }
 
   private Optional<String> lackOfProgress(long unfinished, long now) {
     ConsumerConfig config = session.config();
     ParkedRecords parked = session.parked();
     long waitedNanos = now - progressNanos;
-    if (parked.isFull()) {
+    boolean retrying = scheduler.hasWaitingRetries();
+    if (retrying && parked.isFull()) {
       return Optional.of(
           "%d records wait behind retries and fill prefetch.bytes, so other keys wait too; throw PermanentFailureException if a retry cannot help"
               .formatted(parked.count()));
     }
-    if (parked.count() == unfinished && waitedNanos >= Slowdown.STALL_NANOS) {
+    if (retrying && parked.count() == unfinished && waitedNanos >= Slowdown.STALL_NANOS) {
       return Optional.of("all %d unfinished records wait behind retries".formatted(unfinished));
     }
     if (waitedNanos

@@ -22,6 +22,9 @@ final class Task {
   /** Failed attempts since the record was fetched. */
   int failures;
 
+  /** Whether the record has failed or was postponed. */
+  boolean isRetry;
+
   long firstFailureMillis;
 
   Task(PendingRecord pending, long sequence, long arrivedNanos) {

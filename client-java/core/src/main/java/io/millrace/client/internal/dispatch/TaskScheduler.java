@@ -27,7 +27,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>A record that waits for a retry or for its dead letter stays at the head of its key queue.
  * That keeps the key in order without occupying a worker. A record that waits for a retry is
- * {@linkplain PendingRecord#park parked}, and so are the records behind it.
+ * {@linkplain PendingRecord#park parked}, and so are the records behind it until its key has caught
+ * up. Otherwise, they would take all credit while the backlog drains.
  *
  * <p>Guarded by the session lock.
  */
@@ -132,7 +133,7 @@ final class TaskScheduler {
     List<Task> batch = new ArrayList<>();
     while (batch.size() < size && queues.hasReady()) {
       KeyQueue<Task> queue = queues.take();
-      if (queue.first().failures == 0) {
+      if (!queue.first().isRetry) {
         queue.runFirst(size - batch.size(), batch);
       } else if (batch.isEmpty()) {
         counters.retriedInPlace++;
@@ -148,7 +149,11 @@ final class TaskScheduler {
 
   /** Returns whether a task is runnable or waits for a retry. */
   boolean hasQueuedTasks() {
-    return queues.hasReady() || queues.nextDueNanos() != Ticks.NEVER;
+    return queues.hasReady() || hasWaitingRetries();
+  }
+
+  boolean hasWaitingRetries() {
+    return queues.nextDueNanos() != Ticks.NEVER;
   }
 
   /** Returns when {@link #next} should be called again, in {@link Ticks}. */
@@ -195,17 +200,18 @@ final class TaskScheduler {
    */
   void failed(Task task, Failure failure, boolean awaitDeadLetter) {
     List<Task> stopped = stopRunning(task.queue);
-    if (failure.kind() != FailureKind.POSTPONED && task.failures++ == 0) {
-      task.firstFailureMillis = System.currentTimeMillis();
+    if (failure.kind() != FailureKind.POSTPONED) {
+      counters.failed++;
+      if (task.failures++ == 0) {
+        task.firstFailureMillis = System.currentTimeMillis();
+      }
     }
     OptionalLong delay =
         config.ackMode() == AckMode.AT_MOST_ONCE
             ? OptionalLong.empty()
             : planner.nextDelay(failure.kind(), task.failures);
-    if (failure.kind() != FailureKind.POSTPONED) {
-      counters.failed++;
-      slowdown.failed(task.failures, delay.isPresent(), failure.reason(), Ticks.now());
-    }
+    slowdown.failed(!task.isRetry, delay.isPresent(), failure.reason(), Ticks.now());
+    task.isRetry = true;
     if (task.pending.isStale() || session.isStopped()) {
       leaveToNextOwner(task, failure);
     } else if (delay.isEmpty()) {

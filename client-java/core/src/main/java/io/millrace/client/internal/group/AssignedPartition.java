@@ -142,7 +142,8 @@ public final class AssignedPartition {
    * pay that price.
    */
   boolean mayTake() {
-    return progress.mayTake(session.usesTransactions ? 0 : parkedRecords + session.batchedRecords);
+    return progress.mayTake(
+        session.usesTransactions ? 0 : parkedRecords + session.gapExemptRecords);
   }
 
   /** Returns whether progress can be committed. */

@@ -76,8 +76,8 @@ public final class GroupSession {
   /** Signalled when a commit finishes or a partition is closed. */
   final Condition changed = lock.newCondition();
 
-  /** The open records of a partition that only its batches need. */
-  final int batchedRecords;
+  /** How many open records a partition may have beyond the limit on gaps, to fill batches. */
+  final int gapExemptRecords;
 
   /** Whether a transaction has acknowledged records, so that all commits must be exact. */
   volatile boolean usesTransactions;
@@ -122,7 +122,7 @@ public final class GroupSession {
           new Prefetch(
               records, prefetch.perPartition(), prefetch.bytes(), prefetch.maxPollRecords());
     }
-    this.batchedRecords =
+    this.gapExemptRecords =
         batchSize > 1 && config.ackMode() != AckMode.MANUAL ? prefetch.records() : 0;
     this.parked = new ParkedRecords(prefetch.bytes());
     this.context = context;

@@ -58,7 +58,7 @@ final class PartitionProgress {
 
   /** Returns whether every commit is exact, in whatever order the open records finish. */
   boolean staysExact() {
-    return mayTake(1);
+    return open.size() <= 1 || open.size() + inherited.size() <= maxRanges;
   }
 
   /** Opens a record. Offsets must ascend. */

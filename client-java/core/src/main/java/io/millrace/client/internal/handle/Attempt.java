@@ -7,6 +7,7 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Function;
 
@@ -129,6 +130,9 @@ public abstract class Attempt<T, R> {
   public final void finish(Throwable thrown) {
     if (Failure.isFatal(thrown)) {
       throw (Error) thrown;
+    }
+    if (called.isEmpty() && thrown != null && !(thrown instanceof CancellationException)) {
+      throw new IllegalStateException("failed to apply the outcome of a split batch", thrown);
     }
     settle(called, thrown);
   }

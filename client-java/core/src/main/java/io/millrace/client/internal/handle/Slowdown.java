@@ -87,12 +87,15 @@ public final class Slowdown {
     }
   }
 
-  /** Records a failure. A record's first attempt has the number 1. */
-  public void failed(int attempt, boolean willRetry, String reason, long now) {
+  /** Records a failed or postponed attempt. */
+  public void failed(boolean firstAttempt, boolean willRetry, String reason, long now) {
+    if (now - lastFailureNanos > REPORT_NANOS) {
+      filledNanos = Ticks.NEVER; // The rate must not have grown while the consumer was idle.
+    }
     lastReason = reason;
     lastFailureNanos = now;
     failingSinceNanos = Math.min(failingSinceNanos, now);
-    if (attempt == 1) {
+    if (firstAttempt) {
       retryingRecords += willRetry ? 1 : 0;
       level = Math.min(CAPACITY, level + 1);
     }

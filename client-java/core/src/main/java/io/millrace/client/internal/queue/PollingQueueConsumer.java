@@ -54,7 +54,7 @@ public final class PollingQueueConsumer<K, V> implements QueueConsumer<K, V>, St
         Ticks.now() + TimeUnit.MILLISECONDS.toNanos(Checks.millis("timeout", timeout, 0));
     while (true) {
       List<Delivery> deliveries =
-          session.take(config.prefetch().isPresent() ? session.batchSize() : 1, deadline);
+          session.take(config.prefetch().isPresent() ? session.recordsPerRequest() : 1, deadline);
       session.checkOpen();
       List<QueueRecord<K, V>> records = new ArrayList<>(deliveries.size());
       for (Delivery delivery : deliveries) {

@@ -249,7 +249,7 @@ final class QueueSession {
   }
 
   /** Returns the number of records that are received, and settled, together. */
-  int batchSize() {
+  int recordsPerRequest() {
     return (prefetch + Receiver.PIPELINE_DEPTH - 1) / Receiver.PIPELINE_DEPTH;
   }
 
@@ -562,6 +562,8 @@ final class QueueSession {
     FailureKind kind = failure.kind();
     Throwable cause = failure.cause();
     if (kind == FailureKind.POSTPONED) {
+      String reason = failure.reason();
+      lock.run(() -> slowdown.failed(delivery.count == 1, false, reason, Ticks.now()));
       settleByDefault(delivery, Settler.releaseAfter(POSTPONE_MILLIS));
       return;
     }
@@ -585,7 +587,7 @@ final class QueueSession {
     }
     var item = new Item(delivery, action, context.callbacks().newFuture());
     unsent.add(item);
-    if (unsent.size() >= batchSize() || (buffered.isEmpty() && taken.isEmpty())) {
+    if (unsent.size() >= recordsPerRequest() || (buffered.isEmpty() && taken.isEmpty())) {
       flush();
     } else if (unsent.size() == 1) {
       context.schedule(() -> lock.run(() -> flushIfOldest(item)), LINGER_NANOS);
@@ -604,7 +606,7 @@ final class QueueSession {
       counters.deadLetters += dead ? 1 : 0;
       if (!action.hasMillis()) { // An application that chooses the delays sets its own pace.
         String reason = action.getReason().isEmpty() ? "retry() was called" : action.getReason();
-        slowdown.failed(delivery.count, !dead, reason, Ticks.now());
+        slowdown.failed(delivery.count == 1, !dead, reason, Ticks.now());
       }
     }
   }

@@ -183,8 +183,7 @@ public final class QueueWorkers<K, V> implements QueueSubscription, StagedClose 
       attempt.finish(thrown);
     } catch (RuntimeException | Error e) {
       // A record that causes an Error must use up its attempts. But any record of a batch may be
-      // the
-      // cause, and the job of any worker may have filled the heap.
+      // the cause, and the job of any worker may have filled the heap.
       boolean toBlame = attempt.records.size() == 1 && !(e instanceof OutOfMemoryError);
       session.settleByDefault(attempt.records, toBlame ? Settler.RETRY : Settler.ABANDON);
       session.fail(e);

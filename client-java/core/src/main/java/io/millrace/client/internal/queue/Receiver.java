@@ -154,7 +154,7 @@ final class Receiver {
   private void leaseFromOnly(Source source) {
     int credit = session.credit(requested(poll -> true), requested(poll -> poll.source == source));
     while (credit > 0 && !source.backingOff && source.leasingRequests < PIPELINE_DEPTH) {
-      int records = Math.min(credit, session.batchSize());
+      int records = Math.min(credit, session.recordsPerRequest());
       send(source, QueuePriority.PRIORITY_NONE, records, true, Set.of());
       credit -= records;
     }
@@ -170,7 +170,7 @@ final class Receiver {
       if (ready.isEmpty()) {
         return;
       }
-      Turn turn = turns.peek(ready, Math.min(credit, session.batchSize()));
+      Turn turn = turns.peek(ready, Math.min(credit, session.recordsPerRequest()));
       Optional<Source> next =
           inTurn.stream()
               .filter(source -> source.ready == turn.priority() && source.leasingRequests == 0)

@@ -12,8 +12,8 @@ import java.util.concurrent.locks.LockSupport;
 import java.util.function.BiConsumer;
 
 /**
- * One attempt of a group or queue handler at one record. It lasts until the stage that the handler
- * returned has completed. A blocking handler is one that returns {@link #DONE}.
+ * One attempt of a group or queue handler at a record or a batch. It lasts until the stage that the
+ * handler returned has completed. A blocking handler is one that returns {@link #DONE}.
  *
  * <pre>
  * state       where the call is          what cancel does

@@ -21,7 +21,7 @@ class SlowdownTest {
     assertThat(slowdown.allowance(1, now)).isOne();
     slowdown.started(now);
     if (fails) {
-      slowdown.failed(1, false, "down", now);
+      slowdown.failed(true, false, "down", now);
     } else {
       slowdown.succeeded(1);
     }
@@ -49,6 +49,14 @@ class SlowdownTest {
   }
 
   @Test
+  void rateDoesNotGrowWhileTheConsumerIsIdle() {
+    IntStream.range(0, 20).forEach(i -> run(true));
+    now = 3_600 * SECOND;
+    IntStream.range(0, 450).forEach(i -> run(true));
+    assertThat(now).isGreaterThan(3_630 * SECOND);
+  }
+
+  @Test
   void threeFailuresInFourAreNoOutage() {
     IntStream.range(0, 1_000).forEach(i -> run(i % 4 != 0));
     assertThat(slowdown.count()).isZero();
@@ -56,10 +64,10 @@ class SlowdownTest {
 
   @Test
   void retriesOfOneRecordAreNoStallButThoseOfTwoAre() {
-    IntStream.rangeClosed(1, 30).forEach(attempt -> slowdown.failed(attempt, true, "bad", 0));
+    IntStream.rangeClosed(1, 30).forEach(attempt -> slowdown.failed(attempt == 1, true, "bad", 0));
     assertThat(slowdown.stall(20 * SECOND)).isEmpty();
 
-    slowdown.failed(1, true, "bad", 0);
+    slowdown.failed(true, true, "bad", 0);
     assertThat(slowdown.stall(SECOND)).isEmpty();
     assertThat(slowdown.stall(20 * SECOND)).isPresent();
     assertThat(slowdown.isActive()).isFalse();
