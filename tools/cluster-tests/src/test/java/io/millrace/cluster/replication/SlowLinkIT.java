@@ -1,13 +1,21 @@
 package io.millrace.cluster.replication;
 
+
+import ch.qos.logback.classic.Logger;
+import ch.qos.logback.classic.spi.ILoggingEvent;
+import ch.qos.logback.core.read.ListAppender;
+import io.millrace.broker.replica.LeaderTransfers;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.embedded.ClusterFixture;
 import io.millrace.protocol.message.ReplicaStatus;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.slf4j.LoggerFactory;
 
 /** The link into broker 3 is so slow that one record outlasts every timeout between brokers. */
 @Tag("faults")
@@ -70,21 +78,36 @@ class SlowLinkIT {
                 .anyMatch(topic -> cluster.leaderOf(topic, 0) == 3));
   }
 
-  /** To a leader, slow links into both followers are the same as a slow link out of it. */
+  /**
+   * To a leader, slow links into both followers are the same as a slow link out of it. The balancer
+   * would move the partitions too, but one by one, so the test demands the warning of a hand-over.
+   */
   @Test
-  void leaderWithASaturatedUplinkHandsOverItsBusyPartition() throws Exception {
-    createTopic("orders", 3);
+  void leaderWithASaturatedUplinkHandsOverItsBusyPartitions() throws Exception {
+    List<String> topics = List.of("a", "b", "c", "d", "e");
+    topics.forEach(topic -> createTopic(topic, 3));
     cluster.broker(1).faults().limitInbound(4 * BYTES_PER_SECOND);
     cluster.broker(2).faults().limitInbound(4 * BYTES_PER_SECOND);
+    var log = new ListAppender<ILoggingEvent>();
+    log.list = new CopyOnWriteArrayList<>();
+    log.start();
+    var logger = (Logger) LoggerFactory.getLogger(LeaderTransfers.class);
+    logger.addAppender(log);
 
     try (var producer = cluster.client().producer()) {
       cluster.await(
           "a transfer from broker 3",
           () -> {
-            // A commit takes only a second, so no follower counts as lagging.
-            producer.send(ProducerRecord.of("orders", new byte[4 * BYTES_PER_SECOND])).join();
-            return cluster.leaderOf("orders", 0) != 3;
+            // A commit takes about a second, so no follower counts as lagging.
+            topics.forEach(
+                topic -> producer.send(ProducerRecord.of(topic, new byte[BYTES_PER_SECOND])));
+            producer.flush();
+            return log.list.stream()
+                    .anyMatch(event -> event.getFormattedMessage().contains("link is saturated"))
+                && topics.stream().anyMatch(topic -> cluster.leaderOf(topic, 0) != 3);
           });
+    } finally {
+      logger.detachAppender(log);
     }
   }
 
