@@ -7,6 +7,7 @@ import io.millrace.client.producer.MessageIds;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.StandardHeaders;
 import io.millrace.client.serialization.Serde;
+import io.millrace.client.serialization.Serdes;
 import io.millrace.common.Header;
 import java.nio.ByteBuffer;
 import java.sql.Connection;
@@ -66,17 +67,7 @@ public final class Outbox {
   public <K, V> String add(
       Connection connection, ProducerRecord<K, V> record, Serde<K> keySerde, Serde<V> valueSerde)
       throws SQLException {
-    byte[] key = keySerde.serialize(record.key());
-    byte[] value = valueSerde.serialize(record.value());
-    return add(
-        connection,
-        new ProducerRecord<>(
-            record.topic(),
-            record.partition(),
-            key,
-            value,
-            record.headers(),
-            record.timestampMillis()));
+    return add(connection, Serdes.serialize(record, keySerde, valueSerde));
   }
 
   /**

@@ -23,7 +23,7 @@ record HealthCheck(String status, Map<String, Object> details) {
   /** The client asks the brokers in turn, and two of five may be cut off from a working cluster. */
   private static final int BROKERS_TO_ASK = 3;
 
-  /** Is DOWN if the cluster, a declared topic or a listener that should be running cannot work. */
+  /** Is DOWN if the cluster, a declaration or a listener that should be running cannot work. */
   static HealthCheck of(MillraceClient client, Listeners listeners) {
     List<String> problems = new ArrayList<>();
     try {
@@ -36,6 +36,7 @@ record HealthCheck(String status, Map<String, Object> details) {
       Thread.currentThread().interrupt();
       problems.add("the check was interrupted");
     }
+    problems.addAll(listeners.declarationProblems());
     listeners.all().forEach(listener -> listener.problem().ifPresent(problems::add));
     List<String> states =
         listeners.all().stream().map(each -> each.id() + ": " + each.state()).toList();

@@ -21,19 +21,27 @@ public final class Listener {
     FAILED
   }
 
+  /** Runs when a subscription has ended, on the thread that still keeps the process alive. */
+  interface EndAction {
+    void run() throws InterruptedException;
+  }
+
   private final String id;
   private final boolean autoStartup;
   private final Supplier<SubscriptionControl> subscribe;
+  private final EndAction afterEnd;
 
   // Guarded by this. The subscription is null unless the listener is running or paused.
   private State state = State.STOPPED;
   private SubscriptionControl subscription;
   private String failure;
 
-  Listener(String id, boolean autoStartup, Supplier<SubscriptionControl> subscribe) {
+  Listener(
+      String id, boolean autoStartup, Supplier<SubscriptionControl> subscribe, EndAction afterEnd) {
     this.id = id;
     this.autoStartup = autoStartup;
     this.subscribe = subscribe;
+    this.afterEnd = afterEnd;
   }
 
   /** Returns the annotation's {@code id}, or else the name of the group or queue. */
@@ -66,12 +74,19 @@ public final class Listener {
 
   private void watch(SubscriptionControl watched) {
     try {
-      watched.awaitTermination();
-      onEnded(watched, "the client was closed");
-    } catch (MillraceException e) {
-      onEnded(watched, e.getMessage());
+      onEnded(watched, awaitEnd(watched));
+      afterEnd.run();
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
+    }
+  }
+
+  private static String awaitEnd(SubscriptionControl watched) throws InterruptedException {
+    try {
+      watched.awaitTermination();
+      return "its subscription was closed";
+    } catch (MillraceException e) {
+      return e.getMessage();
     }
   }
 
@@ -108,6 +123,17 @@ public final class Listener {
       case RUNNING -> subscription.problem().map(problem -> id + ": " + problem);
       case FAILED -> Optional.of(id + " has stopped: " + failure);
     };
+  }
+
+  /** Interrupts a running or paused listener, which then counts as failed. */
+  void fail() {
+    SubscriptionControl failing;
+    synchronized (this) {
+      failing = subscription;
+    }
+    if (failing != null) {
+      failing.close(Duration.ZERO);
+    }
   }
 
   /** Waits for the running calls without the lock, because they may call this listener. */

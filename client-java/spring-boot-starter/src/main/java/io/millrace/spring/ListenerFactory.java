@@ -48,17 +48,20 @@ final class ListenerFactory {
   private final MillraceProperties properties;
   private final List<Instrumentation> instrumentations;
   private final SerdeResolver serdes;
+  private final Listener.EndAction afterEnd;
 
   ListenerFactory(
       ConfigurableApplicationContext context,
       MillraceClient client,
       MillraceProperties properties,
-      List<Instrumentation> instrumentations) {
+      List<Instrumentation> instrumentations,
+      Listener.EndAction afterEnd) {
     this.context = context;
     this.client = client;
     this.properties = properties;
     this.instrumentations = instrumentations;
     this.serdes = new SerdeResolver(context);
+    this.afterEnd = afterEnd;
   }
 
   /** Checks all listeners and returns them, without starting any. */
@@ -220,7 +223,7 @@ final class ListenerFactory {
         optional(autoStartup)
             .map(text -> DefaultConversionService.getSharedInstance().convert(text, Boolean.class))
             .orElse(properties.autoStartup());
-    return new Listener(optional(id).orElse(defaultId), starts, subscribe);
+    return new Listener(optional(id).orElse(defaultId), starts, subscribe, afterEnd);
   }
 
   private Optional<Executor> executor(String bean, String name) {

@@ -7,6 +7,7 @@ import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.util.concurrent.CompletionStage;
 import org.springframework.aop.support.AopUtils;
+import org.springframework.core.KotlinDetector;
 import org.springframework.core.ResolvableType;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.util.ReflectionUtils;
@@ -26,6 +27,11 @@ final class ListenerMethod {
     Class<?> target = AopUtils.getTargetClass(bean);
     this.bean = bean;
     this.method = AopUtils.selectInvocableMethod(declared, bean.getClass());
+    if (KotlinDetector.isSuspendingFunction(declared)) {
+      throw new IllegalArgumentException(
+          "a listener cannot be a suspend function; remove suspend, and return"
+              + " scope.future { ... } or call runBlocking { ... } in its body");
+    }
     // Ignoring another result, such as a Mono, would acknowledge work that has not been done.
     if (method.getParameterCount() != 1 || !(isAsync() || method.getReturnType() == void.class)) {
       throw new IllegalArgumentException(

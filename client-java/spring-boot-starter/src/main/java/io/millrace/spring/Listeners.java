@@ -1,8 +1,10 @@
 package io.millrace.spring;
 
-import io.millrace.client.admin.Admin;
+import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicSpec;
+import io.millrace.client.metrics.Instrumentation;
+import io.millrace.spring.Listener.State;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -20,6 +22,7 @@ import org.springframework.context.SmartLifecycle;
  * </pre>
  *
  * <p>So a request finds its topic, and a running listener still has its database and its producer.
+ * While the cluster is down, the application starts anyway and declares in the background.
  */
 public final class Listeners implements SmartLifecycle {
 
@@ -27,20 +30,25 @@ public final class Listeners implements SmartLifecycle {
   private static final int PHASE = DEFAULT_PHASE - 4096;
 
   private final ConfigurableApplicationContext context;
-  private final Admin admin;
+  private final MillraceClient client;
   private final ListenerFactory factory;
   private final ShutdownBudget shutdown;
+  private final WorkerExit exit; // Null unless the application is a worker.
+  private volatile Declarer declarer; // Null before the first start.
   private volatile List<Listener> listeners = List.of();
   private volatile boolean running;
 
   Listeners(
       ConfigurableApplicationContext context,
-      Admin admin,
-      ListenerFactory factory,
+      MillraceClient client,
+      MillraceProperties properties,
+      List<Instrumentation> instrumentations,
       ShutdownBudget shutdown) {
     this.context = context;
-    this.admin = admin;
-    this.factory = factory;
+    this.client = client;
+    this.factory =
+        new ListenerFactory(context, client, properties, instrumentations, this::exitIfFailed);
+    this.exit = context.getBeanProvider(WorkerExit.class).getIfAvailable();
     this.shutdown = shutdown;
   }
 
@@ -68,14 +76,30 @@ public final class Listeners implements SmartLifecycle {
     return context.getBeanProvider(TopicSpec.class).stream().toList();
   }
 
+  List<String> declarationProblems() {
+    return declarer == null ? List.of() : declarer.problems();
+  }
+
+  private void exitIfFailed() throws InterruptedException {
+    if (exit != null && lastHasFailed()) {
+      exit.exitIf(this::lastHasFailed);
+    }
+  }
+
+  private boolean lastHasFailed() {
+    var states = listeners.stream().map(Listener::state).filter(state -> state != State.STOPPED);
+    return states.distinct().toList().equals(List.of(State.FAILED));
+  }
+
   @Override
   public void start() {
-    declaredTopics().forEach(topic -> admin.declareTopic(topic).join());
-    context.getBeanProvider(QueueSpec.class).forEach(queue -> admin.declareQueue(queue).join());
-    if (listeners.isEmpty()) {
-      listeners = factory.createAll();
-    }
+    List<QueueSpec> queues = context.getBeanProvider(QueueSpec.class).stream().toList();
+    declarer = new Declarer(client, declaredTopics(), queues);
     try {
+      declarer.start();
+      if (listeners.isEmpty()) {
+        listeners = factory.createAll();
+      }
       listeners.stream().filter(Listener::autoStartup).forEach(Listener::start);
     } catch (RuntimeException e) {
       // Spring does not stop what has failed to start. The earlier listeners would run on while
@@ -83,6 +107,7 @@ public final class Listeners implements SmartLifecycle {
       stop();
       throw e;
     }
+    declarer.onConflict(() -> listeners.forEach(Listener::fail));
     running = true;
   }
 
@@ -90,6 +115,9 @@ public final class Listeners implements SmartLifecycle {
   @Override
   public void stop() {
     running = false;
+    if (declarer != null) {
+      declarer.stop();
+    }
     shutdown.stopListeners(this::stopAll);
   }
 

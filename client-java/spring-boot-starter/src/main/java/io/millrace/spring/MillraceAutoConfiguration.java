@@ -17,6 +17,7 @@ import org.springframework.boot.actuate.health.HealthIndicator;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnNotWebApplication;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
 import org.springframework.boot.context.properties.bind.Binder;
@@ -79,9 +80,14 @@ public class MillraceAutoConfiguration {
       MillraceProperties properties,
       ShutdownBudget shutdown,
       ObjectProvider<Instrumentation> instrumentations) {
-    var factory =
-        new ListenerFactory(context, client, properties, instrumentations.stream().toList());
-    return new Listeners(context, client.admin(), factory, shutdown);
+    return new Listeners(context, client, properties, instrumentations.stream().toList(), shutdown);
+  }
+
+  @Bean
+  @ConditionalOnNotWebApplication
+  @ConditionalOnProperty(name = "millrace.exit-on-failure", matchIfMissing = true)
+  WorkerExit millraceWorkerExit(ConfigurableApplicationContext context) {
+    return new WorkerExit(context);
   }
 
   /**

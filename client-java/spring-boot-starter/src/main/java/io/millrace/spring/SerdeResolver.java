@@ -3,11 +3,16 @@ package io.millrace.spring;
 import io.millrace.client.serialization.JsonSerde;
 import io.millrace.client.serialization.Serde;
 import io.millrace.client.serialization.Serdes;
+import io.millrace.common.Header;
 import java.nio.ByteBuffer;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
 import org.springframework.context.ApplicationContext;
+import org.springframework.core.ParameterizedTypeReference;
 import org.springframework.core.ResolvableType;
 import org.springframework.util.ClassUtils;
 
@@ -20,6 +25,9 @@ final class SerdeResolver {
   private static final List<String> MAPPERS =
       List.of(JACKSON_3, "com.fasterxml.jackson.databind.ObjectMapper");
 
+  private static final ResolvableType WILDCARD =
+      ResolvableType.forType(new ParameterizedTypeReference<List<?>>() {}).getGeneric();
+
   private final ApplicationContext context;
   private final Map<Class<?>, Serde<Object>> writers = new ConcurrentHashMap<>();
 
@@ -29,7 +37,22 @@ final class SerdeResolver {
 
   /** Returns a serde for producers, which writes each object according to its class. */
   Serde<Object> writer() {
-    return Serdes.of(value -> writerOf(typeOf(value)).serialize(value), bytes -> bytes);
+    return new Serde<>() {
+      @Override
+      public byte[] serialize(String topic, List<Header> headers, Object value) {
+        return writerOf(value).serialize(topic, headers, value);
+      }
+
+      @Override
+      public byte[] serialize(Object value) {
+        return writerOf(value).serialize(value);
+      }
+
+      @Override
+      public Object deserialize(byte[] bytes) {
+        return bytes;
+      }
+    };
   }
 
   /** An enum constant with a body, and every buffer, is an instance of a hidden subclass. */
@@ -40,7 +63,8 @@ final class SerdeResolver {
     return value instanceof ByteBuffer ? ByteBuffer.class : value.getClass();
   }
 
-  private Serde<Object> writerOf(Class<?> type) {
+  private Serde<Object> writerOf(Object value) {
+    Class<?> type = value == null ? byte[].class : typeOf(value);
     return writers.computeIfAbsent(type, key -> find(ResolvableType.forClass(type), false));
   }
 
@@ -55,6 +79,23 @@ final class SerdeResolver {
         true);
   }
 
+  /**
+   * Replaces type variables, such as that of an inherited listener, which Jackson cannot resolve.
+   */
+  private static ResolvableType resolved(ResolvableType type) {
+    if (type.getType() instanceof Class || type.getComponentType().hasGenerics()) {
+      return type;
+    }
+    var arguments = Stream.of(type.getGenerics()).map(SerdeResolver::resolved);
+    return parameterized(type.toClass(), arguments);
+  }
+
+  private static ResolvableType parameterized(Class<?> raw, Stream<ResolvableType> arguments) {
+    return raw.getTypeParameters().length == 0
+        ? ResolvableType.forClass(raw)
+        : ResolvableType.forClassWithGenerics(raw, arguments.toArray(ResolvableType[]::new));
+  }
+
   @SuppressWarnings("unchecked") // The serde is used only for objects of this type.
   private Serde<Object> find(ResolvableType type, boolean reads) {
     Class<?> raw = type.toClass();
@@ -65,19 +106,52 @@ final class SerdeResolver {
       serde = Serdes.string();
     } else {
       serde =
-          context
-              .getBeanProvider(ResolvableType.forClassWithGenerics(Serde.class, type))
-              .getIfAvailable(() -> Serdes.isScalar(raw) ? Serdes.scalar(raw) : json(type, reads));
+          nearestBean(type, reads)
+              .orElseGet(() -> Serdes.isScalar(raw) ? Serdes.scalar(raw) : json(type, reads));
     }
     return (Serde<Object>) serde;
   }
 
-  private Serde<?> json(ResolvableType type, boolean reads) {
-    if (reads && type.hasGenerics()) {
-      // JsonSerde knows only the class, and would fill a List<Order> with maps.
-      throw new IllegalArgumentException(
-          "the generic type " + type + " cannot be read as JSON; define a Serde bean for it");
+  /** Returns the bean for the type, or else for its most specific supertype that has one. */
+  private Optional<Object> nearestBean(ResolvableType type, boolean reads) {
+    Map<Class<?>, Object> beans = new LinkedHashMap<>();
+    collectBeans(type, reads, beans);
+    for (Class<?> served : beans.keySet()) {
+      if (beans.keySet().stream().allMatch(other -> other.isAssignableFrom(served))) {
+        return Optional.of(beans.get(served));
+      }
     }
+    if (!beans.isEmpty()) {
+      throw new IllegalArgumentException(
+          "%s fits the Serde beans of %s; define one for the type itself"
+              .formatted(type, beans.keySet()));
+    }
+    return Optional.empty();
+  }
+
+  private void collectBeans(ResolvableType type, boolean reads, Map<Class<?>, Object> beans) {
+    Class<?> raw = type.toClass();
+    if (raw == Object.class) {
+      return;
+    }
+    // The producer cannot see an object's type arguments, so a bean with any arguments fits.
+    var served =
+        reads || !type.hasUnresolvableGenerics()
+            ? type
+            : parameterized(raw, Stream.of(type.getGenerics()).map(each -> WILDCARD));
+    Object bean =
+        context
+            .getBeanProvider(ResolvableType.forClassWithGenerics(Serde.class, served))
+            .getIfAvailable();
+    if (bean != null) {
+      beans.put(raw, bean);
+    } else {
+      collectBeans(type.getSuperType(), reads, beans);
+      Stream.of(type.getInterfaces()).forEach(each -> collectBeans(each, reads, beans));
+    }
+  }
+
+  private Serde<?> json(ResolvableType type, boolean reads) {
     for (String name : MAPPERS) {
       if (ClassUtils.isPresent(name, context.getClassLoader())) {
         Class<?> mapperType = ClassUtils.resolveClassName(name, context.getClassLoader());
@@ -85,11 +159,11 @@ final class SerdeResolver {
         if (mapper != null) {
           return JsonSerde.of(
               reads && name.equals(JACKSON_3) ? allowMissingPrimitives(mapper) : mapper,
-              type.toClass());
+              resolved(type).getType());
         }
       }
     }
-    return JsonSerde.of(type.toClass());
+    return JsonSerde.of(resolved(type).getType());
   }
 
   /**

@@ -15,6 +15,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -82,6 +83,33 @@ class ApplicationProcessIT {
         Runtime.version().feature() >= 21 ? "handled on VirtualThread" : "handled on Thread");
     process.destroy();
     assertThat(process.waitFor()).isEqualTo(SIGTERM_EXIT_CODE);
+  }
+
+  /** The scheduler's thread would keep the process alive. */
+  @EnableScheduling
+  static class BrokenWorker {
+    @Scheduled(fixedDelay = 1000)
+    void tick() {}
+
+    @QueueListener(queue = "missing", properties = "wait.for.queue=false")
+    void failsAtOnce(String order) {}
+
+    @GroupListener(group = "${topic}-group", topics = "${topic}")
+    void work(String order) {
+      throw new NoClassDefFoundError("a/missing/Library");
+    }
+  }
+
+  @Test
+  void workerExitsWith1WhenItsLastListenerHasFailed() throws Exception {
+    start(List.of(BrokenWorker.class));
+    awaitOutput("UNKNOWN_QUEUE");
+    try (var client = MillraceClient.connect(servers)) {
+      client.producer().send(ProducerRecord.of(topic, new byte[1])).join();
+    }
+    awaitOutput("a/missing/Library");
+    assertThat(process.waitFor(30, TimeUnit.SECONDS)).isTrue();
+    assertThat(process.exitValue()).isEqualTo(1);
   }
 
   static class Job {

@@ -252,16 +252,51 @@ class StarterIT {
     }
   }
 
+  @Test
+  void applicationStartsWithoutBrokersAndDeclaresLater() throws Exception {
+    try (var cluster = EmbeddedCluster.builder().brokers(1).topic("plain", 1).start()) {
+      String address = cluster.bootstrapServers();
+cluster.kill(1);
+      try (var context = startOn(address, topic, Declared.class, Pair.class);
+          var conflicting = startOn(address, "plain", Empty.class, Conflicts.class, Pair.class)) {
+        awaitHealth(context, Status.DOWN, topic + "-jobs] not declared");
+        cluster.start(1);
+
+        awaitHealth(context, Status.UP, "RUNNING");
+        awaitHealth(conflicting, Status.DOWN, "compact", "bill: FAILED", "ship: FAILED");
+      }
+    }
+  }
+
+  private static ConfigurableApplicationContext startOn(
+      String address, String topic, Class<?>... sources) {
+    return new SpringApplicationBuilder(sources)
+        .run(
+            "--millrace.bootstrap-servers=" + address,
+            "--millrace.properties.request.timeout.ms=1000",
+            "--topic=" + topic);
+  }
+
+  static class NeedsMoreBrokers {
+    @Bean
+    TopicSpec replicated() {
+      return TopicSpec.of("replicated", 1, 3);
+    }
+  }
+
+  @Test
+  void rejectedDeclarationHoldsUpNeitherTheStartupNorTheOthers() {
+    try (var context = start(NeedsMoreBrokers.class, Declared.class)) {
+      assertThat(health(context).toString())
+          .contains("[replicated] not declared: NOT_ENOUGH_BROKERS");
+    }
+  }
+
   static class ReturnsAFuture {
     @QueueListener(queue = "${topic}-jobs")
     Future<?> work(String job) {
       return new CompletableFuture<>();
     }
-  }
-
-  static class ReadsAList {
-    @QueueListener(queue = "${topic}-jobs")
-    void work(List<Order> orders) {}
   }
 
   static class AcksManually {
@@ -297,8 +332,7 @@ class StarterIT {
   void mistakesFailTheStartup() {
     assertThatThrownBy(() -> start(Declared.class, ReturnsAFuture.class))
         .hasStackTraceContaining("ReturnsAFuture.work(java.lang.String): a listener must");
-    assertThatThrownBy(() -> start(Declared.class, ReadsAList.class))
-        .hasStackTraceContaining("define a Serde bean");
+
     assertThatThrownBy(() -> start(Declared.class, AcksManually.class))
         .hasStackTraceContaining("cannot use ack.mode=manual");
     assertThatThrownBy(() -> start(Declared.class, RunsAsync.class))

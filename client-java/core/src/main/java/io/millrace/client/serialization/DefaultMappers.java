@@ -20,11 +20,15 @@ final class DefaultMappers {
           "com.fasterxml.jackson.datatype.jdk8.Jdk8Module",
           "com.fasterxml.jackson.module.paramnames.ParameterNamesModule");
 
+  private static final String KOTLIN_2 = "com.fasterxml.jackson.module.kotlin.KotlinModule$Builder";
+  private static final String KOTLIN_3 = "tools.jackson.module.kotlin.KotlinModule$Builder";
+
   private DefaultMappers() {}
 
   static Object create() {
     try {
-      return isPresent(JACKSON_3 + "ObjectMapper") ? jackson3() : jackson2();
+      boolean kotlinNeeds2 = isPresent(KOTLIN_2) && !isPresent(KOTLIN_3);
+      return isPresent(JACKSON_3 + "ObjectMapper") && !kotlinNeeds2 ? jackson3() : jackson2();
     } catch (ReflectiveOperationException e) {
       throw new IllegalStateException(
           "JsonSerde needs Jackson 2.10 or later, or 3; add jackson-databind as a dependency", e);
@@ -40,6 +44,7 @@ final class DefaultMappers {
         addModule.invoke(builder, Class.forName(module).getConstructor().newInstance());
       }
     }
+    addKotlin(builder, JACKSON_2 + "Module", KOTLIN_2);
     set(builder, JACKSON_2 + "DeserializationFeature", "FAIL_ON_UNKNOWN_PROPERTIES", false);
     set(builder, JACKSON_2 + "DeserializationFeature", "ADJUST_DATES_TO_CONTEXT_TIME_ZONE", false);
     set(builder, JACKSON_2 + "SerializationFeature", "WRITE_DATES_AS_TIMESTAMPS", false);
@@ -52,12 +57,23 @@ final class DefaultMappers {
         Class.forName(JACKSON_3 + "json.JsonMapper")
             .getMethod("builderWithJackson2Defaults")
             .invoke(null);
+    addKotlin(builder, JACKSON_3 + "JacksonModule", KOTLIN_3);
     set(builder, JACKSON_3 + "MapperFeature", "DETECT_PARAMETER_NAMES", true);
     set(builder, JACKSON_3 + "DeserializationFeature", "FAIL_ON_UNKNOWN_PROPERTIES", false);
     set(builder, JACKSON_3 + "cfg.DateTimeFeature", "ADJUST_DATES_TO_CONTEXT_TIME_ZONE", false);
     set(builder, JACKSON_3 + "cfg.DateTimeFeature", "WRITE_DATES_AS_TIMESTAMPS", false);
     set(builder, JACKSON_3 + "cfg.DateTimeFeature", "WRITE_DURATIONS_AS_TIMESTAMPS", false);
     return builder.getClass().getMethod("build").invoke(builder);
+  }
+
+  /** Without its Kotlin module, Jackson writes a data class but cannot read it. */
+  private static void addKotlin(Object builder, String moduleType, String kotlinBuilder)
+      throws ReflectiveOperationException {
+    if (isPresent(kotlinBuilder)) {
+      Class<?> kotlin = Class.forName(kotlinBuilder);
+      Object module = kotlin.getMethod("build").invoke(kotlin.getConstructor().newInstance());
+      builder.getClass().getMethod("addModule", Class.forName(moduleType)).invoke(builder, module);
+    }
   }
 
   private static void set(Object builder, String type, String name, boolean enabled)

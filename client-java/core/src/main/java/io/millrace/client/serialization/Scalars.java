@@ -29,7 +29,7 @@ final class Scalars {
       Map.ofEntries(
           Map.entry(byte[].class, Serdes.bytes()),
           Map.entry(String.class, Serdes.string()),
-          Map.entry(ByteBuffer.class, Serdes.of(Scalars::contentOf, ByteBuffer::wrap)),
+          Map.entry(ByteBuffer.class, Serdes.builtIn(Scalars::contentOf, ByteBuffer::wrap)),
           binary(
               Boolean.class,
               1,
@@ -63,7 +63,7 @@ final class Scalars {
   @SuppressWarnings({"unchecked", "rawtypes"}) // Each serde is stored under its own type.
   static <T> Serde<T> find(Class<T> type) {
     if (type.isEnum()) {
-      return Serdes.of(
+      return Serdes.builtIn(
           constant -> ((Enum<?>) constant).name().getBytes(UTF_8),
           bytes -> type.cast(Enum.valueOf((Class) type, new String(bytes, UTF_8))));
     }
@@ -74,7 +74,7 @@ final class Scalars {
   private static <T> Map.Entry<Class<T>, Serde<T>> text(Class<T> type, Function<String, T> parser) {
     return Map.entry(
         type,
-        Serdes.of(
+        Serdes.builtIn(
             value -> value.toString().getBytes(UTF_8),
             bytes -> parser.apply(Serdes.string().deserialize(bytes))));
   }
@@ -94,7 +94,7 @@ final class Scalars {
           return get.apply(ByteBuffer.wrap(bytes));
         };
     return Map.entry(
-        type, Serdes.of(value -> put.apply(ByteBuffer.allocate(size), value).array(), reader));
+        type, Serdes.builtIn(value -> put.apply(ByteBuffer.allocate(size), value).array(), reader));
   }
 
   /** Like Kafka, ignores the position. */

@@ -4,9 +4,14 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.errors.DeserializationException;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.common.Header;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.function.Function;
 
 /**
@@ -20,7 +25,8 @@ import java.util.function.Function;
 public final class Serdes {
 
   private static final Serde<byte[]> BYTES = of(bytes -> bytes, bytes -> bytes);
-  private static final Serde<String> STRING = of(text -> text.getBytes(UTF_8), Serdes::decodeUtf8);
+  private static final Serde<String> STRING =
+      builtIn(text -> text.getBytes(UTF_8), Serdes::decodeUtf8);
 
   /** Restores a value from non-null bytes. */
   @FunctionalInterface
@@ -70,8 +76,10 @@ public final class Serdes {
   }
 
   /**
-   * Combines two functions, neither of which is called with null. An exception from the
-   * deserializer is rethrown as a {@link DeserializationException}.
+   * Combines two functions, neither of which is called with null. The deserializer's exceptions
+   * pass through, an {@code IOException} as an {@link UncheckedIOException}. By default, consumers
+   * retry them, because the cause may be an outage. Throw a {@link DeserializationException} to
+   * give a record up at once.
    */
   public static <T> Serde<T> of(Function<T, byte[]> serializer, Deserializer<T> deserializer) {
     Checks.notNull("serializer", serializer);
@@ -86,12 +94,45 @@ public final class Serdes {
       public T deserialize(byte[] bytes) {
         try {
           return bytes == null ? null : deserializer.deserialize(bytes);
-        } catch (IOException | RuntimeException e) {
-          throw new DeserializationException(
-              "cannot deserialize " + bytes.length + " bytes: " + e.getMessage(), e);
+        } catch (IOException e) {
+          throw new UncheckedIOException(e);
         }
       }
     };
+  }
+
+  /** Like {@link #of}, for a deserializer that can fail only because of its bytes. */
+  static <T> Serde<T> builtIn(Function<T, byte[]> serializer, Deserializer<T> deserializer) {
+    return of(
+        serializer,
+        bytes -> {
+          try {
+            return deserializer.deserialize(bytes);
+          } catch (IOException | RuntimeException e) {
+            throw new DeserializationException(
+                "cannot deserialize " + bytes.length + " bytes: " + e.getMessage(), e);
+          }
+        });
+  }
+
+  /**
+   * Serializes a record as a producer does, with the headers that the serdes add. Runs them on the
+   * calling thread, and throws what they throw.
+   */
+  public static <K, V> ProducerRecord<byte[], byte[]> serialize(
+      ProducerRecord<K, V> record, Serde<K> keySerde, Serde<V> valueSerde) {
+    List<Header> original = Checks.notNull("record", record).headers();
+    List<Header> headers = new ArrayList<>(original);
+    byte[] key = keySerde.serialize(record.topic(), headers, record.key());
+    byte[] value = valueSerde.serialize(record.topic(), headers, record.value());
+    if (!original.isEmpty() && !headers.equals(original)) {
+      List<Header> added = new ArrayList<>(headers);
+      original.forEach(added::remove);
+      added.forEach(header -> headers.removeIf(each -> each.key().equals(header.key())));
+      headers.addAll(added);
+    }
+    return new ProducerRecord<>(
+        record.topic(), record.partition(), key, value, headers, record.timestampMillis());
   }
 
   private static String decodeUtf8(byte[] bytes) throws IOException {

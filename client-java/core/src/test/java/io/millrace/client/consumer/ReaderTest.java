@@ -17,6 +17,7 @@ import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.LogTruncatedException;
 import io.millrace.client.errors.OffsetOutOfRangeException;
 import io.millrace.client.errors.RecordsLostException;
+import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.errors.UnreadableBatchException;
 import io.millrace.client.fake.FakeCluster;
@@ -43,6 +44,7 @@ import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -666,6 +668,70 @@ class ReaderTest {
     assertThat(reader.poll(Duration.ZERO))
         .map(ConsumerRecord::value)
         .containsExactlyInAnyOrder("v3", "v4", "v100", "v101", "v102", "v103", "v104");
+  }
+
+  @Test
+  void serdeOutageLeavesTheRecordForTheNextPoll() {
+    produce(0, 0, 2, 2);
+    var down = new AtomicBoolean(true);
+    Serde<String> registry =
+        Serdes.of(
+            Records::bytes,
+            bytes -> {
+              if (down.getAndSet(false)) {
+                throw new RetryableFailureException("registry is down");
+              }
+              return Serdes.string().deserialize(bytes);
+            });
+    Reader<String, String> reader = client.reader(Serdes.string(), registry);
+    reader.assign(List.of(T0));
+    awaitBuffered(reader, 1);
+    assertThatThrownBy(() -> reader.poll(Duration.ZERO))
+        .isInstanceOf(RetryableFailureException.class);
+    assertThat(reader.poll(Duration.ofMinutes(1)))
+        .map(ConsumerRecord::value)
+        .isEqualTo(numbers(0, 2));
+  }
+
+  private static final class TypeHeaderSerde implements Serde<String> {
+    @Override
+    public byte[] serialize(String topic, List<Header> headers, String value) {
+      headers.add(new Header("type", Records.bytes(topic + "." + value)));
+      return serialize(value);
+    }
+
+    @Override
+    public byte[] serialize(String value) {
+      return new byte[0];
+    }
+
+    @Override
+    public String deserialize(String topic, List<Header> headers, byte[] bytes) {
+      return topic + headers.stream().map(header -> deserialize(header.value())).toList();
+    }
+
+    @Override
+    public String deserialize(byte[] bytes) {
+      return Serdes.string().deserialize(bytes);
+    }
+  }
+
+  @Test
+  void serdeSeesTopicAndHeadersAndReplacesAForwardedHeader() {
+    var forwarded =
+        List.of(
+            new Header("type", Records.bytes("order")),
+            new Header("via", Records.bytes("a")),
+            new Header("via", Records.bytes("b")));
+    client
+        .producer(Serdes.string(), new TypeHeaderSerde())
+        .send(ProducerRecord.of("t", 0, "anna", "invoice").withHeaders(forwarded))
+        .join();
+    Reader<String, String> reader = client.reader(Serdes.string(), new TypeHeaderSerde());
+    reader.assign(List.of(T0));
+    assertThat(reader.poll(Duration.ofMinutes(1)))
+        .map(ConsumerRecord::value)
+        .containsExactly("t[a, b, t.invoice]");
   }
 
   @Test

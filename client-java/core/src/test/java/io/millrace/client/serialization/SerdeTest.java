@@ -5,8 +5,13 @@ import static org.apache.kafka.common.serialization.Serdes.serdeFrom;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import com.fasterxml.jackson.annotation.JsonTypeInfo;
+import com.fasterxml.jackson.core.type.TypeReference;
+import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.errors.DeserializationException;
+import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.protocol.message.OffsetRange;
+import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
@@ -14,6 +19,7 @@ import java.time.LocalDate;
 import java.time.OffsetDateTime;
 import java.time.temporal.ChronoUnit;
 import java.util.Date;
+import java.util.List;
 import java.util.UUID;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -42,7 +48,7 @@ class SerdeTest {
     OffsetRange range = OffsetRange.newBuilder().setFirst(3).setEnd(9).build();
     assertThat(ranges.deserialize(ranges.serialize(range))).isEqualTo(range);
     assertThatThrownBy(() -> ranges.deserialize(new byte[] {(byte) 0xff}))
-        .isInstanceOf(DeserializationException.class);
+        .isInstanceOf(UncheckedIOException.class);
   }
 
   @Test
@@ -115,6 +121,57 @@ class SerdeTest {
   static class Bean {
     public int second = 2;
     public int first = 1;
+  }
+
+  @JsonTypeInfo(use = JsonTypeInfo.Id.CLASS)
+  interface Payment {}
+
+  record Card(int cents) implements Payment {}
+
+  record Envelope<T>(T body) {}
+
+  @ParameterizedTest
+  @MethodSource("mappers")
+  void genericTypesKeepTheirElementsAndTypeIds(Object mapper) {
+    assertRoundTrip(mapper, new TypeReference<List<Order>>() {}, List.of(new Order("salt", 2)));
+    assertRoundTrip(mapper, new TypeReference<List<Payment>>() {}, List.of(new Card(5)));
+    assertRoundTrip(mapper, new TypeReference<Envelope<Payment>>() {}, new Envelope<>(new Card(5)));
+  }
+
+  private static <T> void assertRoundTrip(Object mapper, TypeReference<T> type, T value) {
+    Serde<T> serde = JsonSerde.of(mapper, type.getType());
+    assertThat(serde.deserialize(serde.serialize(value))).isEqualTo(value);
+  }
+
+  record LookedUp(int id) {
+    LookedUp {
+      if (id > 0) {
+        throw new RetryableFailureException("registry is down");
+      }
+    }
+  }
+
+  @ParameterizedTest
+  @MethodSource("mappers")
+  void onlyMalformedJsonIsPermanent(Object mapper) {
+    assertFails(JsonSerde.of(mapper, LookedUp.class), "{\"id\":1}", FailureKind.RETRYABLE);
+    assertFails(JsonSerde.of(mapper, Runnable.class), "{}", FailureKind.UNKNOWN);
+    assertFails(JsonSerde.of(mapper, Payment.class), "{}", FailureKind.PERMANENT);
+    for (String json : List.of("", "{", "7", "[]", "\"text\"", "{\"count\":\"x\"}")) {
+      assertFails(JsonSerde.of(mapper, Order.class), json, FailureKind.PERMANENT);
+    }
+  }
+
+  @Test
+  void exceptionOfTheApplicationsDeserializerKeepsItsKind() {
+    assertFails(
+        Serdes.of(value -> new byte[0], bytes -> new LookedUp(1)), "", FailureKind.RETRYABLE);
+  }
+
+  private static void assertFails(Serde<?> serde, String text, FailureKind kind) {
+    assertThatThrownBy(() -> serde.deserialize(text.getBytes(UTF_8)))
+        .extracting(FailureKind::of)
+        .isEqualTo(kind);
   }
 
   static Stream<Object> mappers() throws Exception {

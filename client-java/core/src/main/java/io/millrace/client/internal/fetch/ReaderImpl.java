@@ -2,6 +2,7 @@ package io.millrace.client.internal.fetch;
 
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.consumer.Reader;
 import io.millrace.client.consumer.ReaderConfig;
 import io.millrace.client.errors.UnreadableBatchException;
@@ -210,19 +211,25 @@ public final class ReaderImpl<K, V> implements Reader<K, V> {
       ConsumerRecord<byte[], byte[]> raw = delivery.record();
       try {
         records.add(
-            raw.withKeyValue(keySerde.deserialize(raw.key()), valueSerde.deserialize(raw.value())));
+            raw.withKeyValue(
+                keySerde.deserialize(raw.topic(), raw.headers(), raw.key()),
+                valueSerde.deserialize(raw.topic(), raw.headers(), raw.value())));
       } catch (RuntimeException e) {
         // Rewind in reverse order, so that each partition ends at its first unreturned record.
         for (int i = deliveries.size() - 1; i >= records.size(); i--) {
           deliveries.get(i).handle().seek(deliveries.get(i).record().offset());
         }
-        delivery
-            .handle()
-            .fail(
-                new UnreadableBatchException(
-                    raw.topicPartition(), raw.offset(), raw.offset() + 1, e));
-        if (records.isEmpty()) {
-          throwFailure(false);
+        if (FailureKind.of(e) != FailureKind.RETRYABLE) {
+          delivery
+              .handle()
+              .fail(
+                  new UnreadableBatchException(
+                      raw.topicPartition(), raw.offset(), raw.offset() + 1, e));
+          if (records.isEmpty()) {
+            throwFailure(false);
+          }
+        } else if (records.isEmpty()) {
+          throw e; // The next poll tries again. An application would skip an unreadable record.
         }
         break;
       }

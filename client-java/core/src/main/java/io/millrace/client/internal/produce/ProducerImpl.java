@@ -8,6 +8,7 @@ import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.client.serialization.Serde;
+import io.millrace.client.serialization.Serdes;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.batch.Codecs;
@@ -89,11 +90,7 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
   }
 
   private ProducerRecord<byte[], byte[]> serialize(ProducerRecord<K, V> record) {
-    Checks.notNull("record", record);
-    byte[] key = keySerde.serialize(record.key());
-    byte[] value = valueSerde.serialize(record.value());
-    return new ProducerRecord<>(
-        record.topic(), record.partition(), key, value, record.headers(), record.timestampMillis());
+    return Serdes.serialize(record, keySerde, valueSerde);
   }
 
   private CompletableFuture<RecordMetadata> append(ProducerRecord<byte[], byte[]> record) {
