@@ -3,6 +3,7 @@ package io.millrace.spring;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.AsyncRecordHandler;
+import io.millrace.client.consumer.BatchHandler;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureKind;
@@ -68,18 +69,15 @@ final class ListenerFactory {
   List<Listener> createAll() {
     List<Listener> listeners = new ArrayList<>();
     for (String bean : context.getBeanNamesForType(Object.class)) {
-      listeners.addAll(find(bean, GroupListener.class, ConsumerRecord.class, this::forGroup));
-      listeners.addAll(find(bean, QueueListener.class, QueueRecord.class, this::forQueue));
+      listeners.addAll(find(bean, GroupListener.class, (a, method) -> forGroup(a, bean, method)));
+      listeners.addAll(find(bean, QueueListener.class, (a, method) -> forQueue(a, bean, method)));
     }
     return List.copyOf(listeners);
   }
 
   /** Looks at the bean's class first, so that a lazy bean without listeners is not created. */
   private <A extends Annotation> List<Listener> find(
-      String bean,
-      Class<A> annotation,
-      Class<?> recordType,
-      BiFunction<A, ListenerMethod, Listener> create) {
+      String bean, Class<A> annotation, BiFunction<A, Method, Listener> create) {
     if (ScopedProxyUtils.isScopedTarget(bean)) {
       return List
           .of(); // Its listeners are started under the name of its proxy, which is a bean too.
@@ -93,8 +91,7 @@ final class ListenerFactory {
     for (var found : MethodIntrospector.selectMethods(type, lookup).entrySet()) {
       Method method = found.getKey();
       try {
-        var target = new ListenerMethod(context.getBean(bean), method, recordType);
-        listeners.add(create.apply(found.getValue(), target));
+        listeners.add(create.apply(found.getValue(), method));
       } catch (IllegalArgumentException | ConversionException e) {
         throw new IllegalStateException("cannot start " + method + ": " + e.getMessage(), e);
       }
@@ -119,8 +116,14 @@ final class ListenerFactory {
         : type;
   }
 
-  private Listener forGroup(GroupListener annotation, ListenerMethod method) {
-    Properties settings = settings(annotation.workers(), annotation.properties());
+  private Listener forGroup(GroupListener annotation, String bean, Method declared) {
+    var method =
+        new ListenerMethod(
+            context.getBean(bean), declared, ConsumerRecord.class, annotation.batch());
+    Properties settings =
+        settings(
+            annotation.workers(), annotation.batchSize(), annotation.batchWaitMillis(), method);
+    override(settings, annotation.properties());
     settings.put("group.id", resolve(annotation.group()));
     if (annotation.topics().length > 0) {
       settings.put("topics", resolve(String.join(",", annotation.topics())));
@@ -148,14 +151,20 @@ final class ListenerFactory {
       ConsumerConfig config, Serde<Object> keys, Serde<Object> values, ListenerMethod method) {
     AsyncRecordHandler<Object, Object> async = record -> method.invoke(record, record.value());
     RecordHandler<Object, Object> blocking = async::handle;
+    BatchHandler<ConsumerRecord<Object, Object>> batch =
+        records -> method.invokeBatch(records, ConsumerRecord::value);
     for (Instrumentation each : instrumentations) {
-      async = each.asyncHandler(async);
-      blocking = each.handler(blocking);
+      Instrumentation named = each.forGroup(config.group());
+      async = named.asyncHandler(async);
+      blocking = named.handler(blocking);
+      batch = named.batchHandler(batch);
     }
     Subscription member =
-        method.isAsync()
-            ? client.subscribeAsync(config, keys, values, async)
-            : client.subscribe(config, keys, values, blocking);
+        method.isBatch()
+            ? client.subscribeBatch(config, keys, values, batch)
+            : method.isAsync()
+                ? client.subscribeAsync(config, keys, values, async)
+                : client.subscribe(config, keys, values, blocking);
     for (Instrumentation each : instrumentations) {
       if (each instanceof ClientMetrics metrics) {
         metrics.monitor(member);
@@ -164,8 +173,13 @@ final class ListenerFactory {
     return member;
   }
 
-  private Listener forQueue(QueueListener annotation, ListenerMethod method) {
-    Properties settings = settings(annotation.workers(), annotation.properties());
+  private Listener forQueue(QueueListener annotation, String bean, Method declared) {
+    var method =
+        new ListenerMethod(context.getBean(bean), declared, QueueRecord.class, annotation.batch());
+    Properties settings =
+        settings(
+            annotation.workers(), annotation.batchSize(), annotation.batchWaitMillis(), method);
+    override(settings, annotation.properties());
     settings.put("queue", resolve(annotation.queue()));
     settings.putIfAbsent("wait.for.queue", true);
     for (String property : annotation.properties()) {
@@ -193,20 +207,46 @@ final class ListenerFactory {
       QueueConsumerConfig config, Serde<Object> keys, Serde<Object> values, ListenerMethod method) {
     AsyncQueueHandler<Object, Object> async = job -> method.invoke(job, job.value());
     QueueHandler<Object, Object> blocking = async::handle;
+    BatchHandler<QueueRecord<Object, Object>> batch =
+        jobs -> method.invokeBatch(jobs, QueueRecord::value);
     for (Instrumentation each : instrumentations) {
-      async = each.asyncQueueHandler(async);
-      blocking = each.queueHandler(blocking);
+      Instrumentation named = each.forQueue(config.queue());
+      async = named.asyncQueueHandler(async);
+      blocking = named.queueHandler(blocking);
+      batch = named.queueBatchHandler(batch);
     }
-    return method.isAsync()
-        ? client.subscribeQueueAsync(config, keys, values, async)
-        : client.subscribeQueue(config, keys, values, blocking);
+    QueueSubscription member =
+        method.isBatch()
+            ? client.subscribeQueueBatch(config, keys, values, batch)
+            : method.isAsync()
+                ? client.subscribeQueueAsync(config, keys, values, async)
+                : client.subscribeQueue(config, keys, values, blocking);
+    for (Instrumentation each : instrumentations) {
+      if (each instanceof ClientMetrics metrics) {
+        metrics.monitor(member);
+      }
+    }
+    return member;
   }
 
-  private Properties settings(int workers, String[] overrides) {
+  private Properties settings(int workers, int batchSize, long waitMillis, ListenerMethod method) {
+    if (!method.isBatch() && (batchSize != 0 || waitMillis != -1)) {
+      throw new IllegalArgumentException("batchSize and batchWaitMillis need batch = true");
+    }
     Properties settings = properties.toClientProperties();
     if (workers != 0) {
       settings.put("workers", workers);
     }
+    if (batchSize != 0) {
+      settings.put("handler.batch.size", batchSize);
+    }
+    if (waitMillis != -1) {
+      settings.put("handler.batch.wait.ms", waitMillis);
+    }
+    return settings;
+  }
+
+  private void override(Properties settings, String[] overrides) {
     for (String override : overrides) {
       String[] keyAndValue = resolve(override).split("=", 2);
       if (keyAndValue.length < 2) {
@@ -214,7 +254,6 @@ final class ListenerFactory {
       }
       settings.put(keyAndValue[0].strip(), keyAndValue[1]);
     }
-    return settings;
   }
 
   private Listener listener(

@@ -2,10 +2,15 @@ package io.millrace.spring;
 
 import static org.springframework.core.annotation.AnnotatedElementUtils.hasAnnotation;
 
+import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.queue.QueueRecord;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.CompletionStage;
+import java.util.function.Function;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.KotlinDetector;
 import org.springframework.core.ResolvableType;
@@ -19,11 +24,13 @@ final class ListenerMethod {
   private final Method method;
   private final ResolvableType parameter;
   private final boolean takesRecord;
+  private final boolean batch;
 
   /**
    * @param recordType the class of the whole record, which the method may take instead of the value
+   * @param batch whether the method takes a list of those
    */
-  ListenerMethod(Object bean, Method declared, Class<?> recordType) {
+  ListenerMethod(Object bean, Method declared, Class<?> recordType, boolean batch) {
     Class<?> target = AopUtils.getTargetClass(bean);
     this.bean = bean;
     this.method = AopUtils.selectInvocableMethod(declared, bean.getClass());
@@ -47,9 +54,26 @@ final class ListenerMethod {
     if (AopUtils.isCglibProxy(bean) && Modifier.isFinal(method.getModifiers())) {
       throw new IllegalArgumentException("a listener of a proxied bean must not be final");
     }
-    this.parameter = ResolvableType.forMethodParameter(declared, 0, target);
+    ResolvableType type = ResolvableType.forMethodParameter(declared, 0, target);
+    ResolvableType element = type.as(Iterable.class).getGeneric();
+    if (batch && (isAsync() || !type.toClass().isAssignableFrom(List.class))) {
+      throw new IllegalArgumentException("a batch listener must take a List and return void");
+    }
+    if (!batch && element.toClass() == recordType) {
+      throw new IllegalArgumentException("a listener for a list of records needs batch = true");
+    }
+    this.batch = batch;
+    this.parameter = batch ? element : type;
     this.takesRecord = parameter.toClass() == recordType;
+    if (!takesRecord
+        && List.of(ConsumerRecord.class, QueueRecord.class).contains(parameter.toClass())) {
+      throw new IllegalArgumentException("this listener's records are " + recordType.getName());
+    }
     ReflectionUtils.makeAccessible(method);
+  }
+
+  boolean isBatch() {
+    return batch;
   }
 
   boolean isAsync() {
@@ -66,8 +90,17 @@ final class ListenerMethod {
 
   /** Returns the method's stage, or null if it has none. Throws what the method throws. */
   CompletionStage<?> invoke(Object record, Object value) throws Exception {
+    return call(takesRecord ? record : value);
+  }
+
+  /** Passes a list that the method may change, for example to sort it. */
+  <R> void invokeBatch(List<R> records, Function<R, Object> valueOf) throws Exception {
+    call(new ArrayList<>(takesRecord ? records : records.stream().map(valueOf).toList()));
+  }
+
+  private CompletionStage<?> call(Object argument) throws Exception {
     try {
-      return (CompletionStage<?>) method.invoke(bean, takesRecord ? record : value);
+      return (CompletionStage<?>) method.invoke(bean, argument);
     } catch (InvocationTargetException e) {
       ReflectionUtils.rethrowException(e.getCause());
       throw e;

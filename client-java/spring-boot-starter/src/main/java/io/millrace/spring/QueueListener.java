@@ -40,6 +40,22 @@ public @interface QueueListener {
   int workers() default 0;
 
   /**
+   * Whether the method is a {@link io.millrace.client.consumer.BatchHandler}. It then returns
+   * {@code void}, and takes a {@code List} of values or of {@code QueueRecord<K, V>}. Without this,
+   * a {@code List} is the value of one record.
+   */
+  boolean batch() default false;
+
+  /** The most records in a batch. The default is {@code handler.batch.size}, or else 500. */
+  int batchSize() default 0;
+
+  /**
+   * How long a batch may wait to fill, in milliseconds. The default is {@code
+   * handler.batch.wait.ms}, or else 50.
+   */
+  long batchWaitMillis() default -1;
+
+  /**
    * The name of an {@code Executor} bean to run on. By default, each worker is a thread, which is
    * virtual if {@code spring.threads.virtual.enabled} is set.
    */

@@ -9,6 +9,7 @@ import static org.springframework.boot.context.properties.bind.DataObjectPropert
 
 import com.fasterxml.jackson.databind.ObjectMapper;
 import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.Tags;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.CleanupPolicy;
@@ -125,12 +126,99 @@ class StarterIT {
       var queues = context.getBean(MillraceClient.class).admin().queues();
       await().until(() -> queues.describe(topic + "-jobs").join().counts().deadLettered() == 1);
       MeterRegistry meters = context.getBean(MeterRegistry.class);
-      var handled = meters.get("millrace.client.handled.records").functionCounter();
+      var handled =
+          meters
+              .get("millrace.client.handled.records")
+              .tag("group", topic + "-group")
+              .functionCounter();
       await().until(() -> handled.count() == 1);
       var timers = meters.find("millrace.client.handler.duration");
       await().until(() -> timers.timers().size() == 2);
       assertThat(meters.get("millrace.client.send.duration").timer().count()).isEqualTo(1);
       assertThat(health(context).getStatus()).isEqualTo(Status.UP);
+    }
+  }
+
+  static class Batches {
+    final BlockingQueue<List<Order>> batches = new LinkedBlockingQueue<>();
+
+    @Bean
+    MeterRegistry meters() {
+      return new SimpleMeterRegistry();
+    }
+
+    @GroupListener(
+        group = "${topic}-values",
+        topics = "${topic}",
+        batch = true,
+        batchSize = 2,
+        batchWaitMillis = 20_000)
+    void values(List<Order> orders) {
+      batches.add(orders);
+    }
+
+    @GroupListener(
+        group = "${topic}-records",
+        topics = "${topic}",
+        batch = true,
+        batchSize = 2,
+        batchWaitMillis = 20_000)
+    void records(List<ConsumerRecord<String, Order>> orders) {
+      batches.add(orders.stream().map(ConsumerRecord::value).toList());
+    }
+
+    @QueueListener(queue = "${topic}-jobs", batch = true, batchSize = 2, batchWaitMillis = 20_000)
+    void jobs(List<QueueRecord<?, Order>> jobs) {
+      batches.add(jobs.stream().map(QueueRecord::value).toList());
+    }
+  }
+
+  @Test
+  void batchListenersGetListsAndAreMeasuredByGroupAndQueue() throws Exception {
+    try (var context = start(Declared.class, Batches.class)) {
+      Order salt = new Order("salt", 2);
+      for (int i = 0; i < 4; i++) {
+        send(context, salt);
+      }
+      for (int i = 0; i < 3 * 2; i++) {
+        assertThat(context.getBean(Batches.class).batches.take()).containsExactly(salt, salt);
+      }
+      MeterRegistry meters = context.getBean(MeterRegistry.class);
+      for (Tags tags :
+          List.of(Tags.of("group", topic + "-values"), Tags.of("queue", topic + "-jobs"))) {
+        var handled = meters.get("millrace.client.handled.records").tags(tags).functionCounter();
+        await().until(() -> handled.count() == 4);
+        assertThat(meters.get("millrace.client.handler.duration").tags(tags).timer().count())
+            .isEqualTo(2);
+      }
+    }
+  }
+
+  static class Outage {
+    volatile boolean down = true;
+
+    @GroupListener(id = "bill", group = "${topic}-group", topics = "${topic}")
+    @QueueListener(id = "ship", queue = "${topic}-jobs")
+    void work(String order) {
+      if (down) {
+        throw new IllegalStateException("the database is down");
+      }
+    }
+  }
+
+  @Test
+  void healthIsDownWhileNearlyEverythingFails() {
+    try (var context = start(Declared.class, Outage.class)) {
+      awaitHealth(context, Status.UP, "RUNNING");
+      var producer = context.getBean(MillraceClient.class).producer();
+      for (int i = 0; i < 100; i++) {
+        producer.send(ProducerRecord.of(topic, new byte[] {(byte) i}, new byte[1]));
+      }
+      List<Listener> listeners = context.getBean(Listeners.class).all();
+      await().until(() -> listeners.stream().allMatch(each -> each.problem().isPresent()));
+      awaitHealth(context, Status.DOWN, "bill: RUNNING", "ship: RUNNING");
+      context.getBean(Outage.class).down = false;
+      awaitHealth(context, Status.UP, "RUNNING");
     }
   }
 
@@ -256,7 +344,7 @@ class StarterIT {
   void applicationStartsWithoutBrokersAndDeclaresLater() throws Exception {
     try (var cluster = EmbeddedCluster.builder().brokers(1).topic("plain", 1).start()) {
       String address = cluster.bootstrapServers();
-cluster.kill(1);
+      cluster.kill(1);
       try (var context = startOn(address, topic, Declared.class, Pair.class);
           var conflicting = startOn(address, "plain", Empty.class, Conflicts.class, Pair.class)) {
         awaitHealth(context, Status.DOWN, topic + "-jobs] not declared");
@@ -277,18 +365,17 @@ cluster.kill(1);
             "--topic=" + topic);
   }
 
-  static class NeedsMoreBrokers {
+  static class Orphan {
     @Bean
-    TopicSpec replicated() {
-      return TopicSpec.of("replicated", 1, 3);
+    QueueSpec orphan() {
+      return QueueSpec.of("orphan", "of-another-service");
     }
   }
 
   @Test
   void rejectedDeclarationHoldsUpNeitherTheStartupNorTheOthers() {
-    try (var context = start(NeedsMoreBrokers.class, Declared.class)) {
-      assertThat(health(context).toString())
-          .contains("[replicated] not declared: NOT_ENOUGH_BROKERS");
+    try (var context = start(Orphan.class, Declared.class)) {
+      assertThat(health(context).toString()).contains("[orphan] not declared: UNKNOWN_TOPIC");
     }
   }
 
@@ -297,6 +384,26 @@ cluster.kill(1);
     Future<?> work(String job) {
       return new CompletableFuture<>();
     }
+  }
+
+  static class ForgetsBatch {
+    @QueueListener(queue = "${topic}-jobs")
+    void work(List<QueueRecord<?, Order>> jobs) {}
+  }
+
+  static class SetsOnlyABatchSize {
+    @QueueListener(queue = "${topic}-jobs", batchSize = 10)
+    void work(List<Order> orders) {}
+  }
+
+  static class BatchWithoutAList {
+    @QueueListener(queue = "${topic}-jobs", batch = true)
+    void work(Order order) {}
+  }
+
+  static class TakesAGroupsRecord {
+    @QueueListener(queue = "${topic}-jobs")
+    void work(ConsumerRecord<?, Order> order) {}
   }
 
   static class AcksManually {
@@ -333,6 +440,14 @@ cluster.kill(1);
     assertThatThrownBy(() -> start(Declared.class, ReturnsAFuture.class))
         .hasStackTraceContaining("ReturnsAFuture.work(java.lang.String): a listener must");
 
+    assertThatThrownBy(() -> start(Declared.class, ForgetsBatch.class))
+        .hasStackTraceContaining("needs batch = true");
+    assertThatThrownBy(() -> start(Declared.class, SetsOnlyABatchSize.class))
+        .hasStackTraceContaining("need batch = true");
+    assertThatThrownBy(() -> start(Declared.class, BatchWithoutAList.class))
+        .hasStackTraceContaining("must take a List");
+    assertThatThrownBy(() -> start(Declared.class, TakesAGroupsRecord.class))
+        .hasStackTraceContaining("listener's records are");
     assertThatThrownBy(() -> start(Declared.class, AcksManually.class))
         .hasStackTraceContaining("cannot use ack.mode=manual");
     assertThatThrownBy(() -> start(Declared.class, RunsAsync.class))

@@ -11,12 +11,14 @@ import io.millrace.client.consumer.ConsumerStats;
 import io.millrace.client.consumer.GroupMember;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.queue.QueueMember;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
 import java.util.function.ToDoubleFunction;
 
 /**
@@ -26,24 +28,26 @@ import java.util.function.ToDoubleFunction;
  * <pre>{@code
  * ClientMetrics metrics = new ClientMetrics(registry, "billing");
  * Producer<byte[], byte[]> producer = metrics.producer(client.producer());
- * Subscription subscription = client.subscribe(config, metrics.handler(this::process));
+ * var handler = metrics.forGroup(config.group()).handler(this::process);
+ * Subscription subscription = client.subscribe(config, handler);
  * metrics.monitor(subscription);
  * }</pre>
  *
  * <p>Names start with {@code millrace.client.}. Timers have the tags {@code topic} and {@code
- * error}, which is the exception's simple class name or {@code none}. Lag is reported by the
- * brokers.
+ * error}, which is the exception's simple class name or {@code none}. The meters of consumers have
+ * the tags {@code group} and {@code queue}, one of which is {@code none}. A handler's timer gets
+ * them from {@link #forGroup} or {@link #forQueue}. Lag is reported by the brokers.
  */
 public final class ClientMetrics extends Instrumentation implements AutoCloseable {
 
   private static final String PREFIX = "millrace.client.";
 
-  private record TimerKey(String operation, String topic, String error) {}
+  private record TimerKey(String operation, Tags tags, String topic, String error) {}
 
   private final MeterRegistry registry;
   private final Tags tags;
   private final Map<TimerKey, Timer> timers = new ConcurrentHashMap<>();
-  private final List<GroupMember> members = new CopyOnWriteArrayList<>();
+  private final Map<Owner, List<Supplier<ConsumerStats>>> members = new ConcurrentHashMap<>();
   private final List<Meter> memberMeters = new ArrayList<>();
 
   /**
@@ -58,69 +62,90 @@ public final class ClientMetrics extends Instrumentation implements AutoCloseabl
 
   @Override
   <K, V> Send<K, V> beginSend(ProducerRecord<K, V> record) {
-    return new Send<>(record, time("send", record.topic()));
+    return new Send<>(record, time("send", tags, record.topic()));
   }
 
   @Override
-  Measurement beginHandler(ConsumerRecord<?, ?> record) {
-    return time("handler", record.topic());
+  Measurement beginHandler(Owner owner, List<ConsumerRecord<?, ?>> records) {
+    return time("handler", tagsOf(owner), topicOf(records));
   }
 
-  private Measurement time(String operation, String topic) {
+  /** Sets both tags, because Prometheus requires the same ones for all meters of a name. */
+  private Tags tagsOf(Owner owner) {
+    return tags.and("group", owner.group(), "queue", owner.queue());
+  }
+
+  private Measurement time(String operation, Tags tags, String topic) {
     long startNanos = System.nanoTime();
     return new Measurement(
-        () -> () -> {}, failure -> record(operation, topic, failure, startNanos));
+        () -> () -> {}, failure -> record(operation, tags, topic, failure, startNanos));
   }
 
-  private void record(String operation, String topic, Throwable failure, long startNanos) {
+  private void record(
+      String operation, Tags tags, String topic, Throwable failure, long startNanos) {
     String error = failure == null ? "none" : failure.getClass().getSimpleName();
     timers
-        .computeIfAbsent(new TimerKey(operation, topic, error), this::register)
+        .computeIfAbsent(new TimerKey(operation, tags, topic, error), this::register)
         .record(System.nanoTime() - startNanos, TimeUnit.NANOSECONDS);
   }
 
   private Timer register(TimerKey key) {
     return Timer.builder(PREFIX + key.operation + ".duration")
         .description("Time until a " + key.operation + " succeeds or fails")
-        .tags(tags.and("topic", key.topic, "error", key.error))
+        .tags(key.tags.and("topic", key.topic, "error", key.error))
         .register(registry);
   }
 
   /**
    * Publishes the {@link ConsumerStats} of a consumer or subscription. The values of several
-   * members are summed. Members are referenced until {@link #close}, so that the counters never
-   * decrease.
+   * members of one group are summed. Members are referenced until {@link #close}, so that the
+   * counters never decrease.
    */
-  public synchronized void monitor(GroupMember member) {
-    members.add(Checks.notNull("member", member));
-    if (!memberMeters.isEmpty()) {
+  public void monitor(GroupMember member) {
+    monitor(new Owner(Checks.notNull("member", member).group(), Owner.NONE), member::stats);
+  }
+
+  /** Like {@link #monitor(GroupMember)}, for a consumer of a queue. */
+  public void monitor(QueueMember member) {
+    monitor(new Owner(Owner.NONE, Checks.notNull("member", member).queue()), member::stats);
+  }
+
+  private synchronized void monitor(Owner owner, Supplier<ConsumerStats> stats) {
+    members.computeIfAbsent(owner, key -> new CopyOnWriteArrayList<>()).add(stats);
+    if (members.get(owner).size() > 1) {
       return;
     }
-    counter("handled.records", "Records processed successfully", ConsumerStats::handled);
-    counter("failed.attempts", "Failed attempts to process a record", ConsumerStats::failed);
-    counter("retries", "Attempts that followed a failure", ConsumerStats::retriedInPlace);
-    counter("dead.letters", "Records sent to a dead-letter topic", ConsumerStats::deadLetters);
-    counter("dropped.records", "Records discarded after a failure", ConsumerStats::dropped);
-    counter("lost.records", "Records deleted before processing", ConsumerStats::recordsLost);
-    counter("commits", "Successful offset commits", ConsumerStats::commits);
-    counter("slowdowns", "Times that nearly all records failed", ConsumerStats::slowdowns);
+    counter(owner, "handled.records", "Records processed successfully", ConsumerStats::handled);
+    counter(owner, "failed.attempts", "Failed attempts to process a record", ConsumerStats::failed);
+    counter(owner, "retries", "Attempts that followed a failure", ConsumerStats::retriedInPlace);
+    counter(
+        owner, "dead.letters", "Records sent to a dead-letter topic", ConsumerStats::deadLetters);
+    counter(owner, "dropped.records", "Records discarded after a failure", ConsumerStats::dropped);
+    counter(owner, "lost.records", "Records deleted before processing", ConsumerStats::recordsLost);
+    counter(owner, "commits", "Successful offset commits", ConsumerStats::commits);
+    counter(owner, "slowdowns", "Times that nearly all records failed", ConsumerStats::slowdowns);
     memberMeters.add(
-        Gauge.builder(PREFIX + "unacknowledged.records", () -> sum(ConsumerStats::unacknowledged))
+        Gauge.builder(
+                PREFIX + "unacknowledged.records", () -> sum(owner, ConsumerStats::unacknowledged))
             .description("Records queued or being processed")
-            .tags(tags)
+            .tags(tagsOf(owner))
             .register(registry));
   }
 
-  private void counter(String name, String help, ToDoubleFunction<ConsumerStats> value) {
+  private void counter(
+      Owner owner, String name, String help, ToDoubleFunction<ConsumerStats> value) {
     memberMeters.add(
-        FunctionCounter.builder(PREFIX + name, this, metrics -> metrics.sum(value))
+        FunctionCounter.builder(PREFIX + name, this, metrics -> metrics.sum(owner, value))
             .description(help)
-            .tags(tags)
+            .tags(tagsOf(owner))
             .register(registry));
   }
 
-  private double sum(ToDoubleFunction<ConsumerStats> value) {
-    return members.stream().map(GroupMember::stats).mapToDouble(value).sum();
+  private double sum(Owner owner, ToDoubleFunction<ConsumerStats> value) {
+    return members.getOrDefault(owner, List.of()).stream()
+        .map(Supplier::get)
+        .mapToDouble(value)
+        .sum();
   }
 
   /** Removes the meters from the registry. Close the producers and consumers first. */

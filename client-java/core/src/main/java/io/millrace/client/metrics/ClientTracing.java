@@ -9,6 +9,7 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.producer.ProducerRecord;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 
 /**
@@ -25,8 +26,9 @@ import java.util.Map;
  * <p>A send is the observation {@code millrace.send}, which lasts until its future completes. The
  * tracer's headers, such as {@code traceparent}, replace any of the same name in the record. Each
  * attempt of a handler is an observation {@code millrace.process}, whose parent is that send. It is
- * current while the handler runs, but not in the callbacks of a stage that the handler returns.
- * Span names and attributes follow OpenTelemetry's conventions for messaging.
+ * current while the handler runs, but not in the callbacks of a stage that the handler returns. A
+ * batch continues the trace of its first record. Span names and attributes follow OpenTelemetry's
+ * conventions for messaging.
  */
 public final class ClientTracing extends Instrumentation {
 
@@ -50,12 +52,17 @@ public final class ClientTracing extends Instrumentation {
   }
 
   @Override
-  Measurement beginHandler(ConsumerRecord<?, ?> record) {
+  Measurement beginHandler(Owner owner, List<ConsumerRecord<?, ?>> records) {
+    ConsumerRecord<?, ?> record = records.get(0);
     ReceiverContext<ConsumerRecord<?, ?>> context =
         new ReceiverContext<>(ConsumerRecord::header, Kind.CONSUMER);
     context.setCarrier(record);
     return measure(
-        create("process", record.topic(), context)
+        create("process", topicOf(records), context)
+            .lowCardinalityKeyValue("messaging.consumer.group.name", owner.group())
+            .lowCardinalityKeyValue("messaging.destination.subscription.name", owner.queue())
+            .highCardinalityKeyValue(
+                "messaging.batch.message_count", String.valueOf(records.size()))
             .highCardinalityKeyValue(
                 "messaging.destination.partition.id", String.valueOf(record.partition()))
             .highCardinalityKeyValue("messaging.millrace.offset", String.valueOf(record.offset()))

@@ -1,6 +1,7 @@
 package io.millrace.client.metrics;
 
 import io.millrace.client.consumer.AsyncRecordHandler;
+import io.millrace.client.consumer.BatchHandler;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.internal.util.Checks;
@@ -10,8 +11,11 @@ import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.queue.AsyncQueueHandler;
 import io.millrace.client.queue.QueueHandler;
+import io.millrace.client.queue.QueueRecord;
+import java.util.List;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.Supplier;
 
 /**
@@ -55,11 +59,50 @@ public abstract class Instrumentation {
   /** The record to send, which may have gained headers, and the measurement of its send. */
   record Send<K, V>(ProducerRecord<K, V> record, Measurement measurement) {}
 
+  /** The group or the queue that a handler works for. The other name is {@code none}. */
+  record Owner(String group, String queue) {
+    static final String NONE = "none";
+    static final Owner UNNAMED = new Owner(NONE, NONE);
+  }
+
   Instrumentation() {}
 
   abstract <K, V> Send<K, V> beginSend(ProducerRecord<K, V> record);
 
-  abstract Measurement beginHandler(ConsumerRecord<?, ?> record);
+  abstract Measurement beginHandler(Owner owner, List<ConsumerRecord<?, ?>> records);
+
+  private Measurement beginHandler(ConsumerRecord<?, ?> record) {
+    return beginHandler(Owner.UNNAMED, List.of(record));
+  }
+
+  static String topicOf(List<ConsumerRecord<?, ?>> records) {
+    String first = records.get(0).topic();
+    return records.stream().allMatch(each -> each.topic().equals(first)) ? first : "multiple";
+  }
+
+  /** Returns a view whose handlers report the name of their group. */
+  public Instrumentation forGroup(String group) {
+    return ownedBy(new Owner(Checks.notNull("group", group), Owner.NONE));
+  }
+
+  /** Returns a view whose handlers report the name of their queue. */
+  public Instrumentation forQueue(String queue) {
+    return ownedBy(new Owner(Owner.NONE, Checks.notNull("queue", queue)));
+  }
+
+  private Instrumentation ownedBy(Owner owner) {
+    return new Instrumentation() {
+      @Override
+      <K, V> Send<K, V> beginSend(ProducerRecord<K, V> record) {
+        return Instrumentation.this.beginSend(record);
+      }
+
+      @Override
+      Measurement beginHandler(Owner unnamed, List<ConsumerRecord<?, ?>> records) {
+        return Instrumentation.this.beginHandler(owner, records);
+      }
+    };
+  }
 
   /** Returns a view of the producer that reports its sends. Closing it closes the producer. */
   public <K, V> Producer<K, V> producer(Producer<K, V> producer) {
@@ -86,6 +129,32 @@ public abstract class Instrumentation {
           return HandlerCall.DONE;
         };
     return asyncQueueHandler(blocking)::handle;
+  }
+
+  /**
+   * Like {@link #handler}. A batch is one call. If it mixes topics, its topic is {@code multiple}.
+   */
+  public <K, V> BatchHandler<ConsumerRecord<K, V>> batchHandler(
+      BatchHandler<ConsumerRecord<K, V>> handler) {
+    return batches(handler, record -> record);
+  }
+
+  /** Like {@link #queueHandler}. A batch is one call. */
+  public <K, V> BatchHandler<QueueRecord<K, V>> queueBatchHandler(
+      BatchHandler<QueueRecord<K, V>> handler) {
+    return batches(handler, QueueRecord::record);
+  }
+
+  private <R> BatchHandler<R> batches(
+      BatchHandler<R> handler, Function<R, ConsumerRecord<?, ?>> recordOf) {
+    Checks.notNull("handler", handler);
+    return batch ->
+        beginHandler(Owner.UNNAMED, batch.stream().map(recordOf).toList())
+            .<CompletionStage<?>, Exception>during(
+                () -> {
+                  handler.handle(batch);
+                  return HandlerCall.DONE;
+                });
   }
 
   /** Like {@link #handler}. A call lasts until its stage completes. */

@@ -732,6 +732,14 @@ class ReaderTest {
     assertThat(reader.poll(Duration.ofMinutes(1)))
         .map(ConsumerRecord::value)
         .containsExactly("t[a, b, t.invoice]");
+
+    var handled = new CompletableFuture<String>();
+    client.subscribe(
+        ConsumerConfig.builder("g", "t").build(),
+        Serdes.string(),
+        new TypeHeaderSerde(),
+        record -> handled.complete(record.value()));
+    assertThat(handled.join()).isEqualTo("t[a, b, t.invoice]");
   }
 
   @Test

@@ -299,7 +299,7 @@ class MonitoringIT extends MonitoringTestBase {
         var subscription =
             client.subscribe(
                 fromEarliest("stats", "clicks"),
-                metrics.handler(MonitoringTestBase::rejectFirst))) {
+                metrics.forGroup("stats").handler(MonitoringTestBase::rejectFirst))) {
       metrics.monitor(subscription);
       for (int bytes : new int[] {1, 1, 1, 2 << 20}) {
         producer.send(ProducerRecord.of("clicks", null, new byte[bytes]));
@@ -310,10 +310,10 @@ class MonitoringIT extends MonitoringTestBase {
                   .contains(
                       "send.duration(TIMER)[client='web', error='none', topic='clicks']; count=3.0",
                       "error='RecordTooLargeException', topic='clicks']; count=1.0",
-                      "handler.duration(TIMER)[client='web', error='none', topic='clicks']; count=2.0",
-                      "error='PermanentFailureException', topic='clicks']; count=1.0",
-                      "handled.records(COUNTER)[client='web']; count=2.0",
-                      "dead.letters(COUNTER)[client='web']; count=1.0"));
+                      "handler.duration(TIMER)[client='web', error='none', group='stats', queue='none', topic='clicks']; count=2.0",
+                      "error='PermanentFailureException', group='stats', queue='none', topic='clicks']; count=1.0",
+                      "handled.records(COUNTER)[client='web', group='stats', queue='none']; count=2.0",
+                      "dead.letters(COUNTER)[client='web', group='stats', queue='none']; count=1.0"));
     }
     assertThat(registry.getMeters()).isEmpty();
   }

@@ -124,6 +124,23 @@ class TracingIT extends ConsumerTestBase {
   }
 
   @Test
+  void batchContinuesTheTraceOfItsFirstRecord() throws Exception {
+    createTopic(1);
+    SpanData send = sendInARequest();
+    client.producer().send(record("ben", "salt")).get();
+
+    client.subscribeBatch(
+        config().batchSize(2).batchWait(Duration.ofSeconds(20)).build(),
+        Serdes.bytes(),
+        Serdes.bytes(),
+        tracing.forGroup(group).batchHandler(batch -> {}));
+
+    SpanData batch = awaitSpans(SpanKind.CONSUMER, 1).get(0);
+    assertChildOf(send, batch);
+    assertThat(batch.getAttributes().toString()).contains("message_count=2", "group.name=" + group);
+  }
+
+  @Test
   void sendThatThrowsEndsItsSpan() {
     var producer = tracing.producer(client.producer());
     assertThatThrownBy(() -> producer.send(ProducerRecord.of("bad name", new byte[0])))

@@ -33,8 +33,8 @@ public record RecordDecoder<K, V>(Serde<K> keySerde, Serde<V> valueSerde) {
           stored.partition(),
           stored.offset(),
           stored.timestampMillis(),
-          keySerde.deserialize(copy(stored.key())),
-          valueSerde.deserialize(copy(stored.value())),
+          keySerde.deserialize(stored.topic(), headers, copy(stored.key())),
+          valueSerde.deserialize(stored.topic(), headers, copy(stored.value())),
           headers);
     } catch (UncheckedIOException e) {
       throw e.getCause();
