@@ -137,7 +137,7 @@ class CarelessHandlersIT {
 
   @Property(tries = 2)
   @Tag("faults")
-  void onlyBadRecordsAreDeadLetteredWithTheDefaults(@ForAll long seed) throws Exception {
+  void defaultsDeadLetterOnlyBadRecords(@ForAll long seed) throws Exception {
     check(Script.generate(seed, 3_000, 1));
   }
 
