@@ -34,7 +34,8 @@ public final class FailureHeaderNames {
           STACK,
           FIRST_AT,
           LAST_AT,
-          QueueHeaders.REDRIVE_GROUP);
+          QueueHeaders.REDRIVE_GROUP,
+          QueueHeaders.REDRIVE_SCOPE);
 
   /** Identifies the latest run of {@code dlq redrive} to send a record. */
   public static final String REDRIVE_RUN = "redrive-run";

@@ -181,7 +181,7 @@ final class DedupWindow {
     return record.logTime() - now.elapsed() <= MAX_LOG_TIME_LEAD_MILLIS
         && !record.aborted()
         && !state.isDuplicate(record.offset())
-        && record.header(QueueHeaders.REDRIVE_GROUP) == null
+        && filter.redriveTarget(record) == null
         && filter.matches(record);
   }
 

@@ -36,7 +36,7 @@ record QueueRecord(
   /** Includes the day by which a producer's clock may be ahead. */
   private static final long MAX_DELAY_MILLIS = QueueHeaders.MAX_DELAY.plusDays(1).toMillis();
 
-  /** Longer than any time, priority or queue name. */
+  /** Longer than any time, priority, queue name or redrive scope. */
   private static final int MAX_TEXT_BYTES = 1024;
 
   private static final int INVALID = -1;
@@ -49,7 +49,8 @@ record QueueRecord(
           QueueHeaders.TTL,
           QueueHeaders.PRIORITY,
           QueueHeaders.MESSAGE_ID,
-          QueueHeaders.REDRIVE_GROUP);
+          QueueHeaders.REDRIVE_GROUP,
+          QueueHeaders.REDRIVE_SCOPE);
 
   private static final byte[][] ENCODED_NAMES =
       NAMES.stream().map(name -> name.getBytes(StandardCharsets.UTF_8)).toArray(byte[][]::new);

@@ -22,18 +22,29 @@ final class RecordFilter {
   }
 
   private final String queueName;
+  private final String topic;
   private final List<Condition> conditions;
 
   RecordFilter(QueueInfo queue) {
     queueName = queue.getName();
+    topic = queue.getTopic();
     conditions = queue.getSettings().getFiltersList().stream().map(Condition::new).toList();
   }
 
   boolean matches(QueueRecord record) {
-    String redrivenTo = record.text(QueueHeaders.REDRIVE_GROUP);
+    String redrivenTo = redriveTarget(record);
     if (redrivenTo != null) {
       return redrivenTo.equals(queueName);
     }
     return conditions.isEmpty() || conditions.stream().allMatch(each -> each.matches(record));
+  }
+
+  /** Returns the only group that receives a redriven dead letter, or null for any other record. */
+  String redriveTarget(QueueRecord record) {
+    String scope = record.text(QueueHeaders.REDRIVE_SCOPE);
+    var view = record.view();
+    return scope == null || scope.equals(QueueHeaders.redriveScope(topic, view.key(), view.value()))
+        ? record.text(QueueHeaders.REDRIVE_GROUP)
+        : null;
   }
 }

@@ -224,7 +224,8 @@ public final class ClientConfig {
 
     /**
      * Sets how long an operation waits for a missing topic. A broker may learn of a new topic
-     * slightly later than its creator. Default: 1 s. Property: {@code unknown.topic.timeout.ms}.
+     * slightly later than its creator. A producer waits for its {@code maxBlock} as well. Default:
+     * 1 s. Property: {@code unknown.topic.timeout.ms}.
      */
     public Builder unknownTopicTimeout(Duration unknownTopicTimeout) {
       this.unknownTopicTimeout = unknownTopicTimeout;

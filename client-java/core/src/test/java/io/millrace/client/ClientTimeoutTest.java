@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.internal.util.ManualClock;
+import io.millrace.client.producer.ProducerConfig;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.MetadataRequest;
 import java.time.Duration;
@@ -60,7 +61,10 @@ class ClientTimeoutTest {
             .metadataMaxAge(Duration.ofMillis(100))
             .build();
     try (MillraceClient client = MillraceClient.connect(config)) {
-      failure(client.producer().send(to("nosuch", 0, "a")));
+      failure(
+          client
+              .producer(ProducerConfig.builder().maxBlock(Duration.ZERO).build())
+              .send(to("nosuch", 0, "a")));
       new ManualClock(cluster, client)
           .advanceUntil(
               STEP,

@@ -66,7 +66,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
         if (i % OTHERS_PER_POISON == 0) {
           producer.send(keyed("one", "bad", "bad" + i));
         }
-        producer.sendBlocking(keyed("one", "k" + i % 40, "v" + i), Duration.ofMinutes(3));
+        producer.send(keyed("one", "k" + i % 40, "v" + i));
       }
     }
     int poison = (OTHERS + OTHERS_PER_POISON - 1) / OTHERS_PER_POISON;

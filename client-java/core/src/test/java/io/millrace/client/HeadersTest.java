@@ -7,9 +7,13 @@ import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.producer.MessageIds;
+import io.millrace.client.producer.Priority;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.StandardHeaders;
+import io.millrace.common.FailureHeaderNames;
 import io.millrace.common.Header;
+import io.millrace.common.QueueHeaders;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashSet;
@@ -141,10 +145,76 @@ class HeadersTest {
         .containsSubsequence("RuntimeException", "text omitted", "the root");
   }
 
+  /** Kotlin cannot infer a type parameter that only the result mentions. */
   @Test
-  void recordWithoutAKeyTakesItsKeyTypeFromItsUse() {
-    ProducerRecord<String, String> record =
-        ProducerRecord.of("t", "value").withPartition(1).withMessageId("id");
-    assertThat(record.key()).isNull();
+  void chainedMethodsHaveNoTypeParameters() {
+    assertThat(ProducerRecord.class.getMethods())
+        .filteredOn(method -> method.getName().startsWith("with"))
+        .allMatch(method -> method.getTypeParameters().length == 0);
+  }
+
+  private static List<Header> consumedHeaders() {
+    return record(
+            ProducerRecord.of("t", "v")
+                .withDelay(Duration.ofSeconds(1))
+                .withTtl(Duration.ofSeconds(2))
+                .withPriority(Priority.LOW)
+                .withHeader(QueueHeaders.EXPIRES_AT, "1")
+                .withHeader(QueueHeaders.REDRIVE_GROUP, "g")
+                .withHeader(QueueHeaders.REDRIVE_SCOPE, "t/0/0")
+                .withHeader(FailureHeaderNames.REDRIVE_RUN, "run")
+                .withMessageId("id")
+                .withHeader("trace", "7")
+                .headers())
+        .headers();
+  }
+
+  @Test
+  void forwardingLeavesOutWhatSteeredTheDelivery() {
+    List<Header> consumed = consumedHeaders();
+    assertThat(consumed).hasSize(10);
+    for (var next :
+        List.of(
+            ProducerRecord.of("next", "v").withHeaders(consumed),
+            new ProducerRecord<>("t", 0, "k", "v", new ArrayList<>(consumed), null))) {
+      assertThat(next.headers()).extracting(Header::key).containsExactly("message-id", "trace");
+    }
+  }
+
+  @Test
+  void explicitDelayAppliesBeforeAndAfterForwarding() {
+    var next = ProducerRecord.of("next", "v");
+    Duration delay = Duration.ofSeconds(5);
+    var header = new Header(QueueHeaders.DELAY, Records.bytes("5000"));
+    assertThat(next.withHeaders(consumedHeaders()).withDelay(delay).headers()).contains(header);
+    assertThat(next.withDelay(delay).withHeaders(consumedHeaders()).headers()).contains(header);
+    assertThat(next.withHeaders(List.of(header)).headers()).contains(header);
+  }
+
+  @Test
+  void deadLetterKeepsThePriorityAndTheRedriveRun() {
+    var failure = new FailureHeaders("t", 0, 0, 0, "g", 1, FailureKind.UNKNOWN, null, null, 0, 0);
+    var letter = ProducerRecord.of("dlq", "v").withHeaders(failure.addTo(consumedHeaders()));
+    assertThat(letter.headers())
+        .extracting(Header::key)
+        .contains("queue-priority", "redrive-run")
+        .doesNotContain("redrive-group", "redrive-scope");
+  }
+
+  @Test
+  void redriveTargetAppliesOnlyToItsTopicKeyAndValue() {
+    byte[] a = {1};
+    byte[] b = {2};
+    var unscoped = ProducerRecord.of("t", a, a).withHeader(QueueHeaders.REDRIVE_GROUP, "g");
+    var headers =
+        unscoped
+            .withHeader(QueueHeaders.REDRIVE_SCOPE, QueueHeaders.redriveScope("t", a, a))
+            .headers();
+    assertThat(FailureHeaders.isAddressedTo("g", "t", a, a, headers)).isTrue();
+    assertThat(FailureHeaders.isAddressedTo("other", "t", a, a, headers)).isFalse();
+    assertThat(FailureHeaders.isAddressedTo("other", "t", a, a, unscoped.headers())).isFalse();
+    assertThat(FailureHeaders.isAddressedTo("other", "next", a, a, headers)).isTrue();
+    assertThat(FailureHeaders.isAddressedTo("other", "t", null, a, headers)).isTrue();
+    assertThat(FailureHeaders.isAddressedTo("other", "t", a, b, headers)).isTrue();
   }
 }

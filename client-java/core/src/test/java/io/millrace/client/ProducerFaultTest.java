@@ -8,7 +8,6 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.errors.ClientClosedException;
 import io.millrace.client.errors.DeliveryTimeoutException;
-import io.millrace.client.errors.UnknownTopicException;
 import io.millrace.client.fake.FakeCluster;
 import io.millrace.client.fake.Fault;
 import io.millrace.client.producer.Producer;
@@ -352,28 +351,6 @@ class ProducerFaultTest extends ProducerFixture {
     MillraceException failure = failure(send(producer, 0, 1).get(0));
     assertThat(failure.code()).isEqualTo(ErrorCode.UNSUPPORTED_VERSION);
     get(send(producer, 1, 1).get(0));
-  }
-
-  @Test
-  void topicDeletionFailsPendingSends() {
-    Producer<byte[], byte[]> producer = singleBatches();
-    get(send(producer, 0, 1).get(0));
-    cluster.deleteTopic("t");
-    MillraceException failure = failure(send(producer, 1, 1).get(0));
-    assertThat(failure).isInstanceOf(UnknownTopicException.class);
-    assertThat(failure.getMessage()).contains("deleted");
-    cluster.createTopic("t", 1);
-    await().untilAsserted(() -> get(producer.send(to("t", 0, "new"))));
-  }
-
-  @Test
-  void recreatedTopicIsDistinct() {
-    Producer<byte[], byte[]> producer = singleBatches();
-    get(send(producer, 0, 1).get(0));
-    cluster.deleteTopic("t");
-    cluster.createTopic("t", 1);
-    assertThat(failure(send(producer, 1, 1).get(0))).isInstanceOf(UnknownTopicException.class);
-    assertThat(get(send(producer, 2, 1).get(0)).offset()).isZero();
   }
 
   // Closing

@@ -20,6 +20,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.FailureHeaderNames;
 import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
+import io.millrace.common.QueueHeaders;
 import io.millrace.common.TopicPartition;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -110,7 +111,11 @@ public final class Redrive {
   public Result run(DeadLetters.Selection selection, Listener listener)
       throws InterruptedException {
     // The original topic may have accepted a record that fits its limit only when it is compressed.
-    var config = ProducerConfig.builder().linger(Duration.ZERO).compression(Compression.GZIP);
+    var config =
+        ProducerConfig.builder()
+            .linger(Duration.ZERO)
+            .maxBlock(Duration.ZERO)
+            .compression(Compression.GZIP);
     try (Producer<byte[], byte[]> producer = client.producer(config.build());
         Reader<byte[], byte[]> reader =
             Batches.reader(client, Prefetch.DEFAULT_RECORDS, DataLossPolicy.FAIL)) {
@@ -220,12 +225,15 @@ public final class Redrive {
   /** The copy gets a new timestamp, so that neither retention nor a TTL removes it at once. */
   private ProducerRecord<byte[], byte[]> copy(ConsumerRecord<byte[], byte[]> letter) {
     List<Header> headers = new ArrayList<>(FailureHeaders.without(letter.headers()));
-    headers.removeIf(header -> header.key().equals(RUN));
+    // The copy leaves out the letter's spent headers. Only the priority applies again.
+    TextHeaders.add(headers, QueueHeaders.PRIORITY, letter.header(QueueHeaders.PRIORITY));
     TextHeaders.add(headers, RUN, run);
     TextHeaders.add(
         headers,
         FailureHeaders.REDRIVE_GROUP,
         TextHeaders.text(letter.headers(), FailureHeaderNames.GROUP));
+    String scope = QueueHeaders.redriveScope(target(letter), letter.key(), letter.value());
+    TextHeaders.add(headers, QueueHeaders.REDRIVE_SCOPE, scope);
     return ProducerRecord.of(target(letter), letter.key(), letter.value()).withHeaders(headers);
   }
 

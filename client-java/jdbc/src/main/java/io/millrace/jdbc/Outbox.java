@@ -64,10 +64,14 @@ public final class Outbox {
   }
 
   /** Serializes a record and calls {@link #add(Connection, ProducerRecord)}. */
+  @SuppressWarnings("unchecked") // The key is a K or null; see ProducerRecord.
   public <K, V> String add(
-      Connection connection, ProducerRecord<K, V> record, Serde<K> keySerde, Serde<V> valueSerde)
+      Connection connection,
+      ProducerRecord<? super K, V> record,
+      Serde<K> keySerde,
+      Serde<V> valueSerde)
       throws SQLException {
-    return add(connection, Serdes.serialize(record, keySerde, valueSerde));
+return add(connection, Serdes.serialize((ProducerRecord<K, V>) record, keySerde, valueSerde));
   }
 
   /**
@@ -78,7 +82,7 @@ public final class Outbox {
    * @throws IllegalStateException if the connection is in auto-commit mode
    * @throws RecordTooLargeException if the record exceeds 16 MiB
    */
-  public String add(Connection connection, ProducerRecord<byte[], byte[]> record)
+  public String add(Connection connection, ProducerRecord<? super byte[], byte[]> record)
       throws SQLException {
     Sql.requireTransaction(connection);
     String messageId = StandardHeaders.of(record.headers()).messageId();
@@ -111,18 +115,19 @@ public final class Outbox {
   }
 
   /** Returns 63 bits. A collision only makes two keys wait for each other. */
-  private static long keyHash(ProducerRecord<byte[], byte[]> record) {
+  private static long keyHash(ProducerRecord<?, byte[]> record) {
     if (record.key() == null) {
       return ThreadLocalRandom.current().nextLong(Long.MAX_VALUE);
     }
+    byte[] key = (byte[]) record.key();
     byte[] topic = (record.topic() + "/").getBytes(UTF_8);
-    ByteBuffer name = ByteBuffer.allocate(topic.length + record.key().length);
-    UUID digest = UUID.nameUUIDFromBytes(name.put(topic).put(record.key()).array());
+    ByteBuffer name = ByteBuffer.allocate(topic.length + key.length);
+    UUID digest = UUID.nameUUIDFromBytes(name.put(topic).put(key).array());
     return (digest.getMostSignificantBits() ^ digest.getLeastSignificantBits()) >>> 1;
   }
 
-  private static int checkedSize(ProducerRecord<byte[], byte[]> record) {
-    long size = length(record.key()) + length(record.value());
+  private static int checkedSize(ProducerRecord<?, byte[]> record) {
+    long size = length((byte[]) record.key()) + length(record.value());
     for (Header header : record.headers()) {
       size += header.key().length() + length(header.value());
     }

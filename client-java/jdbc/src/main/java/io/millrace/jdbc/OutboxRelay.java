@@ -110,6 +110,7 @@ public final class OutboxRelay implements AutoCloseable {
     ProducerConfig producerConfig =
         ProducerConfig.builder()
             .linger(Duration.ZERO)
+            .maxBlock(Duration.ZERO) // The table is where rows wait for space or a topic.
             .bufferBytes(2L * (MAX_IN_FLIGHT_BYTES + Outbox.MAX_RECORD_BYTES))
             .requestTimeout(timeout)
             .deliveryTimeout(timeout)

@@ -48,10 +48,9 @@ class EmbeddedClusterIT {
         client.producer(ProducerConfig.builder().batchBytes(4096).build())) {
       for (int i = 0; i < records; i++) {
         acks.add(
-            producer.sendBlocking(
+            producer.send(
                 new ProducerRecord<>(
-                    "orders", i % 2, bytes("k" + i % 10), bytes("v" + i), List.of(), null),
-                Duration.ofMinutes(3)));
+                    "orders", i % 2, bytes("k" + i % 10), bytes("v" + i), List.of(), null)));
         if (i == records / 2) {
           int leader = cluster.leaderOf("orders", 0);
           cluster.kill(leader);

@@ -36,7 +36,6 @@ import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -167,9 +166,7 @@ class LimitsIT {
     // Each leader may spend only its share of the budget, so all of them need jobs.
     try (var producer = client.producer()) {
       for (int i = 0; i < 100_000; i++) {
-        producer.sendBlocking(
-            ProducerRecord.of(TOPICS.get(0), ("key" + i).getBytes(UTF_8), VALUE),
-            Duration.ofMinutes(1));
+        producer.send(ProducerRecord.of(TOPICS.get(0), ("key" + i).getBytes(UTF_8), VALUE));
       }
     }
     fill(

@@ -99,20 +99,21 @@ class OverloadIT {
         ProducerConfig.builder()
             .compression(Compression.NONE)
             .bufferBytes(16 << 20)
+            .maxBlock(TIMEOUT)
             .deliveryTimeout(TIMEOUT);
     ProducerRecord<byte[], byte[]> record = ProducerRecord.of(PARTITION.topic(), null, VALUE);
     try (MillraceClient client = connect();
         var producer = client.producer(config.build())) {
       var acks = new ArrayList<CompletableFuture<RecordMetadata>>();
       for (int i = 0; i < RECORDS_EACH; i++) {
-        var ack = producer.send(record);
+        var ack = producer.trySend(record);
         if (ack.isCompletedExceptionally()) {
           assertThat(ack)
               .failsWithin(Duration.ZERO)
               .withThrowableThat()
               .withCauseInstanceOf(BufferFullException.class);
           blockedSends.incrementAndGet();
-          ack = producer.sendBlocking(record, TIMEOUT);
+          ack = producer.send(record);
         }
         acks.add(ack);
       }

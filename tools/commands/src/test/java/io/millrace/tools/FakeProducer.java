@@ -44,7 +44,7 @@ public final class FakeProducer {
             new Class<?>[] {Producer.class},
             (proxy, method, args) -> {
               switch (method.getName()) {
-                case "sendBlocking" -> {
+                case "send" -> {
                   return send((ProducerRecord<byte[], byte[]>) args[0]);
                 }
                 case "close" ->

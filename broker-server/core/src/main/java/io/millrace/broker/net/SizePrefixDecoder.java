@@ -1,5 +1,8 @@
 package io.millrace.broker.net;
 
+import io.millrace.common.ErrorCode;
+import io.millrace.protocol.frame.FrameFormat;
+import io.millrace.protocol.frame.Frames;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelInboundHandlerAdapter;
@@ -92,11 +95,23 @@ final class SizePrefixDecoder extends ChannelInboundHandlerAdapter {
     long size = Integer.toUnsignedLong(prefix.clear().getInt(0));
     int limit = maxFrameBytes.getAsInt();
     if (size > limit) {
+      rejectNativeClient(ctx, in);
       throw new TooLongFrameException(
           "the frame has %d bytes and the limit is %d. Check the port, login and max.frame.bytes"
               .formatted(size, limit));
     }
     return ctx.alloc().buffer((int) Math.min(size, in.readableBytes()), (int) size);
+  }
+
+  /** If the size is really the start of a native frame, tells the client in its own protocol. */
+  private void rejectNativeClient(ChannelHandlerContext ctx, ByteBuf in) {
+    if (prefix.getShort(0) == FrameFormat.MAGIC && in.isReadable(Short.BYTES + Integer.BYTES)) {
+      int kind = in.readUnsignedShort();
+      int correlation = in.readInt();
+      String text = "this port is for Kafka clients; use the broker's native port";
+      ctx.writeAndFlush(
+          Frames.errorResponse(ctx.alloc(), kind, correlation, ErrorCode.MALFORMED_REQUEST, text));
+    }
   }
 
   @Override

@@ -62,6 +62,7 @@ final class Actions {
     var config =
         ProducerConfig.builder()
             .requestTimeout(Calls.TIMEOUT)
+            .maxBlock(Duration.ZERO)
             .deliveryTimeout(SEND_TIMEOUT)
             .build();
     try (var producer = client.producer(config, Serdes.string(), Serdes.string())) {

@@ -2,6 +2,7 @@ package io.millrace.client.consumer;
 
 import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.common.Header;
+import io.millrace.common.QueueHeaders;
 import io.millrace.common.TopicPartition;
 import java.util.List;
 
@@ -14,7 +15,8 @@ import java.util.List;
  * @param timestampMillis the record's timestamp, in milliseconds since the epoch
  * @param key the key, or null
  * @param value the value, or null
- * @param headers the headers, in the order they were written
+ * @param headers the headers, in the order they were written. They are safe to forward: a delay,
+ *     TTL, priority or redrive target is {@linkplain Header#spent spent}.
  * @param <K> the key type; {@code byte[]} without a serde
  * @param <V> the value type; {@code byte[]} without a serde
  */
@@ -26,6 +28,16 @@ public record ConsumerRecord<K, V>(
     K key,
     V value,
     List<Header> headers) {
+
+  public ConsumerRecord {
+    if (TextHeaders.any(headers, ConsumerRecord::steers)) {
+      headers = headers.stream().map(h -> new Header(h.key(), h.value(), steers(h))).toList();
+    }
+  }
+
+  private static boolean steers(Header header) {
+    return QueueHeaders.STEERING.contains(header.key());
+  }
 
   public TopicPartition topicPartition() {
     return new TopicPartition(topic, partition);

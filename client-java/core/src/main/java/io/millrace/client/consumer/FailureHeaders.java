@@ -68,9 +68,14 @@ public record FailureHeaders(
   }
 
   /** Returns false for a dead letter that was redriven for another group. */
-  public static boolean isAddressedTo(String group, List<Header> headers) {
+  public static boolean isAddressedTo(
+      String group, String topic, byte[] key, byte[] value, List<Header> headers) {
     String target = TextHeaders.text(headers, REDRIVE_GROUP);
-    return target == null || target.equals(group);
+    if (target == null || target.equals(group)) {
+      return true;
+    }
+    String scope = TextHeaders.text(headers, QueueHeaders.REDRIVE_SCOPE);
+    return scope != null && !scope.equals(QueueHeaders.redriveScope(topic, key, value));
   }
 
   private static long number(List<Header> headers, String name, long defaultValue) {
@@ -95,6 +100,8 @@ public record FailureHeaders(
   /** Returns the given headers with their failure headers replaced by these. */
   public List<Header> addTo(List<Header> headers) {
     List<Header> all = new ArrayList<>(without(headers));
+    // A dead letter keeps the spent headers too. A redrive looks for the id of its run there.
+    all.replaceAll(header -> new Header(header.key(), header.value()));
     TextHeaders.add(all, FailureHeaderNames.ORIGIN_TOPIC, originTopic);
     TextHeaders.add(all, FailureHeaderNames.ORIGIN_PARTITION, originPartition);
     TextHeaders.add(all, FailureHeaderNames.ORIGIN_OFFSET, originOffset);

@@ -4,8 +4,8 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 
 /**
- * The producer's buffer is full and the record was not accepted. Retry later or use {@code
- * sendBlocking}.
+ * The producer's buffer is full and the record was not accepted. {@code send} fails with this after
+ * waiting for {@code maxBlock}, and {@code trySend} at once.
  */
 public final class BufferFullException extends MillraceException {
 

@@ -11,16 +11,15 @@ record InstrumentedProducer<K, V>(Producer<K, V> producer, Instrumentation instr
     implements Producer<K, V> {
 
   @Override
-  public CompletableFuture<RecordMetadata> send(ProducerRecord<K, V> record) {
+  public CompletableFuture<RecordMetadata> send(ProducerRecord<? super K, V> record) {
     var send = instrumentation.beginSend(record);
     return send.measurement().during(() -> producer.send(send.record()));
   }
 
   @Override
-  public CompletableFuture<RecordMetadata> sendBlocking(
-      ProducerRecord<K, V> record, Duration maxBlock) throws InterruptedException {
+  public CompletableFuture<RecordMetadata> trySend(ProducerRecord<? super K, V> record) {
     var send = instrumentation.beginSend(record);
-    return send.measurement().during(() -> producer.sendBlocking(send.record(), maxBlock));
+    return send.measurement().during(() -> producer.trySend(send.record()));
   }
 
   @Override

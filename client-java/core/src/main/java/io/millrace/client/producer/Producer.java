@@ -20,7 +20,7 @@ import java.util.concurrent.CompletableFuture;
  *
  * <p><b>Errors.</b> A failed future holds a {@link io.millrace.common.MillraceException}. Its
  * {@code outcome()} is NOT_DONE if the record was certainly not stored, and UNKNOWN if it may have
- * been.
+ * been. Failed sends are also logged as warnings, at a limited rate and with counts.
  *
  * <p><b>Callbacks.</b> Futures complete on the client's single callback thread. A slow callback
  * delays other callbacks but not network I/O. A callback may call any method of the producer, but
@@ -33,21 +33,24 @@ import java.util.concurrent.CompletableFuture;
 public interface Producer<K, V> extends AutoCloseable {
 
   /**
-   * Serializes and buffers a record. Never blocks, even if no broker is reachable. If the buffer is
-   * full, the future fails with {@link io.millrace.client.errors.BufferFullException}. An exception
-   * from a serde is thrown to the caller.
+   * Serializes and buffers a record. If the buffer is full, waits up to {@link
+   * ProducerConfig.Builder#maxBlock} for space, also in a callback. After that time, the future
+   * fails with {@link io.millrace.client.errors.BufferFullException}. Closing the producer or an
+   * interrupt ends the wait and fails the future; the interrupt flag stays set. An exception from a
+   * serde is thrown to the caller.
+   *
+   * <p>If no broker is reachable or the topic does not exist yet, the record waits in the buffer.
    *
    * @return a future that completes when a majority of the partition's replicas has the record
    * @throws IllegalArgumentException if the topic name, a header or the timestamp is invalid
    */
-  CompletableFuture<RecordMetadata> send(ProducerRecord<K, V> record);
+  CompletableFuture<RecordMetadata> send(ProducerRecord<? super K, V> record);
 
   /**
-   * Like {@link #send}, but waits up to {@code maxBlock} for buffer space. It does not wait when
-   * called from a callback, because space is freed only after callbacks have run.
+   * Like {@link #send}, but never waits, which suits an event loop. If the buffer is full, the
+   * returned future has already failed.
    */
-  CompletableFuture<RecordMetadata> sendBlocking(ProducerRecord<K, V> record, Duration maxBlock)
-      throws InterruptedException;
+  CompletableFuture<RecordMetadata> trySend(ProducerRecord<? super K, V> record);
 
   /**
    * Sends buffered records without lingering and waits until all earlier sends have succeeded or

@@ -21,6 +21,7 @@ public record ProducerConfig(
     int batchBytes,
     Compression compression,
     long bufferBytes,
+    Duration maxBlock,
     Duration deliveryTimeout,
     Duration requestTimeout,
     int maxInFlightPerPartition,
@@ -41,6 +42,7 @@ public record ProducerConfig(
     Checks.between("batchBytes", batchBytes, MIN_BATCH_BYTES, MAX_BATCH_BYTES);
     Checks.notNull("compression", compression);
     Checks.atLeast("bufferBytes", bufferBytes, batchBytes);
+    Checks.millis("maxBlock", maxBlock, 0);
     Checks.millis("deliveryTimeout", deliveryTimeout, 1, MAX_DELIVERY_TIMEOUT.toMillis());
     Checks.millis("requestTimeout", requestTimeout, 1, Integer.MAX_VALUE);
     Checks.between("maxInFlightPerPartition", maxInFlightPerPartition, 1, 5);
@@ -61,6 +63,7 @@ public record ProducerConfig(
         .integer("batch.size", builder::batchBytes)
         .enumValue("compression.type", Compression.class, builder::compression)
         .longValue("buffer.memory", builder::bufferBytes)
+        .millis("max.block.ms", builder::maxBlock)
         .millis("delivery.timeout.ms", builder::deliveryTimeout)
         .millis("request.timeout.ms", builder::requestTimeout)
         .integer("max.in.flight.requests.per.connection", builder::maxInFlightPerPartition)
@@ -82,6 +85,7 @@ public record ProducerConfig(
     private int batchBytes = 128 << 10;
     private Compression compression = Compression.NONE;
     private long bufferBytes = 32L << 20;
+    private Duration maxBlock = Duration.ofMinutes(1);
     private Duration deliveryTimeout = Duration.ofMinutes(2);
     private Duration requestTimeout = Duration.ofSeconds(30);
     private int maxInFlightPerPartition = 5;
@@ -122,8 +126,9 @@ public record ProducerConfig(
 
     /**
      * Sets the memory for unacknowledged records, counting 64 extra bytes for each. A batch
-     * reserves memory in steps of at least 4 KiB, so allow that much for each batch in flight.
-     * Default: 32 MiB. Property: {@code buffer.memory}.
+     * reserves memory in steps of at least 4 KiB, so allow that much for each batch in flight. The
+     * last record that is accepted can exceed the limit. Default: 32 MiB. Property: {@code
+     * buffer.memory}.
      */
     public Builder bufferBytes(long bufferBytes) {
       this.bufferBytes = bufferBytes;
@@ -131,8 +136,18 @@ public record ProducerConfig(
     }
 
     /**
-     * Sets the time limit of a send, and of each step of a transaction's commit, retries included;
-     * at most 12 hours. Default: 2 min. Property: {@code delivery.timeout.ms}.
+     * Sets how long {@link Producer#send} waits for buffer space. A buffered record also waits this
+     * long for a missing topic to be created, within its delivery timeout. Default: 1 min.
+     * Property: {@code max.block.ms}.
+     */
+    public Builder maxBlock(Duration maxBlock) {
+      this.maxBlock = maxBlock;
+      return this;
+    }
+
+    /**
+     * Sets the time limit of a buffered record, and of each step of a transaction's commit, retries
+     * included; at most 12 hours. Default: 2 min. Property: {@code delivery.timeout.ms}.
      */
     public Builder deliveryTimeout(Duration deliveryTimeout) {
       this.deliveryTimeout = deliveryTimeout;
@@ -196,6 +211,7 @@ public record ProducerConfig(
           batchBytes,
           compression,
           bufferBytes,
+          maxBlock,
           deliveryTimeout,
           requestTimeout,
           maxInFlightPerPartition,

@@ -14,15 +14,16 @@ import java.util.Locale;
  * A record to send. Do not modify a {@code byte[]} key or value, or the headers, until the send
  * completes: the producer cannot copy them before it knows the topic's partitions.
  *
- * <p>The {@code with} methods take their key type {@code T} from where the result is used. Java
- * infers {@code Object} for the missing key in {@code of(topic, value).withMessageId(id)}, and a
- * {@code Producer<String, String>} would not accept that. If there is a key, it must be a {@code
- * T}.
+ * <p>Java infers the key type {@code Object} for {@code of(topic, value).withMessageId(id)}. So
+ * that a {@code Producer<String, String>} accepts that record, it takes any supertype of its key
+ * type. If there is a key, it must have the producer's key type.
  *
  * @param partition null to choose by the key's hash, as Kafka's default partitioner does. Without a
  *     key, the message id is hashed. Records with neither go to one partition per batch (KIP-480).
  * @param key may be null
  * @param value may be null
+ * @param headers may be those of a consumed record, whose {@linkplain Header#spent spent} headers
+ *     are left out
  * @param timestampMillis milliseconds since the epoch; null for the send time, or -1 for none. It
  *     may be ahead by the topic's {@code max-timestamp-ahead}, which is one day by default.
  */
@@ -31,7 +32,16 @@ public record ProducerRecord<K, V>(
 
   public ProducerRecord {
     Checks.notNull("topic", topic);
-    headers = headers == null ? List.of() : headers;
+    headers = withoutSpent(headers);
+  }
+
+  private static List<Header> withoutSpent(List<Header> headers) {
+    if (headers == null) {
+      return List.of();
+    }
+    return TextHeaders.any(headers, Header::spent)
+        ? headers.stream().filter(header -> !header.spent()).toList()
+        : headers;
   }
 
   public static <K, V> ProducerRecord<K, V> of(String topic, K key, V value) {
@@ -48,21 +58,31 @@ public record ProducerRecord<K, V>(
     return new ProducerRecord<>(topic, partition, key, value, List.of(), null);
   }
 
-  public <T extends K> ProducerRecord<T, V> withPartition(int partition) {
-    return new ProducerRecord<>(topic, partition, inferredKey(), value, headers, timestampMillis);
+  public ProducerRecord<K, V> withPartition(int partition) {
+    return new ProducerRecord<>(topic, partition, key, value, headers, timestampMillis);
   }
 
-  /** Replaces all headers, including a delay, TTL, priority or message id. */
-  public <T extends K> ProducerRecord<T, V> withHeaders(List<Header> headers) {
-    return new ProducerRecord<>(topic, partition, inferredKey(), value, headers, timestampMillis);
+  /**
+   * Replaces the headers, including the message id. This record keeps its own delay, TTL and
+   * priority, unless the list sets new ones. Those of a consumed record are not passed on.
+   */
+  public ProducerRecord<K, V> withHeaders(List<Header> headers) {
+    List<Header> all = new ArrayList<>(withoutSpent(headers));
+    for (Header own : this.headers) {
+      if (QueueHeaders.STEERING.contains(own.key())
+          && !TextHeaders.any(all, header -> header.key().equals(own.key()))) {
+        all.add(own);
+      }
+    }
+    return new ProducerRecord<>(topic, partition, key, value, all, timestampMillis);
   }
 
-  public <T extends K> ProducerRecord<T, V> withTimestamp(long timestampMillis) {
-    return new ProducerRecord<>(topic, partition, inferredKey(), value, headers, timestampMillis);
+  public ProducerRecord<K, V> withTimestamp(long timestampMillis) {
+    return new ProducerRecord<>(topic, partition, key, value, headers, timestampMillis);
   }
 
   /** Adds a header with a UTF-8 value, replacing any with the same name. */
-  public <T extends K> ProducerRecord<T, V> withHeader(String name, String text) {
+  public <S extends CharSequence> ProducerRecord<K, V> withHeader(String name, S text) {
     List<Header> all = new ArrayList<>(headers);
     all.removeIf(header -> header.key().equals(name));
     TextHeaders.add(all, name, Checks.notNull(name, text));
@@ -75,7 +95,7 @@ public record ProducerRecord<K, V>(
    *
    * @throws InvalidDelayException unless the delay is from 0 to 30 days and shorter than the TTL
    */
-  public <T extends K> ProducerRecord<T, V> withDelay(Duration delay) {
+  public ProducerRecord<K, V> withDelay(Duration delay) {
     long millis = Checks.delay("delay", delay, Duration.ZERO, QueueHeaders.MAX_DELAY);
     // The due time is more precise. The duration ends the delay if a clock is set back.
     return withDuration(QueueHeaders.DELAY, millis)
@@ -88,13 +108,13 @@ public record ProducerRecord<K, V>(
    *
    * @throws InvalidDelayException unless the time is positive and longer than the delay
    */
-  public <T extends K> ProducerRecord<T, V> withTtl(Duration ttl) {
+  public ProducerRecord<K, V> withTtl(Duration ttl) {
     return withDuration(
         QueueHeaders.TTL, Checks.delay("ttl", ttl, Duration.ofMillis(1), Checks.FOREVER));
   }
 
-  private <T extends K> ProducerRecord<T, V> withDuration(String header, long millis) {
-    ProducerRecord<T, V> result = withHeader(header, Long.toString(millis));
+  private ProducerRecord<K, V> withDuration(String header, long millis) {
+    ProducerRecord<K, V> result = withHeader(header, Long.toString(millis));
     Long due = TextHeaders.number(result.headers, QueueHeaders.DELAY);
     Long expiry = TextHeaders.number(result.headers, QueueHeaders.TTL);
     if (due != null && expiry != null && expiry <= due) {
@@ -105,19 +125,14 @@ public record ProducerRecord<K, V>(
   }
 
   /** Sets the record's priority in queues. Key order takes precedence. Default: normal. */
-  public <T extends K> ProducerRecord<T, V> withPriority(Priority priority) {
+  public ProducerRecord<K, V> withPriority(Priority priority) {
     return withHeader(
         QueueHeaders.PRIORITY,
         Checks.notNull("priority", priority).name().toLowerCase(Locale.ROOT));
   }
 
   /** Sets the id by which a queue with a deduplication window recognizes a repeated record. */
-  public <T extends K> ProducerRecord<T, V> withMessageId(String id) {
+  public ProducerRecord<K, V> withMessageId(String id) {
     return withHeader(QueueHeaders.MESSAGE_ID, id);
-  }
-
-  @SuppressWarnings("unchecked") // T is K, or the key is null; see the class comment.
-  private <T extends K> T inferredKey() {
-    return (T) key;
   }
 }

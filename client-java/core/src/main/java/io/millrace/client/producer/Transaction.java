@@ -21,14 +21,14 @@ import java.util.concurrent.CompletableFuture;
 public interface Transaction<K, V> {
 
   /**
-   * Adds a record to the transaction. Waits for buffer space if there is none. There is no need to
-   * wait for the future, because the commit does so. An exception from a serde is thrown to the
-   * caller.
+   * Adds a record to the transaction. Waits for buffer space as {@link Producer#send} does. There
+   * is no need to wait for the future, because the commit does so. An exception from a serde is
+   * thrown to the caller.
    *
    * @return a future that completes when the record is stored, which does not mean committed
    * @throws IllegalArgumentException if the topic name, a header or the timestamp is invalid
    */
-  CompletableFuture<RecordMetadata> send(ProducerRecord<K, V> record);
+  CompletableFuture<RecordMetadata> send(ProducerRecord<? super K, V> record);
 
   /**
    * Acknowledges consumed records if the transaction commits. Use it instead of {@link

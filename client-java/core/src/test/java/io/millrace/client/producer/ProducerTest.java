@@ -259,34 +259,24 @@ class ProducerTest {
     assertThat(next).hasSize(4).allSatisfy((k, n) -> assertThat(n).isEqualTo(5_000));
   }
 
+  @Test
+  void acceptsAChainedRecordWithoutAKey() {
+    get(client.producer().send(ProducerRecord.of("t", bytes("v")).withPartition(1)));
+    assertThat(cluster.values("t", 1)).containsExactly("v");
+  }
+
   // Validation
 
   @Test
   void unknownTopicIsReportedByName() {
-    Producer<byte[], byte[]> producer = client.producer();
+    Producer<byte[], byte[]> producer =
+        client.producer(ProducerConfig.builder().maxBlock(Duration.ZERO).build());
     MillraceException failure = failure(producer.send(keyed("nosuch", "k", "v")));
     assertThat(failure).isInstanceOf(UnknownTopicException.class);
     assertThat(failure.outcome()).isEqualTo(Outcome.NOT_DONE);
     assertThat(failure.getMessage()).contains("nosuch").contains("create it");
     cluster.createTopic("nosuch", 1);
     assertThat(get(producer.send(keyed("nosuch", "k", "v"))).offset()).isZero();
-  }
-
-  @Test
-  void waitsForTopicCreatedDuringSend() {
-    client.close();
-    client =
-        MillraceClient.connect(
-            ClientConfig.builder(cluster.bootstrap())
-                .unknownTopicTimeout(Duration.ofHours(1))
-                .build());
-    Producer<byte[], byte[]> producer = client.producer();
-    CompletableFuture<RecordMetadata> early = producer.send(to("late", 0, "early"));
-    await().until(() -> cluster.seen(ApiKind.METADATA).size() > 2);
-    cluster.createTopic("late", 1);
-    CompletableFuture<RecordMetadata> later = producer.send(to("late", 0, "later"));
-    assertThat(get(early).offset()).isZero();
-    assertThat(get(later).offset()).isEqualTo(1);
   }
 
   @Test
@@ -346,7 +336,7 @@ class ProducerTest {
   }
 
   @Test
-  void fullBufferFailsSendAndBlocksSendBlocking() throws Exception {
+  void fullBufferFailsTrySendAndBlocksSend() throws Exception {
     Producer<byte[], byte[]> producer =
         client.producer(
             ProducerConfig.builder()
@@ -361,7 +351,7 @@ class ProducerTest {
     List<CompletableFuture<RecordMetadata>> accepted = new ArrayList<>();
     CompletableFuture<RecordMetadata> rejected = null;
     while (rejected == null && accepted.size() < 1_000) {
-      CompletableFuture<RecordMetadata> future = producer.send(to("t", 0, "x".repeat(1_000)));
+      CompletableFuture<RecordMetadata> future = producer.trySend(to("t", 0, "x".repeat(1_000)));
       if (future.isCompletedExceptionally()) {
         rejected = future;
       } else {
@@ -372,11 +362,8 @@ class ProducerTest {
     assertThat(failure(rejected).outcome()).isEqualTo(Outcome.NOT_DONE);
     // The size of the last batches depends on timing, but the limit does not.
     assertThat(accepted.size()).isBetween(15, 62);
-    assertThat(failure(producer.sendBlocking(to("t", 0, "x".repeat(1_000)), Duration.ofMillis(50))))
-        .isInstanceOf(BufferFullException.class);
     cluster.script((b, kind, r) -> Fault.NONE);
-    CompletableFuture<RecordMetadata> waited =
-        producer.sendBlocking(to("t", 0, "x".repeat(1_000)), Duration.ofMinutes(3));
+    CompletableFuture<RecordMetadata> waited = producer.send(to("t", 0, "x".repeat(1_000)));
     assertThat(get(waited).offset()).isEqualTo(accepted.size());
     accepted.forEach(Records::get);
   }

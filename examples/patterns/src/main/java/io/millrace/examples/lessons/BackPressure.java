@@ -9,7 +9,6 @@ import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.RecordMetadata;
 import io.millrace.examples.harness.Example;
 import io.millrace.examples.harness.Sandbox;
-import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -28,7 +27,6 @@ public final class BackPressure implements Example {
   static final int EVENTS = 2_000;
   static final int PAYMENTS = EVENTS / 20;
   private static final String PAYLOAD = "x".repeat(1_000);
-  private static final Duration MAX_BLOCK = Duration.ofMinutes(1);
 
   /** The buffer holds about 60 events. */
   private static final ProducerConfig SMALL_BUFFER =
@@ -46,8 +44,7 @@ public final class BackPressure implements Example {
 
   private interface Strategy {
     /** Returns false to tell the caller that the event was not accepted. */
-    boolean offer(Producer<String, String> producer, ProducerRecord<String, String> event)
-        throws InterruptedException;
+    boolean offer(Producer<String, String> producer, ProducerRecord<String, String> event);
   }
 
   private final AtomicInteger inFlight = new AtomicInteger();
@@ -61,31 +58,29 @@ public final class BackPressure implements Example {
         flood(sandbox, "shed", this::shed));
   }
 
-  /** The bug: {@code send} reports a full buffer through its future, which nobody reads. */
+  /** The bug: {@code trySend} reports a full buffer through its future, which nobody reads. */
   private boolean ignore(Producer<String, String> producer, ProducerRecord<String, String> event) {
-    producer.send(event);
+    producer.trySend(event);
     return true;
   }
 
   /** Slows the caller down to the speed of the brokers. */
-  private boolean block(Producer<String, String> producer, ProducerRecord<String, String> event)
-      throws InterruptedException {
-    return !producer.sendBlocking(event, MAX_BLOCK).isCompletedExceptionally();
+  private boolean block(Producer<String, String> producer, ProducerRecord<String, String> event) {
+    return !producer.send(event).isCompletedExceptionally();
   }
 
   /** Fails fast, so that the caller can try again later. */
   private boolean reject(Producer<String, String> producer, ProducerRecord<String, String> event) {
-    return !producer.send(event).isCompletedExceptionally();
+    return !producer.trySend(event).isCompletedExceptionally();
   }
 
   /** Drops clicks once the buffer is half full, which leaves the capacity to the payments. */
-  private boolean shed(Producer<String, String> producer, ProducerRecord<String, String> event)
-      throws InterruptedException {
+  private boolean shed(Producer<String, String> producer, ProducerRecord<String, String> event) {
     if (event.key().equals("click") && inFlight.get() >= SHED_THRESHOLD) {
       return false;
     }
     inFlight.incrementAndGet();
-    CompletableFuture<RecordMetadata> ack = producer.sendBlocking(event, MAX_BLOCK);
+    CompletableFuture<RecordMetadata> ack = producer.send(event);
     ack.whenComplete((metadata, error) -> inFlight.decrementAndGet());
     return !ack.isCompletedExceptionally();
   }

@@ -11,6 +11,7 @@ import io.millrace.client.consumer.Ordering;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.common.QueueHeaders;
 import io.millrace.examples.harness.Example;
 import io.millrace.examples.harness.Sandbox;
 import java.math.BigDecimal;
@@ -95,7 +96,11 @@ public final class PoisonMessage implements Example {
         sandbox.say("Redriving %s, which failed with %s", letter.key(), failure.reason());
         var copy = ProducerRecord.of(failure.originTopic(), letter.key(), letter.value());
         // Other consumer groups have seen the original, and this header makes them skip the copy.
-        producer.send(copy.withHeader(FailureHeaders.REDRIVE_GROUP, group)).join();
+        copy = copy.withHeader(FailureHeaders.REDRIVE_GROUP, group);
+        String scope =
+            QueueHeaders.redriveScope(
+                topic, string().serialize(copy.key()), string().serialize(copy.value()));
+        producer.send(copy.withHeader(QueueHeaders.REDRIVE_SCOPE, scope)).join();
       }
     }
     ConsumerConfig config = ConsumerConfig.builder(group, topic).build();

@@ -199,10 +199,9 @@ class BackupFaultsIT {
           inBackground(
               () -> {
                 for (int i = 0; running.get(); i++) {
-                  producer.sendBlocking(
+                  producer.send(
                       ProducerRecord.of(
-                          i % 3 == 0 ? "c" : "t", new byte[] {(byte) i}, new byte[30_000]),
-                      Duration.ofMinutes(1));
+                          i % 3 == 0 ? "c" : "t", new byte[] {(byte) i}, new byte[30_000]));
                 }
               });
       await().until(() -> Backups.offset(cluster.client(), FIRST, OffsetSpec.earliest()) > 0);

@@ -42,9 +42,9 @@ class ConsumerBoundsIT extends ConsumerTestBase {
       for (int i = 0; i < LATER; i++) {
         if (i % LATER_PER_STUCK == 0) {
           bad.add("bad" + i);
-          producer.sendBlocking(record("bad", "bad" + i), Duration.ofMinutes(3));
+          producer.send(record("bad", "bad" + i));
         }
-        producer.sendBlocking(record("k" + i % 500, "v" + i), Duration.ofMinutes(3));
+        producer.send(record("k" + i % 500, "v" + i));
       }
     }
     // Notes travel with the heartbeats, three per session. The instance id lets the successor

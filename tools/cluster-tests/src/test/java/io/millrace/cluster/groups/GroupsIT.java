@@ -170,9 +170,7 @@ class GroupsIT {
       while (transfers < TRANSFERS) {
         for (int i = 0; i < 20; i++) {
           acks.add(
-              producer.sendBlocking(
-                  ProducerRecord.of(TOPIC, null, ("record " + acks.size()).getBytes()),
-                  Duration.ofMillis(ClusterFixture.WAIT_MILLIS)));
+              producer.send(ProducerRecord.of(TOPIC, null, ("record " + acks.size()).getBytes())));
         }
         transfers += moveLeader(random) ? 1 : 0;
         if (transfers / 10 > coordinators) {

@@ -141,12 +141,8 @@ class QueueScaleIT {
     assertThat(consumer().poll(WAIT)).extracting(QueueRecord::value).containsExactly("v1");
   }
 
-  /** A plain send fails while the buffer is full, as it is when the broker falls behind. */
-  private void sendWhenThereIsRoom(ProducerRecord<String, String> record)
-      throws InterruptedException {
-    producer
-        .sendBlocking(record, WAIT)
-        .whenComplete((ack, error) -> sendFailure.compareAndSet(null, error));
+  private void sendWhenThereIsRoom(ProducerRecord<String, String> record) {
+    producer.send(record).whenComplete((ack, error) -> sendFailure.compareAndSet(null, error));
   }
 
   private void assertOnlyANewRecordIsDelivered(Duration delay) {

@@ -25,7 +25,6 @@ import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -86,10 +85,7 @@ class PeerAuthenticationIT {
     try (Producer<byte[], byte[]> producer = client.producer()) {
       for (int i = 0; i < count; i++) {
         byte[] value = ("v" + i).getBytes(StandardCharsets.UTF_8);
-        acks.add(
-            producer.sendBlocking(
-                ProducerRecord.of(topic, null, value),
-                Duration.ofMillis(ClusterFixture.WAIT_MILLIS)));
+        acks.add(producer.send(ProducerRecord.of(topic, null, value)));
       }
       for (CompletableFuture<RecordMetadata> ack : acks) {
         ack.get();

@@ -111,16 +111,9 @@ class LiveLogIT {
     long number = 0;
     while (!stopping.get()) {
       byte[] value = ("value " + number + " ".repeat((int) (number * 37 % 500))).getBytes();
-      try {
-        producer
-            .sendBlocking(
-                ProducerRecord.of(TOPIC, Long.toString(number).getBytes(), value),
-                Duration.ofMinutes(3))
-            .whenComplete((ack, failure) -> acked.addAndGet(failure == null ? 1 : 0));
-      } catch (InterruptedException e) {
-        Thread.currentThread().interrupt();
-        return;
-      }
+      producer
+          .send(ProducerRecord.of(TOPIC, Long.toString(number).getBytes(), value))
+          .whenComplete((ack, failure) -> acked.addAndGet(failure == null ? 1 : 0));
       number++;
     }
   }

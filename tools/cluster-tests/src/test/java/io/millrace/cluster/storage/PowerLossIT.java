@@ -109,10 +109,9 @@ class PowerLossIT {
         String value = "value " + sent++ + " " + "x".repeat(random.nextInt(300));
         values.add(value);
         acks.add(
-            producer.sendBlocking(
+            producer.send(
                 new ProducerRecord<>(
-                    TOPIC, random.nextInt(PARTITIONS), null, bytes(value), List.of(), null),
-                Duration.ofMinutes(3)));
+                    TOPIC, random.nextInt(PARTITIONS), null, bytes(value), List.of(), null)));
       }
       disks.values().forEach(SimulatedDisk::kill);
       for (int id : cluster.ids()) {

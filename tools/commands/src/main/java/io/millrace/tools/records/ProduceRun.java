@@ -73,10 +73,9 @@ final class ProduceRun {
     }
   }
 
-  private void send(ProducerRecord<byte[], byte[]> record, DelimitedReader lines)
-      throws InterruptedException {
+  private void send(ProducerRecord<byte[], byte[]> record, DelimitedReader lines) {
     outcomes.track(
-        producer.sendBlocking(record, deliveryTimeout),
+        producer.send(record),
         (ack, error) -> {
           if (error != null) {
             lines.stop();

@@ -52,6 +52,11 @@ public final class ProducerOptions {
 
   /** Returns the configuration, or throws {@code UsageException} if an option is out of range. */
   public ProducerConfig config(Duration requestTimeout) {
+    return config(requestTimeout, deliveryTimeout);
+  }
+
+  /** Like {@link #config(Duration)}, with another limit for the wait for buffer space. */
+  public ProducerConfig config(Duration requestTimeout, Duration maxBlock) {
     Quantities.requireInRange(
         "--batch-bytes", batchBytes, MIN_BATCH_BYTES, (long) MAX_RECORD_BYTES);
     Quantities.requireAtLeast("--buffer-bytes", bufferBytes, batchBytes);
@@ -63,6 +68,7 @@ public final class ProducerOptions {
         .batchBytes((int) batchBytes)
         .compression(compression)
         .bufferBytes(bufferBytes)
+        .maxBlock(maxBlock)
         .deliveryTimeout(deliveryTimeout)
         .requestTimeout(requestTimeout)
         .build();

@@ -2,6 +2,7 @@ package io.millrace.tools.bench;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.TopicDescription;
+import io.millrace.client.producer.ProducerConfig;
 import io.millrace.inspect.Calls;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Progress;
@@ -130,10 +131,12 @@ final class FailoverRun {
     try (var client =
             MillraceClient.connect(cluster.clientConfig(cluster.file().addresses()).build());
         var readBack = ReadBack.open(control, topic, records, verifier);
-        var workload = new Workload(client.producer(), records, verifier)) {
-      workload.start(
-          new Workload.Plan(1, options.rate, Long.MAX_VALUE, Duration.ZERO),
-          Workload.AckListener.NONE);
+        var workload =
+            new Workload(
+                client.producer(ProducerConfig.builder().maxBlock(Duration.ZERO).build()),
+                records,
+                verifier)) {
+      workload.start(new Workload.Plan(1, options.rate, Long.MAX_VALUE), Workload.AckListener.NONE);
       boolean warmedUp = awaitSteadyAcks(workload, WARM_UP);
       workload.acks().resetGaps();
       if (!warmedUp || !awaitSteadyAcks(workload, options.steady)) {

@@ -66,9 +66,7 @@ record MillraceDriver(MillraceClient client, Duration requestTimeout) implements
         if (partition != null) {
           record = record.withPartition(partition);
         }
-        producer
-            .sendBlocking(record, config.deliveryTimeout())
-            .whenComplete((ack, error) -> done.accept(error));
+        producer.send(record).whenComplete((ack, error) -> done.accept(error));
       }
 
       @Override

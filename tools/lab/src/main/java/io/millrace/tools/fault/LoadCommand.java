@@ -92,7 +92,7 @@ public final class LoadCommand extends ClientCommand {
     Quantities.requireInRange("--size", size, 1L, (long) ProducerOptions.MAX_RECORD_BYTES);
     Quantities.requireAtLeast("--duration", duration, Duration.ofMillis(1));
     Quantities.requireAtLeast("--rate", rate, 0.0);
-    ProducerConfig config = producerOptions.config(requestTimeout());
+    ProducerConfig config = producerOptions.config(requestTimeout(), MAX_BLOCK);
     LoadRecords records = LoadRecords.ofSize(topic, (int) size);
     var target = topicOptions.ensure(admin(), topic, requestTimeout());
     try (var readBack = ReadBack.open(client(), target, records, verifier);
@@ -109,8 +109,7 @@ public final class LoadCommand extends ClientCommand {
     ScheduledExecutorService timer = Threads.newDaemonExecutor("millrace-load-status");
     timer.scheduleAtFixedRate(this::printStatus, 1, 1, TimeUnit.SECONDS);
     try {
-      workload.start(
-          new Workload.Plan(keys, rate, Long.MAX_VALUE, MAX_BLOCK), Workload.AckListener.NONE);
+      workload.start(new Workload.Plan(keys, rate, Long.MAX_VALUE), Workload.AckListener.NONE);
       if (verify) {
         readBack.start(record -> {});
       }

@@ -24,9 +24,8 @@ public final class Workload implements AutoCloseable {
    * The amount of traffic.
    *
    * @param rate records per second, or 0 for no limit
-   * @param maxBlock how long a send may wait for buffer space before it fails
    */
-  public record Plan(int keys, double rate, long maxRecords, Duration maxBlock) {}
+  public record Plan(int keys, double rate, long maxRecords) {}
 
   /** Called on the client's callback thread, with {@link System#nanoTime} readings. */
   public interface AckListener {
@@ -58,7 +57,7 @@ public final class Workload implements AutoCloseable {
   private Void sendAll(Plan plan, AckListener listener) throws InterruptedException {
     var throttler = new Throttler(plan.rate());
     for (long i = 0; i < plan.maxRecords() && !stopped; i++) {
-      send((int) (i % plan.keys()), plan.maxBlock(), listener);
+      send((int) (i % plan.keys()), listener);
       throttler.await();
     }
     acks.stillWaiting(System.nanoTime());
@@ -66,11 +65,11 @@ public final class Workload implements AutoCloseable {
     return null;
   }
 
-  private void send(int key, Duration maxBlock, AckListener listener) throws InterruptedException {
+  private void send(int key, AckListener listener) {
     long number = verifier.send(key);
     long sentNanos = System.nanoTime();
     outcomes.track(
-        producer.sendBlocking(records.record(key, number), maxBlock),
+        producer.send(records.record(key, number)),
         (ack, error) -> {
           long now = System.nanoTime();
           if (error == null) {

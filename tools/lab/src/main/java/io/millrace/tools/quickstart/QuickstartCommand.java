@@ -153,7 +153,7 @@ public final class QuickstartCommand extends Subcommand {
 
     Outcomes outcomes = workload.outcomes();
     workload.start(
-        new Workload.Plan(ORDERS, lines / SEND_SECONDS, lines, TIMEOUT), Workload.AckListener.NONE);
+        new Workload.Plan(ORDERS, lines / SEND_SECONDS, lines), Workload.AckListener.NONE);
     awaitAcks(workload, KILL_AT_PERCENT, TIMEOUT);
     cluster.broker(leader).kill();
     long ackedBefore = outcomes.done();

@@ -73,7 +73,7 @@ public final class FailurePublisher {
         ProducerRecord.of(topic, record.key(), record.value())
             .withHeaders(headers.addTo(record.headers()));
     long timestamp = record.timestampMillis();
-    return producer().send(timestamp < 0 ? copy : copy.withTimestamp(timestamp));
+    return producer().trySend(timestamp < 0 ? copy : copy.withTimestamp(timestamp));
   }
 
   private synchronized Producer<byte[], byte[]> producer() {
@@ -82,8 +82,13 @@ public final class FailurePublisher {
     }
     if (producer == null) {
       // The original topic may have accepted a record that fits only when it is compressed.
+      // A copy does not wait for a deleted topic, because its retry creates the topic again.
       producer =
-          producerFactory.apply(ProducerConfig.builder().compression(Compression.GZIP).build());
+          producerFactory.apply(
+              ProducerConfig.builder()
+                  .maxBlock(Duration.ZERO)
+                  .compression(Compression.GZIP)
+                  .build());
     }
     return producer;
   }

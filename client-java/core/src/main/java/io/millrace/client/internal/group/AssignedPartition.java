@@ -195,7 +195,8 @@ public final class AssignedPartition {
       return Fetcher.Verdict.PAUSE;
     }
     progress.take(record.offset());
-    if (!FailureHeaders.isAddressedTo(group, record.headers())) {
+    if (!FailureHeaders.isAddressedTo(
+        group, name.topic(), record.key(), record.value(), record.headers())) {
       progress.done(record.offset());
       skippedRecords = true;
       return Fetcher.Verdict.SKIP;

@@ -9,7 +9,6 @@ import io.millrace.client.internal.metadata.MetadataCache;
 import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.network.BrokerErrorException;
 import io.millrace.client.internal.util.Backoff;
-import io.millrace.client.internal.util.CallbackExecutor;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
@@ -40,19 +39,13 @@ final class BatchOutcomes {
 
   private final Sender sender;
   private final MetadataCache metadata;
-  private final CallbackExecutor callbacks;
   private final Backoff backoff;
   private final long deliveryTimeoutMillis;
 
   BatchOutcomes(
-      Sender sender,
-      MetadataCache metadata,
-      CallbackExecutor callbacks,
-      Backoff backoff,
-      long deliveryTimeoutMillis) {
+      Sender sender, MetadataCache metadata, Backoff backoff, long deliveryTimeoutMillis) {
     this.sender = sender;
     this.metadata = metadata;
-    this.callbacks = callbacks;
     this.backoff = backoff;
     this.deliveryTimeoutMillis = deliveryTimeoutMillis;
   }
@@ -100,9 +93,7 @@ final class BatchOutcomes {
       return;
     }
     FsyncPolicy fsync = Conversions.fsync(result.getFsync());
-    callbacks.execute(
-        () ->
-            batch.complete(result.getBaseOffset(), result.getTerm(), fsync, result.getDuplicate()));
+    batch.complete(result.getBaseOffset(), result.getTerm(), fsync, result.getDuplicate());
     batch.completed = true;
     batch.queue.state.acknowledged(batch);
   }
@@ -276,7 +267,8 @@ final class BatchOutcomes {
     if (batch.completed) {
       return;
     }
-    callbacks.execute(() -> batch.fail(failure));
+    sender.failures().add(batch.queue.topic(), batch.recordCount(), failure);
+    batch.fail(failure);
     batch.completed = true;
     if (batch.built != null) {
       batch.queue.state.failedPermanently(batch, failure.getMessage());
@@ -284,10 +276,8 @@ final class BatchOutcomes {
   }
 
   void failWaiting(TopicRoute.Waiting waiting, MemoryBudget budget, MillraceException failure) {
-    callbacks.execute(
-        () -> {
-          waiting.future().completeExceptionally(failure);
-          budget.release(waiting.memoryBytes());
-        });
+    sender.failures().add(waiting.record().topic(), 1, failure);
+    var future = waiting.future();
+    budget.releaseAndComplete(waiting.memoryBytes(), () -> future.completeExceptionally(failure));
   }
 }

@@ -15,13 +15,14 @@ import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.ObjIntConsumer;
 
 /**
  * Records for one partition that are sent and acknowledged together, with their futures and
  * reserved memory.
  *
- * <p>A batch is filled under its queue's lock, then belongs to the sender thread, and finally
- * completes on the callback thread.
+ * <p>A batch is filled under its queue's lock, and then belongs to the sender thread. Its futures
+ * complete on the callback thread.
  */
 final class ProducerBatch {
 
@@ -179,20 +180,27 @@ final class ProducerBatch {
     return attempt != null;
   }
 
-  /** Completes the futures. Memory is released only after their callbacks have run. */
   void complete(long baseOffset, long term, FsyncPolicy fsync, boolean duplicate) {
     String topic = queue.topic();
     int partition = queue.partition();
-    for (int i = 0; i < futures.size(); i++) {
-      futures
-          .get(i)
-          .complete(new RecordMetadata(topic, partition, baseOffset + i, term, fsync, duplicate));
-    }
-    budget.release(reservedBytes);
+    finish(
+        (future, i) ->
+            future.complete(
+                new RecordMetadata(topic, partition, baseOffset + i, term, fsync, duplicate)));
   }
 
   void fail(MillraceException failure) {
-    futures.forEach(future -> future.completeExceptionally(failure));
-    budget.release(reservedBytes);
+    finish((future, i) -> future.completeExceptionally(failure));
+  }
+
+  private void finish(ObjIntConsumer<CompletableFuture<RecordMetadata>> complete) {
+    var pending = futures; // The task must not refer to this batch, whose bytes count as free.
+    budget.releaseAndComplete(
+        reservedBytes,
+        () -> {
+          for (int i = 0; i < pending.size(); i++) {
+            complete.accept(pending.get(i), i);
+          }
+        });
   }
 }

@@ -1,8 +1,10 @@
 package io.millrace.client.internal.produce;
 
 import io.millrace.client.errors.BufferFullException;
+import io.millrace.client.errors.RequestFailedException;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.util.Checks;
+import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
@@ -11,6 +13,7 @@ import io.millrace.client.serialization.Serde;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
 import io.millrace.protocol.batch.Codecs;
 import io.millrace.protocol.message.TransactionRef;
 import java.time.Duration;
@@ -30,6 +33,9 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
 
   /** How long close waits for the sender thread to exit. */
   private static final long STOP_MILLIS = 10_000;
+
+  /** A send that has waited this long for space ends the linger of the batches that hold it. */
+  private static final long END_LINGER_MILLIS = 100;
 
   private final ClientContext context;
   private final ProducerConfig config;
@@ -54,7 +60,7 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
     this.valueSerde = Checks.notNull("valueSerde", valueSerde);
     Codecs.requireAvailable(config.compression());
     this.onClose = onClose;
-    this.budget = new MemoryBudget(config.bufferBytes());
+    this.budget = new MemoryBudget(config.bufferBytes(), context.callbacks());
     Map<String, TopicRoute> routes = new ConcurrentHashMap<>();
     this.sender = new Sender(context, config, budget, routes, name);
 
@@ -62,36 +68,63 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
   }
 
   @Override
-  public CompletableFuture<RecordMetadata> send(ProducerRecord<K, V> record) {
-    ProducerRecord<byte[], byte[]> serialized = serialize(record);
+  public CompletableFuture<RecordMetadata> send(ProducerRecord<? super K, V> record) {
+    return send(record, TimeUnit.MILLISECONDS.convert(config.maxBlock()));
+  }
+
+  @SuppressWarnings("unchecked") // The key is a K or null; see ProducerRecord.
+  private CompletableFuture<RecordMetadata> send(
+      ProducerRecord<? super K, V> record, long maxBlockMillis) {
+    Checks.notNull("record", record);
+    ProducerRecord<byte[], byte[]> serialized = null;
     try {
-      return append(serialized);
-    } catch (MillraceException e) {
-      return CompletableFuture.failedFuture(e);
+      serialized = Serdes.serialize((ProducerRecord<K, V>) record, keySerde, valueSerde);
+      return appendWithin(serialized, maxBlockMillis);
+    } catch (RuntimeException e) {
+      sender.failures().add(record.topic(), 1, e);
+      if (serialized != null && e instanceof MillraceException) {
+        return CompletableFuture.failedFuture(e);
+      }
+      throw e;
     }
   }
 
   @Override
-  public CompletableFuture<RecordMetadata> sendBlocking(
-      ProducerRecord<K, V> record, Duration maxBlock) throws InterruptedException {
-    ProducerRecord<byte[], byte[]> serialized = serialize(record);
-    long remainingNanos = TimeUnit.MILLISECONDS.toNanos(Checks.millis("maxBlock", maxBlock, 0));
+  public CompletableFuture<RecordMetadata> trySend(ProducerRecord<? super K, V> record) {
+    return send(record, 0);
+  }
+
+  private CompletableFuture<RecordMetadata> appendWithin(
+      ProducerRecord<byte[], byte[]> record, long millis) {
+    Deadline deadline = null; // Most sends need not read the clock.
     while (true) {
+      long releases = budget.releases();
       try {
-        return append(serialized);
-      } catch (MillraceException e) {
-        boolean mayWait = remainingNanos > 0 && !context.callbacks().onCallbackThread();
-        if (!(e instanceof BufferFullException && mayWait)) {
-          return CompletableFuture.failedFuture(e);
+        return append(record);
+      } catch (BufferFullException e) {
+        deadline = deadline == null ? Deadline.after(millis) : deadline;
+        if (deadline.remainingMillis() == 0) {
+          throw e;
         }
-        remainingNanos = budget.awaitFree(RecordAppender.memoryBytes(serialized), remainingNanos);
+        awaitRelease(releases, deadline);
       }
     }
   }
 
-  private ProducerRecord<byte[], byte[]> serialize(ProducerRecord<K, V> record) {
-    return Serdes.serialize(record, keySerde, valueSerde);
+  private void awaitRelease(long seen, Deadline deadline) {
+    try {
+      if (!budget.awaitRelease(seen, Math.min(END_LINGER_MILLIS, deadline.remainingMillis()))) {
+        startFlush();
+        budget.awaitRelease(seen, deadline.remainingMillis());
+      }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      throw new RequestFailedException(
+          ErrorCode.INTERRUPTED, "interrupted while waiting for buffer space", Outcome.NOT_DONE, e);
+    }
   }
+
+  
 
   private CompletableFuture<RecordMetadata> append(ProducerRecord<byte[], byte[]> record) {
     if (closing.get()) {
@@ -114,6 +147,7 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
+    sender.failures().onFlush();
   }
 
   /** Sends the buffered records without lingering, and does not wait for them. */
@@ -168,7 +202,7 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
       return;
     }
 
-    budget.close();
+    budget.wakeWaiters();
     boolean interrupted = false;
     try {
       awaitFlush(timeoutMillis);
@@ -181,6 +215,7 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
     } catch (InterruptedException e) {
       interrupted = true;
     }
+    sender.failures().logCounts();
     closeDone.countDown();
     onClose.accept(this);
     if (interrupted) {

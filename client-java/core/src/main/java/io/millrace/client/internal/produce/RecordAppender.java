@@ -49,11 +49,6 @@ final class RecordAppender {
     this.sender = sender;
   }
 
-  /** Returns an upper bound of the buffer memory that a record needs. */
-  static long memoryBytes(ProducerRecord<byte[], byte[]> record) {
-    return recordBytes(record) + ProducerBatch.RECORD_OVERHEAD_BYTES;
-  }
-
   private static long recordBytes(ProducerRecord<byte[], byte[]> record) {
     return BatchWriter.singleRecordBatchBytes(record.key(), record.value(), record.headers())
         - BatchHeader.SIZE;
@@ -145,6 +140,11 @@ final class RecordAppender {
       long recordBytes,
       CompletableFuture<RecordMetadata> future) {
     long memory = recordBytes + ProducerBatch.RECORD_OVERHEAD_BYTES;
+    // A topic that may never appear leaves as much space to the others as it takes.
+    long waitingBytes = route.waitingBytes();
+    if (waitingBytes > 0 && waitingBytes >= budget.limit() - budget.used()) {
+      throw bufferFull("check that the brokers are up and have topic '" + route.topic() + "'");
+    }
     if (!budget.tryReserve(memory)) {
       throw bufferFull();
     }
@@ -309,8 +309,14 @@ final class RecordAppender {
   }
 
   private BufferFullException bufferFull() {
+    return bufferFull(
+        budget.waitsForCallbacks()
+            ? "the callbacks of earlier sends are too slow"
+            : "send more slowly, or increase maxBlock or bufferBytes");
+  }
+
+  private BufferFullException bufferFull(String advice) {
     return new BufferFullException(
-        "the buffer is full (%s of %s bytes); use sendBlocking or increase bufferBytes"
-            .formatted(budget.used(), budget.limit()));
+        "the buffer is full (%s of %s bytes); %s".formatted(budget.used(), budget.limit(), advice));
   }
 }

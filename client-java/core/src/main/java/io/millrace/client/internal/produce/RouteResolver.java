@@ -10,22 +10,32 @@ import io.millrace.client.internal.util.Ticks;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
+import io.millrace.common.Outcome;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
- * Resolves topic routes when their metadata arrives, and fails the records of nonexistent or
- * deleted topics. Runs on the sender thread.
+ * Resolves topic routes when their metadata arrives, and fails the records of topics that stay
+ * missing. Runs on the sender thread.
  *
  * <p>When a topic grows, its old partitions reject new batches but still acknowledge duplicates.
  * Batches with an unknown outcome are therefore retried there. Once none is left, all remaining
  * records are routed again with the new partition count. The same happens when a topic becomes
  * compacted, so that its records without a key fail one by one.
+ *
+ * <p>When a topic is deleted, the records that it has certainly not stored wait for a new topic of
+ * that name. A transaction fails instead, because the new topic could get only a part of it.
  */
 final class RouteResolver {
+
+  private static final Logger LOG = LoggerFactory.getLogger(RouteResolver.class);
+  private static final long LOG_WAIT_NANOS = TimeUnit.SECONDS.toNanos(3);
 
   private final ProducerConfig config;
   private final MetadataCache metadata;
@@ -96,18 +106,44 @@ final class RouteResolver {
       long since = route.oldestNanos();
       MillraceException error =
           since == Ticks.NEVER ? null : metadata.topicError(route.topic(), since);
-      if (error != null) {
+      if (error != null && !(error instanceof UnknownTopicException)) {
         routes.remove(route.topic(), route);
         outcomes.failAll(route, budget, outcome -> error);
         i.remove();
       } else {
         metadata.track(route.topic());
+        if (error != null) {
+          expireMissing(route, now, error);
+        }
+        logLongWait(route, now, error);
         expire(route, now);
         if (metadata.reportedUnknownNanos(route.topic()) >= 0 && route.retireIfEmpty()) {
           fail(route, "topic '" + route.topic() + "' does not exist");
           i.remove();
         }
       }
+    }
+  }
+
+  /** Fails the records that have waited for maxBlock, not counting the time to reach a broker. */
+  private void expireMissing(TopicRoute route, long now, MillraceException error) {
+    route.missingSinceNanos = Math.min(route.missingSinceNanos, now);
+    long timeout = config.deliveryTimeout().toNanos();
+    long maxBlock = TimeUnit.NANOSECONDS.convert(config.maxBlock());
+    if (now - route.missingSinceNanos >= maxBlock) {
+      timeout = Math.min(timeout, maxBlock);
+    }
+    route
+        .waitingSinceBefore(now - timeout)
+        .forEach(late -> outcomes.failWaiting(late, budget, error));
+  }
+
+  private void logLongWait(TopicRoute route, long now, MillraceException errorOrNull) {
+    if (!route.waitLogged && route.oldestNanos() < now - LOG_WAIT_NANOS) {
+      route.waitLogged = true;
+      String reason =
+          errorOrNull == null ? "brokers: " + metadata.failures() : errorOrNull.getMessage();
+      LOG.warn("Records are waiting for topic '{}'; {}", route.topic(), reason);
     }
   }
 
@@ -125,8 +161,12 @@ final class RouteResolver {
     TopicView view = metadata.view().topic(route.topic());
     PartitionQueue[] queues = route.queues();
     if (view == null || !view.id().equals(queues[0].topicId())) {
-      fail(route, "topic '" + route.topic() + "' was deleted");
-      return true;
+      if (sender.transaction() == null) {
+        leaveDeletedTopic(route);
+      } else {
+        onDeleted(route);
+      }
+      return route.isRetired();
     }
     if (route.isOutdatedBy(view)) {
       if (!Arrays.stream(queues).allMatch(queue -> queue.state.canReroute())) {
@@ -157,7 +197,7 @@ final class RouteResolver {
   }
 
   /**
-   * Retires the routes of deleted topics, including topics recreated under the same name, and
+   * Finds the routes of deleted topics, including topics recreated under the same name, and
    * suspends the outdated ones.
    */
   void checkTopics(List<PartitionQueue> active) {
@@ -172,7 +212,7 @@ final class RouteResolver {
       for (TopicRoute route : routes.values()) {
         TopicView topic = view.topic(route.topic());
         if (route.resolved() != null && topic == null) {
-          fail(route, "topic '" + route.topic() + "' was deleted");
+          onDeleted(route);
         } else if (topic != null && route.isOutdatedBy(topic)) {
           route.suspend(sender::register);
         }
@@ -186,19 +226,44 @@ final class RouteResolver {
       }
       TopicView topic = view.topic(queue.topic());
       if (topic != null && !topic.id().equals(queue.topicId())) {
-        fail(route, "topic '" + queue.topic() + "' was deleted and created again");
+        onDeleted(route);
       }
     }
   }
 
+  private void onDeleted(TopicRoute route) {
+    if (sender.transaction() == null) {
+      route.suspend(sender::register);
+    } else {
+      fail(route, "topic '" + route.topic() + "' was deleted");
+    }
+  }
+
+  /** Fails the batches that a deleted topic may have stored, and makes the others wait again. */
+  private void leaveDeletedTopic(TopicRoute route) {
+    var error = unknownTopic(route, "topic '" + route.topic() + "' was deleted", Outcome.UNKNOWN);
+    for (PartitionQueue queue : route.queues()) {
+      queue.state.waitingSinceBefore(Ticks.NEVER).stream()
+          .filter(batch -> batch.maybeStored)
+          .forEach(batch -> outcomes.fail(batch, error));
+    }
+    if (Arrays.stream(route.queues()).allMatch(queue -> queue.state.canReroute())) {
+      route.unpackQueues();
+    }
+  }
+
   private void fail(TopicRoute route, String message) {
-    boolean recreated = metadata.view().topic(route.topic()) != null;
     routes.remove(route.topic(), route);
-    outcomes.failAll(
-        route,
-        budget,
-        outcome ->
-            new UnknownTopicException(
-                ErrorCode.UNKNOWN_TOPIC, route.topic(), message, outcome, recreated));
+    outcomes.failAll(route, budget, outcome -> unknownTopic(route, message, outcome));
+  }
+
+  private MillraceException unknownTopic(TopicRoute route, String message, Outcome outcome) {
+    boolean recreated = metadata.view().topic(route.topic()) != null;
+    return new UnknownTopicException(
+        ErrorCode.UNKNOWN_TOPIC,
+        route.topic(),
+        recreated ? message + " and created again" : message,
+        outcome,
+        recreated);
   }
 }

@@ -35,6 +35,7 @@ final class Sender implements Runnable {
   private final ClientContext context;
   private final MetadataCache metadata;
   private final MemoryBudget budget;
+  private final FailureLog failures;
   private final Map<String, TopicRoute> routes;
   private final long deliveryTimeoutNanos;
   private final BatchOutcomes outcomes;
@@ -75,13 +76,12 @@ final class Sender implements Runnable {
     this.context = context;
     this.metadata = context.metadata();
     this.budget = budget;
+    this.failures = new FailureLog(context);
     this.routes = routes;
     this.deliveryTimeoutNanos = config.deliveryTimeout().toNanos();
     Backoff backoff =
         new Backoff(config.retryBackoff().toMillis(), config.retryBackoffMax().toMillis());
-    this.outcomes =
-        new BatchOutcomes(
-            this, metadata, context.callbacks(), backoff, config.deliveryTimeout().toMillis());
+    this.outcomes = new BatchOutcomes(this, metadata, backoff, config.deliveryTimeout().toMillis());
     this.producerId =
         new ProducerIdSource(this, metadata, backoff, config.requestTimeout().toMillis());
     this.requests = new ProduceRequests(this, context, config);
@@ -102,6 +102,10 @@ final class Sender implements Runnable {
 
   BatchOutcomes outcomes() {
     return outcomes;
+  }
+
+  FailureLog failures() {
+    return failures;
   }
 
   ProduceRequests requests() {

@@ -21,7 +21,7 @@ import java.util.function.Consumer;
 /**
  * Maps a topic to its partition queues. Until the topic's metadata arrives, records wait here in
  * order, guarded by this object's lock. They also wait while the route is suspended because the
- * topic may have grown.
+ * topic may have grown or was deleted.
  */
 final class TopicRoute {
 
@@ -51,6 +51,13 @@ final class TopicRoute {
   private int queuesMaxRecordBytes;
 
   private volatile int sticky = -1;
+  private long waitingBytes;
+
+  /** When the brokers were first found to lack the topic. Sender thread only. */
+  long missingSinceNanos = Ticks.NEVER;
+
+  /** Whether the current wait for the topic has been logged. Sender thread only. */
+  boolean waitLogged;
 
   /**
    * @param transaction the transaction of all records, or null
@@ -96,7 +103,12 @@ final class TopicRoute {
       return false;
     }
     waiting.addLast(record);
+    waitingBytes += record.memoryBytes();
     return true;
+  }
+
+  synchronized long waitingBytes() {
+    return waitingBytes;
   }
 
   /** Makes new records wait, and passes the route to {@code toResolve} unless they already do. */
@@ -143,8 +155,10 @@ final class TopicRoute {
     Resolved resolving = new Resolved(view, queues);
     while (!waiting.isEmpty()) {
       append.accept(resolving, waiting.peekFirst());
-      waiting.removeFirst();
+      waitingBytes -= waiting.removeFirst().memoryBytes();
     }
+    missingSinceNanos = Ticks.NEVER;
+    waitLogged = false;
     resolved = resolving;
   }
 
@@ -159,8 +173,11 @@ final class TopicRoute {
     }
   }
 
-  /** Moves all batched records back to the front of the waiting ones, oldest first. */
-  private void unpackQueues() {
+  /**
+   * Moves all batched records back to the front of the waiting ones, oldest first, and drops the
+   * queues.
+   */
+  synchronized void unpackQueues() {
     List<Waiting> records = new ArrayList<>();
     for (PartitionQueue queue : queues) {
       List<ProducerBatch> batches = new ArrayList<>(queue.state.takeAll());
@@ -174,7 +191,9 @@ final class TopicRoute {
     records.sort(Comparator.comparingLong(Waiting::sinceNanos));
     for (int i = records.size() - 1; i >= 0; i--) {
       waiting.addFirst(records.get(i));
+      waitingBytes += records.get(i).memoryBytes();
     }
+    queues = new PartitionQueue[0];
   }
 
   private void createQueues(TopicView view, ProducerConfig config, MemoryBudget budget) {
@@ -197,6 +216,7 @@ final class TopicRoute {
   synchronized List<Waiting> waitingSinceBefore(long nanos) {
     List<Waiting> old = new ArrayList<>();
     while (!waiting.isEmpty() && waiting.peekFirst().sinceNanos() < nanos) {
+      waitingBytes -= waiting.peekFirst().memoryBytes();
       old.add(waiting.pollFirst());
     }
     return old;
@@ -218,13 +238,14 @@ final class TopicRoute {
     retired = true;
     List<Waiting> left = new ArrayList<>(waiting);
     waiting.clear();
+    waitingBytes = 0;
     return left;
   }
 
   /** Returns the current partition for records without a key (KIP-480). */
   int sticky(TopicView now) {
     int current = sticky;
-    return current >= 0 ? current : nextSticky(current, now);
+    return current >= 0 && current < now.partitions() ? current : nextSticky(current, now);
   }
 
   /**

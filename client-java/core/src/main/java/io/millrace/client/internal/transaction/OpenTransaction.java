@@ -42,7 +42,7 @@ final class OpenTransaction<K, V> implements Transaction<K, V> {
   private boolean empty = true;
 
   /**
-   * @param timeout limits each wait for buffer space, and the staging of offsets
+   * @param timeout limits the staging of offsets
    */
   OpenTransaction(
       ClientContext context, ProducerImpl<K, V> producer, TransactionRef ref, Duration timeout) {
@@ -53,25 +53,16 @@ final class OpenTransaction<K, V> implements Transaction<K, V> {
   }
 
   @Override
-  public CompletableFuture<RecordMetadata> send(ProducerRecord<K, V> record) {
+  public CompletableFuture<RecordMetadata> send(ProducerRecord<? super K, V> record) {
     // The application gets its own future, so that it cannot hide a failure by completing it.
     CompletableFuture<RecordMetadata> result = context.callbacks().newFuture();
     perform(
         () -> {
           empty = false;
           unfinished.incrementAndGet();
-          append(record).whenComplete((ack, error) -> onSent(result, ack, error));
+          producer.send(record).whenComplete((ack, error) -> onSent(result, ack, error));
         });
     return result;
-  }
-
-  private CompletableFuture<RecordMetadata> append(ProducerRecord<K, V> record) {
-    try {
-      return producer.sendBlocking(record, timeout);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
-      return CompletableFuture.failedFuture(interrupted());
-    }
   }
 
   private void onSent(

@@ -16,8 +16,8 @@ import org.slf4j.LoggerFactory;
  * The single thread that completes the application's futures and calls its listeners, so that a
  * slow callback never stalls network I/O.
  *
- * <p>The producer releases a record's memory only after its future completes, which bounds the
- * queue. An exception from a callback is logged; an {@link Error} is fatal.
+ * <p>The producer makes other threads' sends wait while its callbacks are far behind, which bounds
+ * the queue. An exception from a callback is logged; an {@link Error} is fatal.
  */
 public final class CallbackExecutor implements Executor {
 

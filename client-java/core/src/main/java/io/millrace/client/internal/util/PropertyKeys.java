@@ -27,7 +27,7 @@ final class PropertyKeys {
       linger.ms batch.size compression.type buffer.memory delivery.timeout.ms retry.backoff.ms
       retry.backoff.max.ms max.in.flight.requests.per.connection acks enable.idempotence
       transactional.id partitioner.class partitioner.ignore.keys interceptor.classes
-      transaction.timeout.ms
+      transaction.timeout.ms max.block.ms
       """;
   private static final String CONSUMER =
       """

@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.common.Header;
 import java.util.List;
+import java.util.function.Predicate;
 
 /** Reads and writes record headers whose values are UTF-8 text. */
 public final class TextHeaders {
@@ -36,5 +37,15 @@ public final class TextHeaders {
     } catch (NumberFormatException e) {
       return null;
     }
+  }
+
+  /** Returns whether a header matches. It runs for every record, so it avoids a stream. */
+  public static boolean any(List<Header> headers, Predicate<Header> test) {
+    for (int i = 0; i < headers.size(); i++) {
+      if (headers.get(i) != null && test.test(headers.get(i))) {
+        return true;
+      }
+    }
+    return false;
   }
 }

@@ -24,7 +24,7 @@ class PartitionQueueTest {
           1,
           1_000,
           ProducerConfig.builder().linger(Duration.ZERO).build(),
-          new MemoryBudget(Long.MAX_VALUE),
+          new MemoryBudget(Long.MAX_VALUE, /* callbacks= */ null),
           registered::add);
 
   private void append() {

@@ -57,7 +57,7 @@ class SenderTest {
   void start() {
     context = new ClientContext(Records.settings(ClientConfig.of(cluster.bootstrap())), () -> {});
     ProducerConfig producer = ProducerConfig.builder().build();
-    MemoryBudget budget = new MemoryBudget(producer.bufferBytes());
+    MemoryBudget budget = new MemoryBudget(producer.bufferBytes(), context.callbacks());
     sender = new Sender(context, producer, budget, routes, "test-sender");
     sender.start();
   }

@@ -26,7 +26,7 @@ class SequenceStateTest {
           1,
           BATCH_BYTES,
           ProducerConfig.builder().linger(Duration.ZERO).batchBytes(BATCH_BYTES).build(),
-          new MemoryBudget(Long.MAX_VALUE),
+          new MemoryBudget(Long.MAX_VALUE, /* callbacks= */ null),
           queue -> {});
 
   /** Each record fills one batch. */

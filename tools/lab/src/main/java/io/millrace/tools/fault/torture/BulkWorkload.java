@@ -48,7 +48,7 @@ final class BulkWorkload implements TortureWorkload {
 
   private CompletableFuture<Void> sendBurst() {
     return CompletableFuture.allOf(
-        Stream.generate(() -> producer.send(ProducerRecord.of(TOPIC, null, value)))
+        Stream.generate(() -> producer.trySend(ProducerRecord.of(TOPIC, null, value)))
             .limit(RECORDS_PER_BURST)
             .toArray(CompletableFuture<?>[]::new));
   }

@@ -81,7 +81,7 @@ final class CompactionWorkload implements TortureWorkload {
             .call(
                 value == null ? "delete-key" : "update-key",
                 key,
-                () -> producer.send(ProducerRecord.of(TOPIC, key, value)));
+                () -> producer.trySend(ProducerRecord.of(TOPIC, key, value)));
     if (ack.isOk()) {
       endOffset = ack.value().offset() + 1;
     }

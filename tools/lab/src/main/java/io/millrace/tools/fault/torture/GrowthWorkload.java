@@ -48,11 +48,13 @@ final class GrowthWorkload implements TortureWorkload {
     var group =
         ConsumerConfig.builder(TOPIC, TOPIC).start(OffsetSpec.earliest()).ackMode(AckMode.MANUAL);
     consumer = context.client().consumer(group.build());
-    var config = ProducerConfig.builder().requestTimeout(Duration.ofSeconds(2));
+    var config =
+        ProducerConfig.builder()
+            .maxBlock(Duration.ofSeconds(1))
+            .requestTimeout(Duration.ofSeconds(2));
     sender = new Workload(context.client().producer(config.build()), records, verifier);
     sender.start(
-        new Workload.Plan(KEYS, context.rate() / 4, Long.MAX_VALUE, Duration.ofSeconds(1)),
-        Workload.AckListener.NONE);
+        new Workload.Plan(KEYS, context.rate() / 4, Long.MAX_VALUE), Workload.AckListener.NONE);
   }
 
   /** Grows before it consumes, so that the group has a backlog on both sides of the barrier. */

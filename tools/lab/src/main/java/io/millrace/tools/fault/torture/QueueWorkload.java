@@ -140,7 +140,7 @@ final class QueueWorkload implements TortureWorkload {
             .withPriority(Priority.values()[random.nextInt(Priority.values().length)]);
     long invoked = System.nanoTime();
     producer
-        .send(delayMillis == 0 ? record : record.withDelay(Duration.ofMillis(delayMillis)))
+        .trySend(delayMillis == 0 ? record : record.withDelay(Duration.ofMillis(delayMillis)))
         .whenComplete(
             (ack, error) -> {
               history.completed("produce-job", TOPIC, invoked, error);

@@ -67,6 +67,7 @@ final class RecordWorkload implements TortureWorkload, Workload.AckListener {
   private void start(TopicDescription topic, Duration deliveryTimeout) {
     var config =
         ProducerConfig.builder()
+            .maxBlock(Duration.ofSeconds(1))
             .requestTimeout(Duration.ofSeconds(2))
             .deliveryTimeout(deliveryTimeout);
     var records = LoadRecords.ofSize(TOPIC, 100);
@@ -75,8 +76,7 @@ final class RecordWorkload implements TortureWorkload, Workload.AckListener {
     var sender = new Workload(context.client().producer(config.build()), records, verifier);
     loads.add(new Load(sender, reader, verifier));
     reader.start(checker::observed);
-    sender.start(
-        new Workload.Plan(KEYS, context.rate() / 2, Long.MAX_VALUE, Duration.ofSeconds(1)), this);
+    sender.start(new Workload.Plan(KEYS, context.rate() / 2, Long.MAX_VALUE), this);
   }
 
   @Override

@@ -68,7 +68,7 @@ final class RetentionWorkload implements TortureWorkload {
             .call(
                 "produce-expiring",
                 TOPIC,
-                () -> producer.send(ProducerRecord.of(TOPIC, null, value)));
+                () -> producer.trySend(ProducerRecord.of(TOPIC, null, value)));
     maxEndOffset++;
     if (ack.isOk()) {
       checker.observed(PARTITION, ack.value().offset(), value);
