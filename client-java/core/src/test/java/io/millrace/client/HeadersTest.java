@@ -6,13 +6,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.FailureHeaders;
 import io.millrace.client.consumer.FailureKind;
+import io.millrace.client.internal.handle.RecordDecoder;
 import io.millrace.client.producer.MessageIds;
 import io.millrace.client.producer.Priority;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.producer.StandardHeaders;
+import io.millrace.client.serialization.Serdes;
 import io.millrace.common.FailureHeaderNames;
 import io.millrace.common.Header;
 import io.millrace.common.QueueHeaders;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -147,10 +150,10 @@ class HeadersTest {
 
   /** Kotlin cannot infer a type parameter that only the result mentions. */
   @Test
-  void chainedMethodsHaveNoTypeParameters() {
+  void chainedMethodsKeepTheTypesOfTheRecord() {
     assertThat(ProducerRecord.class.getMethods())
         .filteredOn(method -> method.getName().startsWith("with"))
-        .allMatch(method -> method.getTypeParameters().length == 0);
+        .allMatch(method -> method.getGenericReturnType().getTypeName().endsWith("<K, V>"));
   }
 
   private static List<Header> consumedHeaders() {
@@ -179,6 +182,14 @@ class HeadersTest {
             new ProducerRecord<>("t", 0, "k", "v", new ArrayList<>(consumed), null))) {
       assertThat(next.headers()).extracting(Header::key).containsExactly("message-id", "trace");
     }
+  }
+
+  @Test
+  void handlersDoNotSeeWhatSteeredTheDelivery() throws IOException {
+    var decoder = new RecordDecoder<>(Serdes.bytes(), Serdes.bytes());
+    assertThat(decoder.decode(record(consumedHeaders())).headers())
+        .extracting(Header::key)
+        .containsExactly("message-id", "trace");
   }
 
   @Test

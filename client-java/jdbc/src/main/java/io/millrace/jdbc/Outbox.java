@@ -71,7 +71,7 @@ public final class Outbox {
       Serde<K> keySerde,
       Serde<V> valueSerde)
       throws SQLException {
-return add(connection, Serdes.serialize((ProducerRecord<K, V>) record, keySerde, valueSerde));
+    return add(connection, Serdes.serialize((ProducerRecord<K, V>) record, keySerde, valueSerde));
   }
 
   /**

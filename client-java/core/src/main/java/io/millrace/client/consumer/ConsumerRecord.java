@@ -16,7 +16,8 @@ import java.util.List;
  * @param key the key, or null
  * @param value the value, or null
  * @param headers the headers, in the order they were written. They are safe to forward: a delay,
- *     TTL, priority or redrive target is {@linkplain Header#spent spent}.
+ *     TTL, priority or redrive target is {@linkplain Header#spent spent}, and only a {@link Reader}
+ *     returns it.
  * @param <K> the key type; {@code byte[]} without a serde
  * @param <V> the value type; {@code byte[]} without a serde
  */

@@ -42,10 +42,13 @@ public record RecordDecoder<K, V>(Serde<K> keySerde, Serde<V> valueSerde) {
   }
 
   /** Leaves out the spent headers, which a handler could otherwise forward by name and value. */
-private static List<Header> copy(List<Header> headers) {
+  private static List<Header> copy(List<Header> headers) {
     return headers.isEmpty()
         ? List.of()
-        : headers.stream().filter(header -> !header.spent()).map(header -> new Header(header.key(), copy(header.value()))).toList();
+        : headers.stream()
+            .filter(header -> !header.spent())
+            .map(header -> new Header(header.key(), copy(header.value())))
+            .toList();
   }
 
   private static byte[] copy(byte[] bytes) {

@@ -124,8 +124,6 @@ public final class ProducerImpl<K, V> implements Producer<K, V> {
     }
   }
 
-  
-
   private CompletableFuture<RecordMetadata> append(ProducerRecord<byte[], byte[]> record) {
     if (closing.get()) {
       throw sender.closedError();
