@@ -12,6 +12,8 @@ import io.millrace.client.consumer.RecordHandler;
 import io.millrace.client.consumer.Subscription;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerConfig;
+import io.millrace.client.producer.ProducerRecord;
+import io.millrace.common.Compression;
 import io.millrace.protocol.frame.ApiKind;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -53,6 +55,21 @@ class ConsumerCreditTest extends ConsumerFixture {
 
   private void produceOneBatch(int partition, int from, int count) {
     produceBatches("t", partition, from, count, count);
+  }
+
+  @Test
+  void largeRecordsAreLimitedByTheirSize() {
+    try (var producer =
+        client.producer(ProducerConfig.builder().compression(Compression.GZIP).build())) {
+      for (int i = 0; i < 100; i++) {
+        producer.send(ProducerRecord.of("one", new byte[200_000])).join();
+      }
+    }
+    var config = config("one").prefetch(Prefetch.of(1_000).withBytes(2_000_000)).build();
+    Subscription subscription = client.subscribe(config, record -> {});
+
+    await().until(() -> committed("one", 0) == 100);
+    assertThat(subscription.stats().maxUnacknowledged()).isLessThanOrEqualTo(10);
   }
 
   @Test

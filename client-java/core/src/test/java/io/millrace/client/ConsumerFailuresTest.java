@@ -215,6 +215,7 @@ class ConsumerFailuresTest extends ConsumerFixture {
     assertThatThrownBy(subscription::awaitTermination)
         .hasMessageContaining("offset 0 of one-0")
         .hasRootCause(poison);
+    assertThat(subscription.problem().orElseThrow()).contains("offset 0 of one-0");
     client.subscribe(config("one").build(), this::see);
     await().until(() -> committed("one", 0) == 2);
     assertThat(seen).containsExactly("a1", "a1", "a2");

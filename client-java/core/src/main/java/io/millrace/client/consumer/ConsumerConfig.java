@@ -349,7 +349,11 @@ public record ConsumerConfig(
       return this;
     }
 
-    /** Sets how long a handler may run before a warning is logged. Default: zero (no limit). */
+    /**
+     * Sets how long a handler may run before a warning is logged. A member that finishes no record
+     * for this long, and at least 20 s, reports a {@linkplain GroupMember#problem problem}.
+     * Default: zero (no limit).
+     */
     public Builder handlerTimeout(Duration handlerTimeout) {
       this.handlerTimeout = handlerTimeout;
       return this;

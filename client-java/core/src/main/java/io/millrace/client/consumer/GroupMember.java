@@ -83,8 +83,8 @@ public interface GroupMember extends AutoCloseable {
   /**
    * Describes why the member currently cannot join, claim, fetch or commit, or names a subscribed
    * topic that does not exist. It also reports a stall: nearly all records fail, records that wait
-   * behind retries fill their limit, or none has finished for a minute or a longer handler timeout.
-   * The format may change.
+   * behind retries fill their limit, or none has finished for 20 seconds or a longer handler
+   * timeout. The format may change.
    */
   Optional<String> problem();
 

@@ -20,8 +20,8 @@ import java.util.Objects;
  *     well above the number of workers. Default: 1,000.
  * @param perPartition the same limit for each partition. Default: 0, which means its fair share.
  * @param bytes the maximum compressed size of fetched but undelivered batches. Each request in
- *     flight may exceed it by one batch. The records that wait for or behind a retry may take as
- *     much again. Default: 32 MiB.
+ *     flight may exceed it by one batch. The delivered records may take as much again, plus one
+ *     batch per partition, and so may those that wait for or behind a retry. Default: 32 MiB.
  * @param maxPollRecords the maximum number of records per poll, at most {@code records}. Default:
  *     500.
  */

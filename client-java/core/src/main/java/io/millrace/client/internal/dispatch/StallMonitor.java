@@ -26,7 +26,7 @@ final class StallMonitor {
   private static final long CHECK_NANOS = TimeUnit.SECONDS.toNanos(1);
 
   /** How long the application may take for a record, unless it has a longer handler timeout. */
-  private static final long HANDLER_NANOS = TimeUnit.MINUTES.toNanos(1);
+  private static final long HANDLER_NANOS = TimeUnit.SECONDS.toNanos(20);
 
   private final GroupSession session;
   private final TaskScheduler scheduler;

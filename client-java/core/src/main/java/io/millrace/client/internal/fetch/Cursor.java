@@ -80,6 +80,9 @@ final class Cursor {
   /** Delivered records that still use credit. */
   long unacknowledged;
 
+  /** The {@linkplain Fetcher#sizeOf size} of those records. */
+  long unacknowledgedBytes;
+
   /** True unless the last response reached the end of the log. */
   boolean mayHaveBacklog;
 
@@ -139,6 +142,7 @@ final class Cursor {
     clearErrors();
     lastSeekNanos = Ticks.now();
     unacknowledged = 0;
+    unacknowledgedBytes = 0;
     retryAtNanos = 0;
     failure = null;
     unreadableOffset = -1;

@@ -5,7 +5,7 @@ import java.util.Collection;
 
 /**
  * Divides the prefetch limit among partitions. A delivered record uses one credit until it is
- * acknowledged. Three rules limit delivery:
+ * acknowledged. Four rules limit delivery:
  *
  * <ol>
  *   <li><b>Total.</b> Unacknowledged records never exceed the prefetch limit.
@@ -15,6 +15,9 @@ import java.util.Collection;
  *   <li><b>Reserve.</b> Delivered records cannot be recalled, so an eighth of the limit is divided
  *       into a minimum for each partition. An idle partition can therefore start even if a stuck
  *       one has taken all it could.
+ *   <li><b>Size.</b> Once the unacknowledged records take half of the byte limit, a partition gets
+ *       only its equal part of the other half. Otherwise, a thousand large records would fill the
+ *       heap.
  * </ol>
  *
  * <p>Example with a limit of 1,000 and four partitions, each with a minimum of 31. While only A has
@@ -34,6 +37,8 @@ final class FairCredit {
   private final long share;
   private final long minimum;
   private final long maxReserve;
+  private final long byteShare;
+  private long freeBytes;
   private long free;
   private long unusedMinimums;
 
@@ -49,7 +54,10 @@ final class FairCredit {
     maxReserve = limit / RESERVE_DIVISOR;
     minimum = maxReserve / Math.min(partitions, MAX_RESERVE_SLOTS);
     unusedMinimums = partitions * minimum;
+    freeBytes = state.prefetch.bytes() / 2;
+    byteShare = freeBytes / partitions;
     for (Cursor cursor : cursors) {
+      freeBytes -= cursor.unacknowledgedBytes;
       unusedMinimums -= Math.min(minimum, cursor.unacknowledged);
     }
   }
@@ -76,9 +84,22 @@ final class FairCredit {
 
   /** Returns how many more records the partition may deliver. */
   int availableTo(Cursor cursor) {
+    if (!hasBytesFor(cursor)) {
+      return 0;
+    }
     long unreserved = Math.max(0, free - Math.min(unusedMinimums, maxReserve));
     long allowed = Math.min(free, unusedMinimum(cursor) + unreserved);
     return (int) Math.max(0, Math.min(allowed, share - cursor.unacknowledged));
+  }
+
+  /** Returns whether the partition may deliver another batch, of any size. */
+  boolean hasBytesFor(Cursor cursor) {
+    return freeBytes > 0 || cursor.unacknowledgedBytes <= byteShare;
+  }
+
+  void chargeBytes(Cursor cursor, long bytes) {
+    freeBytes -= bytes;
+    cursor.unacknowledgedBytes += bytes;
   }
 
   /** Charges delivered records to the partition. */

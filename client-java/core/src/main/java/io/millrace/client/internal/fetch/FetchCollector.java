@@ -65,7 +65,7 @@ final class FetchCollector {
       for (Cursor cursor : ready) {
         int limit = (int) Math.min(free, out.size() + credit.availableTo(cursor));
         state.collecting = cursor;
-        while (out.size() < limit && cursor.canDeliver()) {
+        while (out.size() < limit && cursor.canDeliver() && credit.hasBytesFor(cursor)) {
           collectFirstBatch(cursor, credit, limit, out);
         }
       }
@@ -97,6 +97,9 @@ final class FetchCollector {
       return;
     }
     credit.charge(cursor, out.size() - sizeBefore);
+    for (int i = sizeBefore; i < out.size(); i++) {
+      credit.chargeBytes(cursor, Fetcher.sizeOf(out.get(i).record()));
+    }
     cursor.lastDeliveryTurn = state.nextTurn();
     cursor.paused |= pause;
     cursor.setRemaining(batch, batch.records.size());

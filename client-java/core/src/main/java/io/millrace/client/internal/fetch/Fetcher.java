@@ -9,6 +9,7 @@ import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.MetadataCache;
 import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.util.Ticks;
+import io.millrace.common.Header;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.RecordView;
@@ -68,6 +69,9 @@ public final class Fetcher {
   public record Status(
       long position, boolean paused, long recordsLost, MillraceException failure) {}
 
+  /** The approximate heap usage of a header, without its bytes. */
+  private static final int HEADER_BYTES = 96;
+
   private final MetadataCache metadata;
   private final FetchState state;
   private final FetchSender sender;
@@ -82,6 +86,19 @@ public final class Fetcher {
     this.state = new FetchState(config.prefetch());
     this.sender = new FetchSender(context, config, state, group, member);
     this.collector = new FetchCollector(state, config);
+  }
+
+  /** Returns the approximate heap usage of a record's key, value and headers. */
+  public static long sizeOf(ConsumerRecord<byte[], byte[]> record) {
+    long size = length(record.key()) + length(record.value());
+    for (Header header : record.headers()) {
+      size += HEADER_BYTES + header.key().length() + length(header.value());
+    }
+    return size;
+  }
+
+  private static long length(byte[] array) {
+    return array == null ? 0 : array.length;
   }
 
   /** Starts fetching a claimed partition at {@code offset}, replacing any earlier handle for it. */
@@ -183,6 +200,7 @@ public final class Fetcher {
           for (Cursor cursor : state.cursors.values()) {
             cursor.processed = cursor.position;
             cursor.unacknowledged = 0;
+            cursor.unacknowledgedBytes = 0;
           }
         });
   }
@@ -254,12 +272,13 @@ public final class Fetcher {
     }
 
     /** Releases credit. All records below the offset {@code processedUpTo} are acknowledged. */
-    public void release(int records, long processedUpTo) {
+    public void release(int records, long bytes, long processedUpTo) {
       state.update(
           () -> {
             cursor.processed = Math.max(cursor.processed, processedUpTo);
             long own = Math.min(records, cursor.unacknowledged);
             cursor.unacknowledged -= own;
+            cursor.unacknowledgedBytes -= bytes;
             state.orphaned -= Math.min(records - own, state.orphaned);
             // If records are buffered, the take that delivers them sends the next fetch.
             if (state.awaitingCredit && cursor.batches.isEmpty()) {

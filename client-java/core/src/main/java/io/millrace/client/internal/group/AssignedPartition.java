@@ -178,8 +178,8 @@ public final class AssignedPartition {
     return commit;
   }
 
-  void releaseCredit(int records) {
-    fetch.release(records, progress.committed());
+  void releaseCredit(int records, long bytes) {
+    fetch.release(records, bytes, progress.committed());
   }
 
   /** Decides whether the fetcher delivers a record, as specified by {@link Fetcher.Filter}. */

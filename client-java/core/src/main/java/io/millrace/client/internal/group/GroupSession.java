@@ -425,7 +425,7 @@ public final class GroupSession {
     for (Fetcher.Delivery delivery : fetched) {
       AssignedPartition partition = ((PartitionFilter) delivery.handle().filter()).partition();
       if (!partition.isActive()) {
-        delivery.handle().release(1, 0);
+        delivery.handle().release(1, Fetcher.sizeOf(delivery.record()), 0);
         continue;
       }
       PendingRecord record = new PendingRecord(partition, delivery.record());
@@ -541,14 +541,19 @@ public final class GroupSession {
    */
   public void acknowledge(List<PendingRecord> records) {
     int credit = 0;
+    long bytes = 0;
     for (int i = 0; i < records.size(); i++) {
       AssignedPartition partition = records.get(i).partition();
       markProcessed(records.get(i));
-      credit += records.get(i).stopTracking() ? 1 : 0;
+      if (records.get(i).stopTracking()) {
+        credit++;
+        bytes += Fetcher.sizeOf(records.get(i).record());
+      }
       if (i + 1 == records.size() || records.get(i + 1).partition() != partition) {
-        partition.releaseCredit(credit);
+        partition.releaseCredit(credit, bytes);
         commits.onProgress(partition);
         credit = 0;
+        bytes = 0;
       }
     }
   }
@@ -656,6 +661,9 @@ public final class GroupSession {
 
   /** Returns the first line of {@link #health} that reports trouble with a broker or a topic. */
   public Optional<String> problem() {
+    if (fatalError != null) {
+      return Optional.of(fatalError.getMessage());
+    }
     return coordinator.hasProblem()
         ? Optional.of(coordinator.health())
         : partitions.values().stream()

@@ -1,7 +1,7 @@
 package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.common.Header;
+import io.millrace.client.internal.fetch.Fetcher;
 
 /**
  * Accounts for the records of a member that wait for a retry, or behind one. They hold no prefetch
@@ -10,10 +10,8 @@ import io.millrace.common.Header;
  */
 public final class ParkedRecords {
 
-  /** The approximate heap usage of a record and of a header, without their bytes. */
+  /** The approximate heap usage of a record without its contents. */
   private static final int RECORD_BYTES = 256;
-
-  private static final int HEADER_BYTES = 96;
 
   private final long maxBytes;
   private long bytes;
@@ -34,15 +32,7 @@ public final class ParkedRecords {
 
   /** Adds a record with {@code sign} 1, or removes it with -1. */
   void account(ConsumerRecord<byte[], byte[]> record, int sign) {
-    long size = RECORD_BYTES + length(record.key()) + length(record.value());
-    for (Header header : record.headers()) {
-      size += HEADER_BYTES + header.key().length() + length(header.value());
-    }
-    bytes += sign * size;
+    bytes += sign * (RECORD_BYTES + Fetcher.sizeOf(record));
     count += sign;
-  }
-
-  private static long length(byte[] array) {
-    return array == null ? 0 : array.length;
   }
 }

@@ -1,6 +1,7 @@
 package io.millrace.client.internal.group;
 
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.internal.fetch.Fetcher;
 import io.millrace.client.internal.handle.Failure;
 import io.millrace.client.internal.handle.RecordDecoder;
 import java.io.IOException;
@@ -56,7 +57,7 @@ public final class PendingRecord {
     if (!parked && !settled && !partition.session.parked().isFull()) {
       parked = true;
       accountParked(1);
-      partition.releaseCredit(1);
+      partition.releaseCredit(1, Fetcher.sizeOf(record));
     }
   }
 
@@ -81,7 +82,7 @@ public final class PendingRecord {
   /** Stops tracking the record and releases its credit. Idempotent. */
   void settle() {
     if (stopTracking()) {
-      partition.releaseCredit(1);
+      partition.releaseCredit(1, Fetcher.sizeOf(record));
     }
   }
 

@@ -742,7 +742,8 @@ final class QueueSession {
   }
 
   Optional<String> problem() {
-    return lastError()
+    return Optional.ofNullable(fatalError)
+        .or(this::lastError)
         .map(MillraceException::getMessage)
         .or(() -> lock.get(() -> slowdown.stall(Ticks.now())).map(Stall::reason));
   }
