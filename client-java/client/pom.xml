@@ -66,6 +66,7 @@
                 <exclude>io/netty/channel/local/**</exclude>
                 <exclude>io/netty/channel/socket/oio/**</exclude>
                 <exclude>io/netty/channel/pool/**</exclude>
+                <exclude>io/netty/handler/codec/serialization/**</exclude>
                 <exclude>io/netty/handler/ipfilter/**</exclude>
                 <exclude>io/netty/handler/pcap/**</exclude>
                 <exclude>io/netty/handler/traffic/**</exclude>
