@@ -7,6 +7,7 @@ import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.queue.QueueConsumer;
 import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.queue.QueueRecord;
+import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.Formats;
 import io.millrace.tools.fault.torture.QueueChecker.Action;
 import java.nio.ByteBuffer;
@@ -16,11 +17,12 @@ import java.util.PriorityQueue;
 import java.util.Queue;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
 
 /**
  * An unreliable consumer of a queue. It settles records in every way, stalls beyond their leases,
- * and restarts, either at once or after going silent as a crashed process does. Some jobs always
- * make it go silent. Not thread-safe.
+ * and restarts, either at once or after it has stopped polling for a while. Some jobs always crash
+ * it, which cuts its connections. Not thread-safe.
  */
 final class QueueWorker {
 
@@ -34,22 +36,26 @@ final class QueueWorker {
   }
 
   private final TortureWorkload.Context context;
-  private final MillraceClient client;
+  private final Supplier<MillraceClient> connect;
   private final History history;
   private final Random random;
   private final QueueSpec queue;
   private final QueueChecker checker;
   private final Queue<Job> jobs = new PriorityQueue<>(Comparator.comparingDouble(Job::doneAt));
+
+  /** Null after a crash. */
+  private MillraceClient client;
+
   private QueueConsumer<byte[], byte[]> consumer;
   private boolean dead;
   private double restartAt;
 
   QueueWorker(
       TortureWorkload.Context context,
-      MillraceClient client,
+      Supplier<MillraceClient> connect,
       QueueSpec queue,
       QueueChecker checker) {
-    this.client = client;
+    this.connect = connect;
     this.context = context;
     this.history = context.history();
     this.random = context.random();
@@ -59,6 +65,9 @@ final class QueueWorker {
   }
 
   private void start() {
+    if (client == null) {
+      client = connect.get();
+    }
     consumer =
         client.queueConsumer(QueueConsumerConfig.builder(queue.name()).prefetch(PREFETCH).build());
     dead = false;
@@ -98,6 +107,12 @@ final class QueueWorker {
         queue.name() + " with " + jobs.size() + " jobs",
         System.nanoTime(),
         null);
+    // A client that still reached the brokers would report its jobs as failed attempts.
+    MillraceClient crashed = client;
+    ClusterOperations.of(crashed.admin()).connections().close();
+    new Thread(() -> crashed.close(Duration.ZERO), "torture-crashed-worker").start();
+    client = null;
+    jobs.clear();
     dead = true;
     restartAt = now + 2 * queue.lease().toSeconds();
   }
@@ -105,7 +120,9 @@ final class QueueWorker {
   private void restart() {
     jobs.forEach(job -> checker.invoked(job.lease(), Action.RELEASE, history.seconds()));
     jobs.clear();
-    consumer.close(Duration.ZERO);
+    if (client != null) {
+      consumer.close(Duration.ZERO);
+    }
     start();
   }
 

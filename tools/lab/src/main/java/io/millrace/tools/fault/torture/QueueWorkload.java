@@ -112,7 +112,7 @@ final class QueueWorkload implements TortureWorkload {
             (from, to) -> history.wasActive(Fault.CLOCK_SKEW, from - MAX_DELAY_SECONDS, to));
     checkers.put(queue, checker);
     for (int i = 0; i < WORKERS_PER_QUEUE; i++) {
-      workers.add(new QueueWorker(context, connect.get(), queue, checker));
+      workers.add(new QueueWorker(context, connect, queue, checker));
     }
   }
 

@@ -21,6 +21,7 @@ import java.util.HashMap;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Random;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
@@ -63,7 +64,7 @@ public final class Torture {
   private final ClientProxy proxy = new ClientProxy();
   private final History history = new History();
   private final Checker checker = new Checker();
-  private final List<MillraceClient> clients = new ArrayList<>();
+  private final List<MillraceClient> clients = new CopyOnWriteArrayList<>();
   private final List<TortureWorkload> workloads = new ArrayList<>();
   private final List<Future<Void>> threads = new ArrayList<>();
   private final CountDownLatch stopped = new CountDownLatch(1);
