@@ -272,7 +272,7 @@ class QueueConsumerIT extends ConsumerTestBase {
   void errorStopsTheSubscriptionAndUsesAnAttempt() throws Exception {
     create(1, spec().maxAttempts(1));
     produce(0, 1, 1);
-    Error error = new StackOverflowError("simulated");
+    Error error = new LinkageError("simulated");
     var subscription =
         client.subscribeQueue(
             queueConfig().workers(2).build(),
