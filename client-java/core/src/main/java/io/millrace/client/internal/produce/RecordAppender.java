@@ -63,12 +63,14 @@ final class RecordAppender {
     long recordBytes = check(record);
     long nowMillis = System.currentTimeMillis();
     while (true) {
-      if (sender.isFinished()) {
-        throw sender.closedError();
-      }
       TopicRoute route = routes.get(record.topic());
       if (route == null) {
         route = newRoute(record.topic());
+      }
+      // Checked once the route is in the map. A sender that exits before that cannot retire the
+      // route, although it may have resolved it, so the record's future would never complete.
+      if (sender.isFinished()) {
+        throw sender.closedError();
       }
       TopicRoute.Resolved resolved = route.resolved();
       if (resolved != null
