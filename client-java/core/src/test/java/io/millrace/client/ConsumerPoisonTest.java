@@ -121,25 +121,29 @@ class ConsumerPoisonTest extends ConsumerFixture {
         polls
             ? consumer
             : client.subscribe(config, Serdes.bytes(), serde, record -> seen.add(record.value()));
-    if (polls) {
-      new Thread(
-              () -> {
-                while (seen.size() < 6_000) {
-                  consumer.poll(Duration.ofSeconds(1)).forEach(record -> seen.add(record.value()));
-                }
-                consumer.commit(Duration.ofMinutes(3));
-              })
-          .start();
-    }
+    Runnable poll =
+        () -> {
+          if (polls) {
+            consumer.poll(Duration.ofMillis(20)).forEach(record -> seen.add(record.value()));
+          }
+        };
 
     await()
         .until(
-            () ->
-                member.problem().orElse("").contains("fill prefetch.bytes") && seen.size() > 1_900);
+            () -> {
+              poll.run();
+              return member.problem().orElse("").contains("fill prefetch.bytes")
+                  && seen.size() > 1_900;
+            });
     assertThat(member.stats().unacknowledged()).isLessThan(2_200);
 
     down.set(false);
-    await().until(() -> committed("one", 0) == 6_000);
+    await()
+        .until(
+            () -> {
+              poll.run();
+              return committed("one", 0) == 6_000;
+            });
     assertThat(seen)
         .hasSize(6_000)
         .filteredOn(value -> value.startsWith("a"))
