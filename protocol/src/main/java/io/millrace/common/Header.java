@@ -9,17 +9,11 @@ import org.jspecify.annotations.Nullable;
  *
  * @param key not null; encoded as UTF-8
  * @param value may be null; the array is not copied
- * @param spent true for a header of a consumed record that has steered its delivery, such as a
- *     delay. A record to send leaves it out. The flag is not stored, and {@code equals} ignores it.
  */
-public record Header(String key, byte @Nullable [] value, boolean spent) {
+public record Header(String key, byte @Nullable [] value) {
 
   public Header {
     Objects.requireNonNull(key, "header key");
-  }
-
-  public Header(String key, byte @Nullable [] value) {
-    this(key, value, false);
   }
 
   @Override

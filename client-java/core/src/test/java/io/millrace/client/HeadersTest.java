@@ -156,38 +156,31 @@ class HeadersTest {
         .allMatch(method -> method.getGenericReturnType().getTypeName().endsWith("<K, V>"));
   }
 
-  private static List<Header> consumedHeaders() {
+  private static ConsumerRecord<byte[], byte[]> consumed() {
     return record(
-            ProducerRecord.of("t", "v")
-                .withDelay(Duration.ofSeconds(1))
-                .withTtl(Duration.ofSeconds(2))
-                .withPriority(Priority.LOW)
-                .withHeader(QueueHeaders.EXPIRES_AT, "1")
-                .withHeader(QueueHeaders.REDRIVE_GROUP, "g")
-                .withHeader(QueueHeaders.REDRIVE_SCOPE, "t/0/0")
-                .withHeader(FailureHeaderNames.REDRIVE_RUN, "run")
-                .withMessageId("id")
-                .withHeader("trace", "7")
-                .headers())
-        .headers();
+        ProducerRecord.of("t", "v")
+            .withDelay(Duration.ofSeconds(1))
+            .withTtl(Duration.ofSeconds(2))
+            .withPriority(Priority.LOW)
+            .withHeader(QueueHeaders.EXPIRES_AT, "1")
+            .withHeader(QueueHeaders.REDRIVE_GROUP, "g")
+            .withHeader(QueueHeaders.REDRIVE_SCOPE, "t/0/0")
+            .withHeader(FailureHeaderNames.REDRIVE_RUN, "run")
+            .withMessageId("id")
+            .withHeader("trace", "7")
+            .headers());
   }
 
   @Test
   void forwardingLeavesOutWhatSteeredTheDelivery() {
-    List<Header> consumed = consumedHeaders();
-    assertThat(consumed).hasSize(10);
-    for (var next :
-        List.of(
-            ProducerRecord.of("next", "v").withHeaders(consumed),
-            new ProducerRecord<>("t", 0, "k", "v", new ArrayList<>(consumed), null))) {
-      assertThat(next.headers()).extracting(Header::key).containsExactly("message-id", "trace");
-    }
+    assertThat(consumed().storedHeaders()).hasSize(10);
+    assertThat(consumed().headers()).extracting(Header::key).containsExactly("message-id", "trace");
   }
 
   @Test
   void handlersDoNotSeeWhatSteeredTheDelivery() throws IOException {
     var decoder = new RecordDecoder<>(Serdes.bytes(), Serdes.bytes());
-    assertThat(decoder.decode(record(consumedHeaders())).headers())
+    assertThat(decoder.decode(consumed()).headers())
         .extracting(Header::key)
         .containsExactly("message-id", "trace");
   }
@@ -197,15 +190,16 @@ class HeadersTest {
     var next = ProducerRecord.of("next", "v");
     Duration delay = Duration.ofSeconds(5);
     var header = new Header(QueueHeaders.DELAY, Records.bytes("5000"));
-    assertThat(next.withHeaders(consumedHeaders()).withDelay(delay).headers()).contains(header);
-    assertThat(next.withDelay(delay).withHeaders(consumedHeaders()).headers()).contains(header);
+    assertThat(next.withHeaders(consumed().headers()).withDelay(delay).headers()).contains(header);
+    assertThat(next.withDelay(delay).withHeaders(consumed().headers()).headers()).contains(header);
     assertThat(next.withHeaders(List.of(header)).headers()).contains(header);
   }
 
   @Test
   void deadLetterKeepsThePriorityAndTheRedriveRun() {
     var failure = new FailureHeaders("t", 0, 0, 0, "g", 1, FailureKind.UNKNOWN, null, null, 0, 0);
-    var letter = ProducerRecord.of("dlq", "v").withHeaders(failure.addTo(consumedHeaders()));
+    var letter =
+        ProducerRecord.of("dlq", "v").withHeaders(failure.addTo(consumed().storedHeaders()));
     assertThat(letter.headers())
         .extracting(Header::key)
         .contains("queue-priority", "redrive-run")

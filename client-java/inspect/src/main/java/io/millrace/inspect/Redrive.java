@@ -225,8 +225,11 @@ public final class Redrive {
   /** The copy gets a new timestamp, so that neither retention nor a TTL removes it at once. */
   private ProducerRecord<byte[], byte[]> copy(ConsumerRecord<byte[], byte[]> letter) {
     List<Header> headers = new ArrayList<>(FailureHeaders.without(letter.headers()));
-    // The copy leaves out the letter's spent headers. Only the priority applies again.
-    TextHeaders.add(headers, QueueHeaders.PRIORITY, letter.header(QueueHeaders.PRIORITY));
+    // Of the headers that steered the first delivery, only the priority applies again.
+    TextHeaders.add(
+        headers,
+        QueueHeaders.PRIORITY,
+        TextHeaders.text(letter.storedHeaders(), QueueHeaders.PRIORITY));
     TextHeaders.add(headers, RUN, run);
     TextHeaders.add(
         headers,

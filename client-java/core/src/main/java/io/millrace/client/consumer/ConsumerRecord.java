@@ -15,9 +15,9 @@ import java.util.List;
  * @param timestampMillis the record's timestamp, in milliseconds since the epoch
  * @param key the key, or null
  * @param value the value, or null
- * @param headers the headers, in the order they were written. They are safe to forward: a delay,
- *     TTL, priority or redrive target is {@linkplain Header#spent spent}, and only a {@link Reader}
- *     returns it.
+ * @param headers the headers, in the order they were written. They are safe to forward, because
+ *     they lack those that steered this delivery: a delay, TTL, priority or redrive target.
+ * @param storedHeaders all headers, for diagnostics and exact copies
  * @param <K> the key type; {@code byte[]} without a serde
  * @param <V> the value type; {@code byte[]} without a serde
  */
@@ -28,12 +28,33 @@ public record ConsumerRecord<K, V>(
     long timestampMillis,
     K key,
     V value,
-    List<Header> headers) {
+    List<Header> headers,
+    List<Header> storedHeaders) {
 
-  public ConsumerRecord {
-    if (TextHeaders.any(headers, ConsumerRecord::steers)) {
-      headers = headers.stream().map(h -> new Header(h.key(), h.value(), steers(h))).toList();
-    }
+  /** Creates a record from its stored headers. */
+  public ConsumerRecord(
+      String topic,
+      int partition,
+      long offset,
+      long timestampMillis,
+      K key,
+      V value,
+      List<Header> storedHeaders) {
+    this(
+        topic,
+        partition,
+        offset,
+        timestampMillis,
+        key,
+        value,
+        forwardable(storedHeaders),
+        storedHeaders);
+  }
+
+  private static List<Header> forwardable(List<Header> headers) {
+    return TextHeaders.any(headers, ConsumerRecord::steers)
+        ? headers.stream().filter(header -> !steers(header)).toList()
+        : headers;
   }
 
   private static boolean steers(Header header) {
@@ -44,7 +65,9 @@ public record ConsumerRecord<K, V>(
     return new TopicPartition(topic, partition);
   }
 
-  /** Returns the value of the last header with this name as UTF-8 text, or null. */
+  /**
+   * Returns the value of the last of the {@link #headers} with this name as UTF-8 text, or null.
+   */
   public String header(String name) {
     return TextHeaders.text(headers, name);
   }
@@ -52,6 +75,6 @@ public record ConsumerRecord<K, V>(
   /** Returns a copy with another key and value, such as their deserialized forms. */
   public <A, B> ConsumerRecord<A, B> withKeyValue(A newKey, B newValue) {
     return new ConsumerRecord<>(
-        topic, partition, offset, timestampMillis, newKey, newValue, headers);
+        topic, partition, offset, timestampMillis, newKey, newValue, headers, storedHeaders);
   }
 }

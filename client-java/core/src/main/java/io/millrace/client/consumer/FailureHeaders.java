@@ -100,8 +100,6 @@ public record FailureHeaders(
   /** Returns the given headers with their failure headers replaced by these. */
   public List<Header> addTo(List<Header> headers) {
     List<Header> all = new ArrayList<>(without(headers));
-    // A dead letter keeps the spent headers too. A redrive looks for the id of its run there.
-    all.replaceAll(header -> new Header(header.key(), header.value()));
     TextHeaders.add(all, FailureHeaderNames.ORIGIN_TOPIC, originTopic);
     TextHeaders.add(all, FailureHeaderNames.ORIGIN_PARTITION, originPartition);
     TextHeaders.add(all, FailureHeaderNames.ORIGIN_OFFSET, originOffset);

@@ -9,6 +9,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Objects;
 
 /**
  * A record to send. Do not modify a {@code byte[]} key or value, or the headers, until the send
@@ -22,8 +23,7 @@ import java.util.Locale;
  *     key, the message id is hashed. Records with neither go to one partition per batch (KIP-480).
  * @param key may be null
  * @param value may be null
- * @param headers may be those of a consumed record, whose {@linkplain Header#spent spent} headers
- *     are left out
+ * @param headers may be those of a consumed record
  * @param timestampMillis milliseconds since the epoch; null for the send time, or -1 for none. It
  *     may be ahead by the topic's {@code max-timestamp-ahead}, which is one day by default.
  */
@@ -32,16 +32,7 @@ public record ProducerRecord<K, V>(
 
   public ProducerRecord {
     Checks.notNull("topic", topic);
-    headers = withoutSpent(headers);
-  }
-
-  private static List<Header> withoutSpent(List<Header> headers) {
-    if (headers == null) {
-      return List.of();
-    }
-    return TextHeaders.any(headers, Header::spent)
-        ? headers.stream().filter(header -> !header.spent()).toList()
-        : headers;
+    headers = Objects.requireNonNullElse(headers, List.of());
   }
 
   public static <K, V> ProducerRecord<K, V> of(String topic, K key, V value) {
@@ -67,7 +58,7 @@ public record ProducerRecord<K, V>(
    * priority, unless the list sets new ones. Those of a consumed record are not passed on.
    */
   public ProducerRecord<K, V> withHeaders(List<Header> headers) {
-    List<Header> all = new ArrayList<>(withoutSpent(headers));
+    List<Header> all = new ArrayList<>(Objects.requireNonNullElse(headers, List.of()));
     for (Header own : this.headers) {
       if (QueueHeaders.STEERING.contains(own.key())
           && !TextHeaders.any(all, header -> header.key().equals(own.key()))) {

@@ -78,7 +78,7 @@ record Backups(Path directory) {
     try (var scanner = new RecordScanner(client, start, end, DataLossPolicy.SKIP)) {
       for (var r = scanner.next(timeout); r != null; r = scanner.next(timeout)) {
         records.add(
-            new RecordView(r.offset(), r.timestampMillis(), r.key(), r.value(), r.headers()));
+            new RecordView(r.offset(), r.timestampMillis(), r.key(), r.value(), r.storedHeaders()));
       }
     }
     return records;

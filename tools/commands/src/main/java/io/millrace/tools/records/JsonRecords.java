@@ -56,7 +56,7 @@ final class JsonRecords {
     Output.putBytes(object::addProperty, "key", record.key());
     Output.putBytes(object::addProperty, "value", record.value());
     var headers = new JsonArray();
-    for (Header header : record.headers()) {
+    for (Header header : record.storedHeaders()) {
       var element = new JsonObject();
       element.addProperty("key", header.key());
       Output.putBytes(element::addProperty, "value", header.value());

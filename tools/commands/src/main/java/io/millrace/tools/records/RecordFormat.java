@@ -73,7 +73,7 @@ final class RecordFormat {
       case "%p" -> record -> bytes(record.partition());
       case "%t" -> record -> bytes(record.timestampMillis());
       case "%T" -> record -> bytes(record.topic());
-      case "%h" -> record -> bytes(format(record.headers()));
+      case "%h" -> record -> bytes(format(record.storedHeaders()));
       case "%%" -> literal("%");
       default ->
           throw new UsageException(

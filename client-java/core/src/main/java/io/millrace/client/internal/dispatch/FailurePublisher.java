@@ -71,7 +71,7 @@ public final class FailurePublisher {
       String topic, ConsumerRecord<byte[], byte[]> record, FailureHeaders headers) {
     ProducerRecord<byte[], byte[]> copy =
         ProducerRecord.of(topic, record.key(), record.value())
-            .withHeaders(headers.addTo(record.headers()));
+            .withHeaders(headers.addTo(record.storedHeaders()));
     long timestamp = record.timestampMillis();
     return producer().trySend(timestamp < 0 ? copy : copy.withTimestamp(timestamp));
   }

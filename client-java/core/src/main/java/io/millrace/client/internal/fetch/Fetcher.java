@@ -91,7 +91,7 @@ public final class Fetcher {
   /** Returns the approximate heap usage of a record's key, value and headers. */
   public static long sizeOf(ConsumerRecord<byte[], byte[]> record) {
     long size = length(record.key()) + length(record.value());
-    for (Header header : record.headers()) {
+    for (Header header : record.storedHeaders()) {
       size += HEADER_BYTES + header.key().length() + length(header.value());
     }
     return size;

@@ -26,29 +26,28 @@ public record RecordDecoder<K, V>(Serde<K> keySerde, Serde<V> valueSerde) {
    *     a serde as from a handler.
    */
   public ConsumerRecord<K, V> decode(ConsumerRecord<byte[], byte[]> stored) throws IOException {
-    List<Header> headers = copy(stored.headers());
+    var copy =
+        new ConsumerRecord<>(
+            stored.topic(),
+            stored.partition(),
+            stored.offset(),
+            stored.timestampMillis(),
+            copy(stored.key()),
+            copy(stored.value()),
+            copy(stored.storedHeaders()));
     try {
-      return new ConsumerRecord<>(
-          stored.topic(),
-          stored.partition(),
-          stored.offset(),
-          stored.timestampMillis(),
-          keySerde.deserialize(stored.topic(), headers, copy(stored.key())),
-          valueSerde.deserialize(stored.topic(), headers, copy(stored.value())),
-          headers);
+      return copy.withKeyValue(
+          keySerde.deserialize(copy.topic(), copy.headers(), copy.key()),
+          valueSerde.deserialize(copy.topic(), copy.headers(), copy.value()));
     } catch (UncheckedIOException e) {
       throw e.getCause();
     }
   }
 
-  /** Leaves out the spent headers, which a handler could otherwise forward by name and value. */
   private static List<Header> copy(List<Header> headers) {
     return headers.isEmpty()
         ? List.of()
-        : headers.stream()
-            .filter(header -> !header.spent())
-            .map(header -> new Header(header.key(), copy(header.value())))
-            .toList();
+        : headers.stream().map(header -> new Header(header.key(), copy(header.value()))).toList();
   }
 
   private static byte[] copy(byte[] bytes) {
