@@ -26,6 +26,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -113,6 +114,19 @@ class ProducerWaitTest extends ProducerFixture {
     send(producer, 1, 900);
     producer.close();
     assertThat(stored()).isEqualTo(numbers(0, 901));
+  }
+
+  @Test
+  void callbackDoesNotWaitForAMissingTopic() {
+    connect(smallBuffer().maxBlock(Duration.ofHours(1)).deliveryTimeout(Duration.ofHours(1)));
+    client
+        .context()
+        .callbacks()
+        .execute(
+            () -> IntStream.range(0, 100).forEach(i -> producer.send(to("typo", 0, KILOBYTE))));
+
+    get(producer.send(to("t", 0, "healthy")));
+    assertThat(logged("topic 'typo' does not exist, and")).isNotEmpty();
   }
 
   @Test

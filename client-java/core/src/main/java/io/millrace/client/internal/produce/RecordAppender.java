@@ -4,9 +4,12 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.client.errors.BufferFullException;
 import io.millrace.client.errors.RecordTooLargeException;
+import io.millrace.client.errors.UnknownTopicException;
+import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.metadata.MetadataCache;
 import io.millrace.client.internal.metadata.TopicView;
 import io.millrace.client.internal.network.BrokerErrorException;
+import io.millrace.client.internal.util.CallbackExecutor;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.TextHeaders;
 import io.millrace.client.internal.util.Ticks;
@@ -33,18 +36,20 @@ final class RecordAppender {
   private final ProducerConfig config;
   private final MemoryBudget budget;
   private final MetadataCache metadata;
+  private final CallbackExecutor callbacks;
   private final Map<String, TopicRoute> routes;
   private final Sender sender;
 
   RecordAppender(
       ProducerConfig config,
       MemoryBudget budget,
-      MetadataCache metadata,
+      ClientContext context,
       Map<String, TopicRoute> routes,
       Sender sender) {
     this.config = config;
     this.budget = budget;
-    this.metadata = metadata;
+    this.metadata = context.metadata();
+    this.callbacks = context.callbacks();
     this.routes = routes;
     this.sender = sender;
   }
@@ -145,6 +150,13 @@ final class RecordAppender {
     // A topic that may never appear leaves as much space to the others as it takes.
     long waitingBytes = route.waitingBytes();
     if (waitingBytes > 0 && waitingBytes >= budget.limit() - budget.used()) {
+      if (callbacks.onCallbackThread() && metadata.reportedUnknownNanos(route.topic()) >= 0) {
+        // A callback that waited here would delay the results of all other topics.
+        throw new UnknownTopicException(
+            route.topic(),
+            "topic '%s' does not exist, and %d bytes already wait for it; check the name or create the topic"
+                .formatted(route.topic(), waitingBytes));
+      }
       throw bufferFull("check that the brokers are up and have topic '" + route.topic() + "'");
     }
     if (!budget.tryReserve(memory)) {

@@ -127,7 +127,10 @@ final class RouteResolver {
 
   /** Fails the records that have waited for maxBlock, not counting the time to reach a broker. */
   private void expireMissing(TopicRoute route, long now, MillraceException error) {
-    route.missingSinceNanos = Math.min(route.missingSinceNanos, now);
+    if (route.missingSinceNanos == Ticks.NEVER) {
+      route.missingSinceNanos = now;
+      budget.wakeWaiters(); // A callback does not wait for the space of a missing topic.
+    }
     long timeout = config.deliveryTimeout().toNanos();
     long maxBlock = TimeUnit.NANOSECONDS.convert(config.maxBlock());
     if (now - route.missingSinceNanos >= maxBlock) {

@@ -86,7 +86,7 @@ final class Sender implements Runnable {
         new ProducerIdSource(this, metadata, backoff, config.requestTimeout().toMillis());
     this.requests = new ProduceRequests(this, context, config);
     this.scheduler = new BatchScheduler(context, config, outcomes, requests, producerId);
-    this.appender = new RecordAppender(config, budget, metadata, routes, this);
+    this.appender = new RecordAppender(config, budget, context, routes, this);
     this.topics = new RouteResolver(context, config, budget, routes, this);
     this.thread = new Thread(this, name);
     thread.setDaemon(true);
