@@ -3,6 +3,7 @@ package io.millrace.client.serialization;
 import io.millrace.client.consumer.FailureKind;
 import io.millrace.client.errors.DeserializationException;
 import io.millrace.client.internal.util.Checks;
+import java.io.CharConversionException;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.lang.reflect.ParameterizedType;
@@ -16,8 +17,8 @@ import java.util.Map;
  * jackson-databind}; the client does not depend on it.
  *
  * <p>Bytes that do not fit the type cause a {@link DeserializationException}. If the mapper cannot
- * construct the type at all, or a custom deserializer asks for a retry, the record is not at fault.
- * That causes an {@link IllegalStateException}, which consumers retry.
+ * construct the type at all, or a custom deserializer throws, the record may not be at fault. That
+ * causes an {@link IllegalStateException}, which consumers classify by its cause.
  *
  * <p>The two versions have the same methods in different packages. This class calls them by
  * reflection, because a signature that named one version would not link without it.
@@ -26,6 +27,9 @@ public final class JsonSerde<T> implements Serde<T> {
 
   private static final List<String> MAPPER_CLASSES =
       List.of("com.fasterxml.jackson.databind.ObjectMapper", "tools.jackson.databind.ObjectMapper");
+
+  private static final List<String> WRAPPERS =
+      List.of("JsonMappingException", "DatabindException", "JacksonIOException");
 
   private final Object mapper;
   private final Type type;
@@ -128,13 +132,21 @@ public final class JsonSerde<T> implements Serde<T> {
             "the mapper lacks a creator or a module, such as jackson-module-kotlin, for " + detail,
             cause);
       }
-      throw switch (FailureKind.of(cause)) {
-        case RETRYABLE, POSTPONED -> new IllegalStateException("cannot yet read " + detail, cause);
-        case PERMANENT, UNKNOWN ->
-            new DeserializationException(
-                bytes.length + " bytes are not valid JSON for " + detail, cause);
-      };
+      if (FailureKind.of(cause) == FailureKind.UNKNOWN && isMalformedInput(cause)) {
+        throw new DeserializationException(
+            bytes.length + " bytes are not valid JSON for " + detail, cause);
+      }
+      throw new IllegalStateException("failed to read " + detail, cause);
     }
+  }
+
+  /** Returns false if Jackson has only passed on what a deserializer of the application threw. */
+  private static boolean isMalformedInput(Throwable failure) {
+    if (WRAPPERS.contains(failure.getClass().getSimpleName()) && failure.getCause() != null) {
+      return isMalformedInput(failure.getCause());
+    }
+    return failure.getClass().getName().contains(".jackson.")
+        || failure instanceof CharConversionException;
   }
 
   /** Returns what Jackson threw. Any other failure is not the record's fault, and is thrown. */

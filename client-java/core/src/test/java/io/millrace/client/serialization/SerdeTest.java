@@ -12,6 +12,7 @@ import io.millrace.client.errors.DeserializationException;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.protocol.message.OffsetRange;
 import java.io.UncheckedIOException;
+import java.net.ConnectException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.time.Instant;
@@ -151,9 +152,19 @@ class SerdeTest {
     }
   }
 
+  static class Encrypted {
+    public void setSecret(String secret) throws ConnectException {
+      throw new ConnectException("the key service is down");
+    }
+  }
+
   @ParameterizedTest
   @MethodSource("mappers")
   void onlyMalformedJsonIsPermanent(Object mapper) {
+    assertFails(JsonSerde.of(mapper, Encrypted.class), "{\"secret\":\"x\"}", FailureKind.UNKNOWN);
+    assertFails(JsonSerde.of(mapper, Event.class), "{\"day\":\"x\"}", FailureKind.PERMANENT);
+    assertFails(JsonSerde.of(mapper, Order[].class), "[{\"count\":1,", FailureKind.PERMANENT);
+    assertFails(JsonSerde.of(mapper, Order.class), "\0\0\0\1binary", FailureKind.PERMANENT);
     assertFails(JsonSerde.of(mapper, LookedUp.class), "{\"id\":1}", FailureKind.RETRYABLE);
     assertFails(JsonSerde.of(mapper, Runnable.class), "{}", FailureKind.UNKNOWN);
     assertFails(JsonSerde.of(mapper, Payment.class), "{}", FailureKind.PERMANENT);
