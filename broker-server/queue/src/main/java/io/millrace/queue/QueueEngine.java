@@ -122,7 +122,7 @@ final class QueueEngine implements AutoCloseable {
   /** Distinguishes a late ack from a repeated one when the record is already finished. */
   private final Set<Long> expiredLeases = new LinkedHashSet<>();
 
-  /** The waiting and leased records that {@link #isSuspect} holds for. */
+  /** The waiting and leased records that may be crashing their consumers. */
   private final OffsetSet suspects = new OffsetSet();
 
   /** When the first attempt since the last ack has failed. Each leader finds that anew. */
@@ -366,8 +366,7 @@ final class QueueEngine implements AutoCloseable {
 
   /** Returns whether a record may be crashing its consumers, and should be run alone. */
   boolean isSuspect(long offset) {
-    Delivery delivery = state.delivery(offset);
-    return delivery != null && delivery.getInterruptions() >= SUSPECT_INTERRUPTIONS;
+    return suspects.contains(offset);
   }
 
   /**

@@ -1,7 +1,9 @@
 package io.millrace.client.internal.handle;
 
 import io.millrace.client.internal.util.Ticks;
+import java.util.HashSet;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 
 /**
@@ -38,6 +40,7 @@ public final class Slowdown {
   /** A stall is reported this long after a failure. That spans a queue's default backoffs. */
   private static final long REPORT_NANOS = TimeUnit.SECONDS.toNanos(40);
 
+  private final Set<String> postponedJobs = new HashSet<>();
   private int level;
 
   /** When the bucket filled. The rate keeps growing until the bucket has been empty again. */
@@ -103,6 +106,17 @@ public final class Slowdown {
       filledNanos = now;
       count++;
     }
+  }
+
+  /**
+   * Records a postponement of a queue's job. Its delivery count does not rise, so the job's name
+   * must tell whether this was its first attempt.
+   */
+  public void postponed(String job, String reason, long now) {
+    if (postponedJobs.size() > CAPACITY) {
+      postponedJobs.clear();
+    }
+    failed(postponedJobs.add(job), false, reason, now);
   }
 
   /** Returns how often the consumer has been slowed down. */

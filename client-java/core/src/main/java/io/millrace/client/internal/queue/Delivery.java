@@ -1,6 +1,7 @@
 package io.millrace.client.internal.queue;
 
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.internal.fetch.Fetcher;
 import io.millrace.client.internal.handle.Failure;
 import io.millrace.client.internal.util.Ticks;
 import io.millrace.protocol.message.QueuePriority;
@@ -52,8 +53,7 @@ final class Delivery {
   }
 
   long bytes() {
-    return (record.key() == null ? 0L : record.key().length)
-        + (record.value() == null ? 0 : record.value().length);
+    return Fetcher.sizeOf(record);
   }
 
   @Override

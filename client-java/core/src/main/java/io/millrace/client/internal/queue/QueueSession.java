@@ -521,7 +521,10 @@ final class QueueSession {
         });
   }
 
-  /** Gives the application so much time from now, and a handler at least its extension limit. */
+  /**
+   * Moves the attempt's deadline to {@code millis} from now. A handler keeps its maxLeaseExtension
+   * if that ends later.
+   */
   CompletableFuture<Void> extend(Delivery delivery, long millis) {
     return lock.get(
         () -> {
@@ -563,7 +566,7 @@ final class QueueSession {
     Throwable cause = failure.cause();
     if (kind == FailureKind.POSTPONED) {
       String reason = failure.reason();
-      lock.run(() -> slowdown.failed(delivery.count == 1, false, reason, Ticks.now()));
+      lock.run(() -> slowdown.postponed(delivery.toString(), reason, Ticks.now()));
       settleByDefault(delivery, Settler.releaseAfter(POSTPONE_MILLIS));
       return;
     }

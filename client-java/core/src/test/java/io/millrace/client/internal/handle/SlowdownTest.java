@@ -28,6 +28,19 @@ class SlowdownTest {
   }
 
   @Test
+  void onlyDifferentPostponedJobsSlowTheConsumerDown() {
+    for (int i = 0; i < 100; i++) {
+      slowdown.postponed("job " + i % 3, "not yet", i);
+    }
+    assertThat(slowdown.isActive()).isFalse();
+
+    for (int i = 0; i < 20; i++) {
+      slowdown.postponed("job " + i, "not yet", 100);
+    }
+    assertThat(slowdown.isActive()).isTrue();
+  }
+
+  @Test
   void outageCostsFewAttemptsAndOneSuccessEndsIt() {
     IntStream.range(0, 450).forEach(i -> run(true));
     assertThat(now).isGreaterThan(30 * SECOND);
