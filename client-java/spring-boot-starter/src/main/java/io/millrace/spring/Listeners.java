@@ -86,7 +86,12 @@ public final class Listeners implements SmartLifecycle {
     }
   }
 
-  private boolean lastHasFailed() {
+  /** Holds the lock, so that a listener that fails before the next has started is not the last. */
+  private synchronized void startAll() {
+    listeners.stream().filter(Listener::autoStartup).forEach(Listener::start);
+  }
+
+  private synchronized boolean lastHasFailed() {
     var states = listeners.stream().map(Listener::state).filter(state -> state != State.STOPPED);
     return states.distinct().toList().equals(List.of(State.FAILED));
   }
@@ -100,7 +105,7 @@ public final class Listeners implements SmartLifecycle {
       if (listeners.isEmpty()) {
         listeners = factory.createAll();
       }
-      listeners.stream().filter(Listener::autoStartup).forEach(Listener::start);
+      startAll();
     } catch (RuntimeException e) {
       // Spring does not stop what has failed to start. The earlier listeners would run on while
       // their beans are destroyed, and send good records to the dead-letter topic.

@@ -1,6 +1,9 @@
 package io.millrace.spring;
 
+import java.util.Arrays;
+import java.util.List;
 import java.util.function.BooleanSupplier;
+import java.util.function.Predicate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.springframework.boot.SpringApplication;
@@ -9,19 +12,48 @@ import org.springframework.context.ApplicationContext;
 /**
  * Ends an application without a web server once its last listener has failed. It has no health
  * endpoint. Left alone, it would exit with 0, or a thread pool would keep it alive without work.
+ *
+ * @param startedByMain whether the process's {@code main} method has called {@code
+ *     SpringApplication.run} itself
  */
-record WorkerExit(ApplicationContext context) {
+record WorkerExit(ApplicationContext context, boolean startedByMain) {
 
   private static final Logger LOG = LoggerFactory.getLogger(WorkerExit.class);
   private static final long CHECK_MILLIS = 200;
+  private static final String LAUNCHER_CLASSES =
+      "(java|jdk|com.sun|org.springframework.boot.loader)\\..*";
+
+  /** Must be called on the thread that starts the application. */
+  WorkerExit(ApplicationContext context) {
+    this(context, isCalledByMain());
+  }
+
+  private static boolean isCalledByMain() {
+    Predicate<StackTraceElement> inSpringApplication =
+        frame ->
+            frame
+                .getClassName()
+                .matches("org\\.springframework\\.boot\\..*SpringApplication(Builder)?");
+    return Arrays.stream(Thread.currentThread().getStackTrace())
+        .dropWhile(inSpringApplication.negate())
+        .dropWhile(inSpringApplication)
+        .filter(frame -> !frame.getClassName().matches(LAUNCHER_CLASSES))
+        .map(StackTraceElement::getMethodName)
+        .distinct()
+        .toList()
+        .equals(List.of("main"));
+  }
 
   /**
-   * Exits if the listeners are still failed when {@code main} has returned. Until then, the JVM
-   * belongs to the program that started the application, which may be a test runner.
+   * Exits if the listeners have failed. If other code has started the application, such as a test,
+   * the JVM belongs to that code, so this first waits until the main thread has ended.
    */
   synchronized void exitIf(BooleanSupplier failed) throws InterruptedException {
     for (Thread thread : Thread.getAllStackTraces().keySet()) {
-      while (thread.getName().equals("main") && thread.isAlive() && failed.getAsBoolean()) {
+      while (!startedByMain
+          && thread.getName().equals("main")
+          && thread.isAlive()
+          && failed.getAsBoolean()) {
         thread.join(CHECK_MILLIS);
       }
     }

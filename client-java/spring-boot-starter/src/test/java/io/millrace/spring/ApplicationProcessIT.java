@@ -52,9 +52,12 @@ class ApplicationProcessIT {
   }
 
   static class Main {
-    public static void main(String[] args) {
+    public static void main(String[] args) throws InterruptedException {
       SpringApplication.run(StarterIT.Declared.class, args);
-      System.out.println("main returns");
+      System.out.println("run has returned");
+      if (List.of(args).contains("--main-waits=true")) {
+        Thread.currentThread().join();
+      }
     }
   }
 
@@ -100,9 +103,10 @@ class ApplicationProcessIT {
     }
   }
 
-  @Test
-  void workerExitsWith1WhenItsLastListenerHasFailed() throws Exception {
-    start(List.of(BrokenWorker.class));
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void workerExitsWith1WhenItsLastListenerHasFailed(boolean mainWaits) throws Exception {
+    start(List.of(BrokenWorker.class), "--main-waits=" + mainWaits);
     awaitOutput("UNKNOWN_QUEUE");
     try (var client = MillraceClient.connect(servers)) {
       client.producer().send(ProducerRecord.of(topic, new byte[1])).join();
@@ -186,7 +190,7 @@ class ApplicationProcessIT {
             .redirectErrorStream(true)
             .redirectOutput(directory.resolve("output").toFile())
             .start();
-    awaitOutput("main returns");
+    awaitOutput("run has returned");
   }
 
   private void awaitOutput(String text) {
