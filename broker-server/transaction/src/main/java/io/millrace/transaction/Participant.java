@@ -82,7 +82,7 @@ final class Participant implements PartitionTransactions {
             partition.viewOf(service.partitionMemory),
             partition.viewOf(service.offsetMemory),
             partition.id().topicName());
-    table = new TransactionTable(command -> partition.groups().applyStaged(command), memory);
+    table = new TransactionTable(commands -> partition.groups().applyStaged(commands), memory);
   }
 
   // On the leader

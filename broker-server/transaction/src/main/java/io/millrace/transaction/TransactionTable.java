@@ -79,7 +79,7 @@ final class TransactionTable {
     }
   }
 
-  private final Consumer<GroupCommand> storeOffsets;
+  private final Consumer<List<GroupCommand>> storeOffsets;
   private final Map<Long, Open> openByProducer = new TreeMap<>();
 
   private final Map<String, List<StagedCommit>> stagedByGroup = new TreeMap<>();
@@ -91,7 +91,7 @@ final class TransactionTable {
   private volatile long firstOpenOffset = Long.MAX_VALUE;
 
   /** The callback stores a group's staged offsets when their transaction commits. */
-  TransactionTable(Consumer<GroupCommand> storeOffsets, TableMemory memory) {
+  TransactionTable(Consumer<List<GroupCommand>> storeOffsets, TableMemory memory) {
     this.storeOffsets = storeOffsets;
     this.memory = memory;
   }
@@ -316,13 +316,17 @@ final class TransactionTable {
    */
   private void settleOffsets(String group, long number, boolean commit) {
     List<StagedCommit> all = stagedByGroup.get(group);
+    List<GroupCommand> committed = new ArrayList<>();
     int lastRewind = 0;
     for (int i = 0; i < all.size(); i++) {
       GroupCommand command = all.get(i).getCommand();
       if (commit && all.get(i).getNumber() == number) {
-        storeOffsets.accept(command);
+        committed.add(command);
         lastRewind = command.getCommit().getRewind() ? i : lastRewind;
       }
+    }
+    if (!committed.isEmpty()) {
+      storeOffsets.accept(committed);
     }
     List<StagedCommit> cancelled = all.subList(0, lastRewind);
     cancelled.forEach(memory::release);

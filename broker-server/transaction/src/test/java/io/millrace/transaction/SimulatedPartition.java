@@ -58,10 +58,12 @@ final class SimulatedPartition {
   private TransactionTable newTable() {
     Quota memory = new Quota(TransactionExtension.PARTITION_MEMORY, 1 << 20);
     return new TransactionTable(
-        command -> {
-          String name = command.getCommit().getMetadata();
-          if (!visible.contains(name)) { // Storing an offset twice is harmless.
-            visible.add(name);
+        commands -> {
+          for (var command : commands) {
+            String name = command.getCommit().getMetadata();
+            if (!visible.contains(name)) { // Storing an offset twice is harmless.
+              visible.add(name);
+            }
           }
         },
         new TableMemory(memory, memory, "orders"));

@@ -27,7 +27,9 @@ class TransactionTableTest {
   private final Quota offsetQuota = new Quota(Limit.OFFSET_MEMORY, 1 << 20);
   private final TableMemory memory = new TableMemory(quota, offsetQuota, "orders");
   private final TransactionTable table =
-      new TransactionTable(command -> storedOffsets.add(command.getCommit().getOffset()), memory);
+      new TransactionTable(
+          commands -> commands.forEach(each -> storedOffsets.add(each.getCommit().getOffset())),
+          memory);
 
   private void begin(long number) {
     begin(number, PRODUCER, "anna");

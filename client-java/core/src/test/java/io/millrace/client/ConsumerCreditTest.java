@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.millrace.client.consumer.AckMode;
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.consumer.GroupMember;
 import io.millrace.client.consumer.Ordering;
 import io.millrace.client.consumer.Prefetch;
 import io.millrace.client.consumer.RecordHandler;
@@ -19,6 +20,8 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Arrays;
 import java.util.Deque;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.Semaphore;
@@ -26,6 +29,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Credit is shared fairly, used fully and never exceeded. */
 class ConsumerCreditTest extends ConsumerFixture {
@@ -70,6 +74,32 @@ class ConsumerCreditTest extends ConsumerFixture {
 
     await().until(() -> committed("one", 0) == 100);
     assertThat(subscription.stats().maxUnacknowledged()).isLessThanOrEqualTo(10);
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void applicationMayCollectMoreThanTheByteLimitBeforeItAcknowledges(boolean polls) {
+    try (var producer = client.producer()) {
+      for (int i = 0; i < 30; i++) {
+        producer.send(ProducerRecord.of("one", new byte[20_000])).join();
+      }
+    }
+    var config =
+        config("one").ackMode(AckMode.MANUAL).prefetch(Prefetch.of(100).withBytes(200_000)).build();
+    List<ConsumerRecord<byte[], byte[]>> collected = new CopyOnWriteArrayList<>();
+    var consumer = polls ? client.consumer(config) : null;
+    GroupMember member = polls ? consumer : client.subscribe(config, collected::add);
+
+    await()
+        .until(
+            () -> {
+              if (polls) {
+                collected.addAll(consumer.poll(Duration.ofMillis(20)));
+              }
+              return collected.size() == 30;
+            });
+    collected.forEach(member::ack);
+    await().until(() -> committed("one", 0) == 30);
   }
 
   @Test

@@ -8,8 +8,10 @@ import static org.awaitility.Awaitility.await;
 import io.millrace.client.consumer.ConsumerConfig;
 import io.millrace.client.consumer.FailurePolicy;
 import io.millrace.client.consumer.Subscription;
+import io.millrace.client.errors.PostponedException;
 import io.millrace.client.errors.RetryableFailureException;
 import io.millrace.client.producer.Producer;
+import io.millrace.protocol.topic.ProcessedRanges;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -19,6 +21,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 /** Tests key ordering. */
@@ -98,42 +101,47 @@ class ConsumerKeysTest extends ConsumerFixture {
     await().until(() -> committed("one", 0) == 2_002);
   }
 
+  /**
+   * Reaches the limit again and again, which races the pause of the fetches with their resumption.
+   */
   @Test
-  void gapLimitStopsThePartitionUntilTheKeyContinues() {
-    try (Producer<byte[], byte[]> producer = client.producer()) {
-      for (int i = 0; i < 1_200; i++) {
-        producer.send(keyed("one", "bad", "bad-" + i));
-        producer.send(keyed("one", "k", "k-" + i));
-      }
-    }
+  void gapLimitStopsThePartitionUntilRecordsFinish() {
+    int count = ProcessedRanges.MAX_STORED + 30_000;
+    produce("one", 0, 0, count);
     CountDownLatch unblock = new CountDownLatch(1);
     Subscription consumer =
+        client.subscribe(config("one").prefetch(count).build(), record -> unblock.await());
+    await().until(() -> consumer.health().contains("commit gaps"));
+    unblock.countDown();
+    await().until(() -> committed("one", 0) == count);
+    assertThat(consumer.stats().maxUnacknowledged()).isEqualTo(ProcessedRanges.MAX_STORED);
+  }
+
+  @Test
+  void nextOwnerRepeatsNothingThatFinishedWhileAKeyWaited() {
+    produceKeyed(
+        "one",
+        IntStream.range(0, 7_000)
+            .mapToObj(i -> "ab".charAt(i % 2) + "" + i)
+            .toArray(String[]::new));
+    var config = config("one").commitInterval(Duration.ofMinutes(1)).build();
+    Subscription first =
         client.subscribe(
-            config("one").prefetch(5_000).workers(2).build(),
+            config,
             record -> {
               if (record.offset() == 0) {
-                unblock.await();
+                throw new PostponedException("not yet");
               }
               see(record);
             });
-    await().until(() -> consumer.health().contains("commit gaps"));
-    consumer.commit(Duration.ofMinutes(3));
-    assertThat(seen.size()).isLessThan(2_400);
-    unblock.countDown();
-    await().until(() -> seen.size() == 2_400);
-    await().until(() -> committed("one", 0) == 2_400);
-  }
+    await().until(() -> first.stats().handled() == 3_500);
+    first.commit(Duration.ofMinutes(3));
+    assertThat(cluster.processedAbove("g", "one", 0).size()).isEqualTo(3_500);
+    cluster.dropRanges("g", "one", 0);
+    first.close();
 
-  /** Guards against a race between pausing and resuming a partition's fetches. */
-  @Test
-  void repeatedlyReachingTheGapLimitNeverStalls() {
-    produce("one", 0, 0, 30_000);
-    AtomicInteger handled = new AtomicInteger();
-    Subscription consumer =
-        client.subscribe(
-            config("one").prefetch(5_000).workers(8).build(), record -> handled.incrementAndGet());
-    await().until(() -> handled.get() == 30_000);
-    await().until(() -> committed("one", 0) == 30_000);
-    assertThat(consumer.stats().maxUnacknowledged()).isLessThanOrEqualTo(1_000);
+    client.subscribe(config("one").build(), this::see);
+    await().until(() -> committed("one", 0) == 7_000);
+    assertThat(seen.size()).isEqualTo(7_000);
   }
 }

@@ -110,7 +110,7 @@ class ConsumerPoisonTest extends ConsumerFixture {
               }
               return Serdes.string().deserialize(bytes);
             });
-    // The bytes fit about 2,000 records, which is above the limits on credit and on commit gaps.
+    // The bytes fit about 2,000 records, which is above the credit.
     var config =
         config("one")
             .prefetch(Prefetch.of(100).withBytes(512 << 10))

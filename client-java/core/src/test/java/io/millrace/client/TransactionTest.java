@@ -120,7 +120,7 @@ class TransactionTest extends ConsumerFixture {
 
   /** A commit that lacked some of its ranges would have their records processed twice. */
   @Test
-  void neverStagesMoreRangesThanACommitHolds() {
+  void stagesMoreRangesThanOneCommitHolds() {
     produceKeyed(
         "one",
         IntStream.range(0, 2_400)
@@ -137,17 +137,20 @@ class TransactionTest extends ConsumerFixture {
             });
     var consumer =
         client.consumer(
-            config("one").sessionTimeout(LONG).ackMode(AckMode.MANUAL).build(), serde, serde);
-    List<ConsumerRecord<byte[], byte[]>> last = poll(consumer);
-    while (last.get(last.size() - 1).offset() < 2_399) {
-      last.forEach(consumer::ack);
-      last = poll(consumer);
+            config("one").sessionTimeout(LONG).ackMode(AckMode.MANUAL).prefetch(5_000).build(),
+            serde,
+            serde);
+    List<ConsumerRecord<byte[], byte[]>> records = new ArrayList<>();
+    while (records.size() < 1_200) {
+      records.addAll(poll(consumer));
     }
-    var beyondTheLimit = last;
 
-    assertThatThrownBy(() -> process(consumer, beyondTheLimit))
-        .isInstanceOf(TransactionAbortedException.class);
-    assertThat(requests(ApiKind.COMMIT, CommitRequest.class)).noneMatch(TransactionTest::isStaging);
+    process(consumer, records);
+
+    assertThat(requests(ApiKind.COMMIT, CommitRequest.class))
+        .filteredOn(TransactionTest::isStaging)
+        .extracting(request -> request.getPartitions(0).getProcessedCount())
+        .containsExactly(1_000, 200);
   }
 
   // Producing

@@ -124,7 +124,17 @@ public final class ClusterOperations {
 
   /** Returns the state of every consumer group in one partition, sorted by group name. */
   public CompletableFuture<List<OffsetFetchResult>> groupsAt(TopicPartition partition) {
-    var groups = admin.groups().groupsAt(partition, new ArrayList<>(), context.newDeadline());
+    return groupsAt(partition, 0);
+  }
+
+  /**
+   * Like {@link #groupsAt(TopicPartition)}, with the first 1,000 processed ranges from an offset
+   * on.
+   */
+  public CompletableFuture<List<OffsetFetchResult>> groupsAt(
+      TopicPartition partition, long processedFrom) {
+    var groups =
+        admin.groups().groupsAt(partition, processedFrom, new ArrayList<>(), context.newDeadline());
     return context.callbacks().deliver(groups);
   }
 

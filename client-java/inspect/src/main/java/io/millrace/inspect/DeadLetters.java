@@ -15,6 +15,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.topic.ProcessedRanges;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
@@ -33,8 +34,8 @@ import java.util.stream.LongStream;
  */
 public final class DeadLetters {
 
-  /** The broker's limit on processed ranges above a committed offset. */
-  private static final int MAX_RANGES = 1_000;
+  /** The marks of a partition must fit into one response. */
+  private static final int MAX_RANGES = ProcessedRanges.MAX_PER_MESSAGE;
 
   private static final int PREFETCH_RECORDS = 10_000;
   private static final long CHUNK_BYTES = 1 << 20;

@@ -70,7 +70,7 @@ final class GroupDiagnosis {
     addHolds(each, reasons);
     addNotes(each, members, reasons);
     if (each.getProcessedCount() > 0) {
-      long above = each.getProcessedList().stream().mapToLong(r -> r.getEnd() - r.getFirst()).sum();
+      long above = each.getProcessedRecords();
       reasons.add(
           "offset "
               + each.getOffset()

@@ -132,7 +132,7 @@ public record GroupView(
         each.getTopic(),
         each.getPartition(),
         committed ? each.getOffset() : null,
-        each.getProcessedList().stream().mapToLong(r -> r.getEnd() - r.getFirst()).sum(),
+        each.getProcessedRecords(),
         each.getLogStartOffset(),
         each.hasError() ? null : each.getHighWatermark(),
         committed ? each.getLagRecords() : null,

@@ -141,7 +141,7 @@ public record GroupApis(
     for (Partition partition : ledPartitions()) {
       for (String name : partition.groups().names()) {
         var empty = GroupListing.newBuilder().setGroup(name).setRetentionLeftMillis(NEVER);
-        addLag(groups.computeIfAbsent(name, absent -> empty), readOffsets(name, partition));
+        addLag(groups.computeIfAbsent(name, absent -> empty), readOffsets(name, partition, 0));
       }
     }
     GroupListResponse.Builder response =
@@ -385,7 +385,7 @@ public record GroupApis(
       response.addResults(
           leader.error() != null
               ? offsetError(leader.item(), leader.error())
-              : readOffsets(group, requireNonNull(leader.partition())));
+              : readOffsets(group, requireNonNull(leader.partition()), 0));
     }
     return response.build();
   }
@@ -405,15 +405,16 @@ public record GroupApis(
       if (response.getResultsCount() == GROUPS_PER_PAGE) {
         return response.setMore(true).build();
       }
-      response.addResults(readOffsets(group, partition));
+      response.addResults(readOffsets(group, partition, header.getProcessedFrom()));
     }
     return response.build();
   }
 
-  private OffsetFetchResult readOffsets(String group, Partition partition) {
+  private OffsetFetchResult readOffsets(String group, Partition partition, long processedFrom) {
     TopicEntry topic = metadata.state().topic(partition.id().topicId());
     long retentionMillis = topic == null ? 0 : topic.settings().getRetentionMillis();
-    var result = PartitionMessages.readOffsets(partition, group, retentionMillis).toBuilder();
+    var result =
+        PartitionMessages.readOffsets(partition, group, retentionMillis, processedFrom).toBuilder();
     long commitMillis =
         result.getStaged() ? clock.elapsedMillis() : result.getCommitLogTimeMillis();
     idleMillis(group, commitMillis).ifPresent(result::setIdleMillis);

@@ -98,7 +98,7 @@ public final class PartitionMessages {
           "the member name has %s characters; the limit is %s"
               .formatted(member.length(), GroupNames.MAX_CHARS);
       PartitionError error = new PartitionError(ErrorCode.MALFORMED_REQUEST, message);
-      done.accept(() -> claimResult(partition, 0, new GroupReply(error, null)));
+      done.accept(claimResult(partition, request, 0, new GroupReply(error, null)));
       return;
     }
     ClaimCommand claim =
@@ -109,14 +109,13 @@ public final class PartitionMessages {
             .setStartOffset(request.getStartOffset())
             .build();
     Consumer<GroupReply> respond =
-        reply -> {
-          long term = partition.leaderTerm();
-          done.accept(() -> claimResult(partition, term, reply));
-        };
+        reply -> done.accept(claimResult(partition, request, partition.leaderTerm(), reply));
     partition.groups().claim(group, user, claim, respond);
   }
 
-  private static ClaimResult claimResult(Partition partition, long term, GroupReply reply) {
+  /** While the result waits for the other partitions, it holds only one compact page of ranges. */
+  private static Supplier<ClaimResult> claimResult(
+      Partition partition, ClaimPartition request, long term, GroupReply reply) {
     ClaimResult.Builder result = ClaimResult.newBuilder().setTerm(term);
     result.setTopicId(partition.id().topicIdBytes()).setPartition(partition.id().partition());
     GroupOutcome outcome = reply.outcome();
@@ -128,17 +127,17 @@ public final class PartitionMessages {
           .setHighWatermark(outcome.highWatermark());
     }
     if (reply.error() != null) {
-      return result.setError(toInfo(reply.error())).build();
+      return result.setError(toInfo(reply.error()))::build;
     }
     // An accepted claim has an outcome, and has either found an offset or applied its start policy.
     ProcessedOffsets processed = requireNonNull(requireNonNull(outcome).after().processed());
-    return result
+    result
         .setOffset(processed.offset())
-        .addAllProcessed(ranges(processed))
         .setRecordsLost(processed.countUnprocessed(0, outcome.logStartOffset()))
         .setStarted(outcome.started())
-        .setMetadata(outcome.after().metadata())
-        .build();
+        .setMetadata(outcome.after().metadata());
+    ProcessedOffsets page = processed.page(request.getProcessedFrom());
+    return () -> result.clone().addAllProcessed(ranges(page)).build();
   }
 
   public static void commit(
@@ -201,9 +200,12 @@ public final class PartitionMessages {
     return reply.error() == null ? result.build() : result.setError(toInfo(reply.error())).build();
   }
 
-  /** Reads a group's progress. {@code retentionMillis} is the topic's, or 0 for unlimited. */
+  /**
+   * Reads a group's progress. {@code retentionMillis} is the topic's, or 0 for unlimited. The page
+   * of processed ranges starts at the offset {@code processedFrom}.
+   */
   public static OffsetFetchResult readOffsets(
-      Partition partition, String group, long retentionMillis) {
+      Partition partition, String group, long retentionMillis, long processedFrom) {
     // Read this first. If a transaction commits in between, the offset is then the new one.
     boolean staged = partition.transactions().hasStagedOffsets(group);
     GroupOffsetManager.Progress progress = partition.groups().read(group);
@@ -231,7 +233,8 @@ public final class PartitionMessages {
       result
           .setCommitted(true)
           .setOffset(processed.offset())
-          .addAllProcessed(ranges(processed))
+          .addAllProcessed(ranges(processed.page(processedFrom)))
+          .setProcessedRecords(processed.countInRanges())
           .setMetadata(offsets.metadata())
           .setLeaderEpoch(offsets.leaderEpoch())
           .setCommitLogTimeMillis(offsets.commitTimeMillis())

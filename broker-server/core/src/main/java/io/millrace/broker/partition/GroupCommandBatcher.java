@@ -3,6 +3,7 @@ package io.millrace.broker.partition;
 import io.millrace.broker.common.Account;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.limit.Quota;
+import io.millrace.broker.state.GroupOffsets;
 import io.millrace.broker.state.GroupOutcome;
 import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.broker.state.message.GroupCommandsEntry;
@@ -11,8 +12,11 @@ import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Consumer;
+import java.util.function.Function;
 
 /**
  * Batches consumer-group commands into log entries. Commands that arrive while an entry is in
@@ -38,10 +42,16 @@ final class GroupCommandBatcher {
 
   static final int MAX_BYTES = 256 * 1024;
 
+  /**
+   * See {@link #copiesManyRangesAgain}. A full entry of copies with this many ranges takes 16 MB.
+   */
+  private static final int MANY_RANGES = 2_000;
+
   private record Waiting(GroupCommand command, Consumer<GroupReply> done) {}
 
   private final PartitionId id;
   private final Sequencer sequencer;
+  private final Function<String, GroupOffsets> offsets;
   private final PartitionEnvironment environment;
 
   private final ArrayDeque<Waiting> waiting = new ArrayDeque<>();
@@ -51,9 +61,14 @@ final class GroupCommandBatcher {
 
   private long lastSentMillis = Long.MIN_VALUE / 2;
 
-  GroupCommandBatcher(PartitionId id, Sequencer sequencer, PartitionEnvironment environment) {
+  GroupCommandBatcher(
+      PartitionId id,
+      Sequencer sequencer,
+      Function<String, GroupOffsets> offsets,
+      PartitionEnvironment environment) {
     this.id = id;
     this.sequencer = sequencer;
+    this.offsets = offsets;
     this.environment = environment;
   }
 
@@ -85,8 +100,7 @@ final class GroupCommandBatcher {
       }
     }
     if (delay < 0) {
-      String message = "too many commits are waiting for replication; retry later";
-      Callbacks.run(done, GroupReply.failed(id.error(ErrorCode.THROTTLED, message)));
+      throttle(done);
     } else if (delay == 0) {
       send();
     } else {
@@ -102,21 +116,29 @@ final class GroupCommandBatcher {
 
   private void send() {
     List<Waiting> batch = new ArrayList<>();
+    List<Waiting> throttled = new ArrayList<>();
     synchronized (waiting) {
       lastSentMillis = environment.clock().elapsedMillis();
       int bytes = 0;
+      Map<String, Integer> rangesByGroup = new HashMap<>();
       while (!waiting.isEmpty() && batch.size() < MAX_COMMANDS) {
-        bytes += waiting.peek().command.getSerializedSize();
+        GroupCommand next = waiting.peek().command;
+        bytes += next.getSerializedSize();
         if (!batch.isEmpty() && bytes > MAX_BYTES) {
           break;
         }
-        batch.add(waiting.remove());
+        if (next.hasCommit() && copiesManyRangesAgain(next, rangesByGroup)) {
+          throttled.add(waiting.remove());
+        } else {
+          batch.add(waiting.remove());
+        }
       }
       if (batch.isEmpty()) {
         busy = false;
         return;
       }
     }
+    throttled.forEach(each -> throttle(each.done));
     List<GroupOutcome> outcomes = new ArrayList<>(batch.size());
     GroupCommandsEntry.Builder entry = GroupCommandsEntry.newBuilder();
     batch.forEach(each -> entry.addCommands(each.command));
@@ -124,6 +146,24 @@ final class GroupCommandBatcher {
         ControlBatch.encode(type(batch), entry.build()),
         outcomes::addAll,
         status -> complete(batch, outcomes, status));
+  }
+
+  /**
+   * Adds a commit to the count of its group's ranges, and returns whether it must stay out of this
+   * entry. Each commit copies the ranges, which can take megabytes, and the copies are kept until
+   * the entry is answered. So a group with many ranges gets one commit per entry.
+   */
+  private boolean copiesManyRangesAgain(GroupCommand commit, Map<String, Integer> rangesByGroup) {
+    String group = commit.getGroup();
+    boolean again = rangesByGroup.containsKey(group);
+    int ranges = again ? rangesByGroup.get(group) : offsets.apply(group).ranges();
+    rangesByGroup.put(group, ranges + commit.getCommit().getRangesCount() / 2);
+    return again && ranges > MANY_RANGES;
+  }
+
+  private void throttle(Consumer<GroupReply> done) {
+    String message = "too many commits are waiting for replication; retry later";
+    Callbacks.run(done, GroupReply.failed(id.error(ErrorCode.THROTTLED, message)));
   }
 
   private static ControlType type(List<Waiting> batch) {

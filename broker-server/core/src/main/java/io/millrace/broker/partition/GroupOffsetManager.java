@@ -85,7 +85,7 @@ public final class GroupOffsetManager {
     this.partition = partition;
     this.table = table;
     this.environment = environment;
-    this.batcher = new GroupCommandBatcher(partition.id(), sequencer, environment);
+    this.batcher = new GroupCommandBatcher(partition.id(), sequencer, this::offsets, environment);
   }
 
   /**
@@ -162,7 +162,9 @@ public final class GroupOffsetManager {
     // that were already committed. So does a transaction, which promises no redelivery.
     CommitCommand commit = command.getCommit();
     boolean optionalRanges = command.hasCommit() && !commit.getRewind() && !commit.hasTransaction();
-    if (optionalRanges && current.maxGrowth(command.build()) > reserved.room()) {
+    // A group leaves as much room as it takes, so that its ranges cannot keep new groups out.
+    long roomForRanges = reserved.room() - current.bytes(command.getGroup());
+    if (optionalRanges && current.maxGrowth(command.build()) > roomForRanges) {
       command.getCommitBuilder().clearRanges();
     }
     Runnable releaseStaging;
@@ -331,8 +333,8 @@ public final class GroupOffsetManager {
   }
 
   /** Stores the offsets of a transaction that has committed. Called on the apply thread. */
-  public void applyStaged(GroupCommand command) {
-    table.applyStaged(command);
+  public void applyStaged(List<GroupCommand> commands) {
+    table.applyStaged(commands);
   }
 
   /** Called on the apply thread. Returns true if the commands may have ended a claim. */

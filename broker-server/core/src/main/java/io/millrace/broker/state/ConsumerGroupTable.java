@@ -208,26 +208,34 @@ public final class ConsumerGroupTable {
     }
     boolean fences = commit.getClaimEpoch() == 0 && commit.getFenceEpoch() > current.fenceEpoch();
     GroupOffsets fenced = fences ? current.fencedAt(commit.getFenceEpoch()) : current;
-    return context.accepted(commit.hasTransaction() ? fenced : merge(fenced, commit), false);
+    return context.accepted(
+        commit.hasTransaction() ? fenced : merge(fenced, List.of(commit)), false);
   }
 
-  private static GroupOffsets merge(GroupOffsets current, CommitCommand commit) {
-    ProcessedOffsets requested = ProcessedOffsets.of(commit.getOffset(), commit.getRangesList());
-    ProcessedOffsets updated =
-        commit.getRewind() || current.processed() == null
-            ? requested
-            : current.processed().union(requested);
-    return current.committed(updated, commit);
+  private static GroupOffsets merge(GroupOffsets current, List<CommitCommand> commits) {
+    List<ProcessedOffsets> sets = new ArrayList<>();
+    if (current.processed() != null) {
+      sets.add(current.processed());
+    }
+    for (CommitCommand commit : commits) {
+      if (commit.getRewind()) {
+        sets.clear();
+      }
+      sets.add(ProcessedOffsets.of(commit.getOffset(), commit.getRangesList()));
+    }
+    return current.committed(ProcessedOffsets.unionOf(sets), commits.get(commits.size() - 1));
   }
 
   /**
-   * Stores the offsets of a transaction that has committed. {@link #apply} has checked the command
-   * without storing it. It is not checked again, because the rest of the transaction has taken
-   * effect, even if the partition has a new owner by now.
+   * Stores one group's offsets of a transaction that has committed. {@link #apply} has checked the
+   * commands without storing them. They are not checked again, because the rest of the transaction
+   * has taken effect, even if the partition has a new owner by now.
    */
-  public void applyStaged(GroupCommand command) {
-    GroupOffsets current = groups.getOrDefault(command.getGroup(), GroupOffsets.NONE);
-    put(command.getGroup(), merge(current, command.getCommit()).adoptedBy(command.getUser()));
+  public void applyStaged(List<GroupCommand> commands) {
+    GroupCommand first = commands.get(0);
+    GroupOffsets current = groups.getOrDefault(first.getGroup(), GroupOffsets.NONE);
+    List<CommitCommand> commits = commands.stream().map(GroupCommand::getCommit).toList();
+    put(first.getGroup(), merge(current, commits).adoptedBy(first.getUser()));
   }
 
   private static GroupOutcome erase(Context context, EraseCommand erase) {

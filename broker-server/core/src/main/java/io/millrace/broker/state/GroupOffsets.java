@@ -133,7 +133,8 @@ public record GroupOffsets(
     return FIXED_BYTES + 2L * chars + (long) RANGE_BYTES * ranges;
   }
 
-  private int ranges() {
+  /** Returns the number of processed ranges above the committed offset. */
+  public int ranges() {
     return processed == null ? 0 : processed.ranges();
   }
 

@@ -1,6 +1,7 @@
 package io.millrace.broker.state;
 
 import io.millrace.broker.state.message.CommitCommand;
+import io.millrace.protocol.topic.ProcessedRanges;
 import java.util.Arrays;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -12,12 +13,6 @@ import org.jspecify.annotations.Nullable;
  * <p>The ranges are ascending and separated by gaps, so each set has exactly one representation.
  */
 public final class ProcessedOffsets {
-
-  /**
-   * The maximum number of ranges. The highest ones are dropped beyond it, which causes redelivery
-   * but no loss. Changing this value would make replicas diverge.
-   */
-  public static final int MAX_RANGES = 1000;
 
   private static final long[] NONE = {};
 
@@ -55,8 +50,9 @@ public final class ProcessedOffsets {
     if (offset < 0) {
       return "offset " + offset + " is negative";
     }
-    if (ranges.size() % 2 != 0 || ranges.size() > 2 * MAX_RANGES) {
-      return ranges.size() / 2 + " processed ranges; at most " + MAX_RANGES + " are kept";
+    if (ranges.size() % 2 != 0 || ranges.size() > 2 * ProcessedRanges.MAX_PER_MESSAGE) {
+      return "%d processed ranges; send at most %d per commit"
+          .formatted(ranges.size() / 2, ProcessedRanges.MAX_PER_MESSAGE);
     }
     long last = offset;
     for (int i = 0; i < ranges.size(); i += 2) {
@@ -71,7 +67,9 @@ public final class ProcessedOffsets {
     return null;
   }
 
-  /** Merges overlapping and adjacent ranges, and keeps at most {@link #MAX_RANGES}. */
+  /**
+   * Merges overlapping and adjacent ranges, and keeps at most {@link ProcessedRanges#MAX_STORED}.
+   */
   private static ProcessedOffsets normalize(long offset, long[] ascending) {
     long from = offset;
     long[] joined = new long[ascending.length];
@@ -88,7 +86,8 @@ public final class ProcessedOffsets {
         joined[size++] = end;
       }
     }
-    return new ProcessedOffsets(from, Arrays.copyOf(joined, Math.min(size, 2 * MAX_RANGES)));
+    return new ProcessedOffsets(
+        from, Arrays.copyOf(joined, Math.min(size, 2 * ProcessedRanges.MAX_STORED)));
   }
 
   /** Returns the offsets that are in either set. */
@@ -113,6 +112,16 @@ public final class ProcessedOffsets {
       }
     }
     return normalize(Math.max(offset, other.offset), merged);
+  }
+
+  /**
+   * Merges one or more sets in halves, so that a large one is not copied once for each small one.
+   */
+  static ProcessedOffsets unionOf(List<ProcessedOffsets> sets) {
+    int middle = sets.size() / 2;
+    return middle == 0
+        ? sets.get(0)
+        : unionOf(sets.subList(0, middle)).union(unionOf(sets.subList(middle, sets.size())));
   }
 
   /** Returns the lowest unprocessed offset. */
@@ -141,6 +150,11 @@ public final class ProcessedOffsets {
     return Arrays.stream(bounds).boxed().toList();
   }
 
+  /** Counts the processed offsets above {@link #offset}. */
+  public long countInRanges() {
+    return end() - offset - countUnprocessed(offset, end());
+  }
+
   /** Counts the unprocessed offsets in {@code [from, to)}. */
   public long countUnprocessed(long from, long to) {
     long start = Math.max(from, offset);
@@ -157,10 +171,28 @@ public final class ProcessedOffsets {
   /** Returns the first unprocessed offset at or above {@code from}. */
   public long firstUnprocessed(long from) {
     long at = Math.max(from, offset);
-    for (int i = 0; i < bounds.length && bounds[i] <= at; i += 2) {
-      at = Math.max(at, bounds[i + 1]);
+    int range = firstRangeEndingAbove(at);
+    return range < ranges() && first(range) <= at ? end(range) : at;
+  }
+
+  /**
+   * Returns the subset that fits into a message: the offset, and the first ranges from {@code from}
+   * on.
+   */
+  public ProcessedOffsets page(long from) {
+    int start = 2 * firstRangeEndingAbove(from);
+    int end = Math.min(bounds.length, start + 2 * ProcessedRanges.MAX_PER_MESSAGE);
+    long[] page = Arrays.copyOfRange(bounds, start, end);
+    if (page.length > 0) {
+      page[0] = Math.max(page[0], from);
     }
-    return at;
+    return new ProcessedOffsets(offset, page);
+  }
+
+  private int firstRangeEndingAbove(long at) {
+    int found = Arrays.binarySearch(bounds, at);
+    int firstBoundAbove = found >= 0 ? found + 1 : -found - 1;
+    return firstBoundAbove / 2;
   }
 
   @Override

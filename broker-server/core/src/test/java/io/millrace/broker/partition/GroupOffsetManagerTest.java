@@ -9,6 +9,7 @@ import io.millrace.broker.common.ByteBudget;
 import io.millrace.broker.common.SharedBudget;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.state.message.CommitCommand;
+import io.millrace.broker.state.message.GroupCommand;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
@@ -32,6 +33,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -51,13 +53,17 @@ class GroupOffsetManagerTest {
   }
 
   private CompletableFuture<ClaimResult> claiming(long epoch, String member, StartPolicy start) {
+    return claiming(member, ClaimPartition.newBuilder().setEpoch(epoch).setStart(start));
+  }
+
+  private CompletableFuture<ClaimResult> claiming(String member, ClaimPartition.Builder claim) {
     CompletableFuture<ClaimResult> result = new CompletableFuture<>();
     PartitionMessages.claim(
         fixture.partition,
         "billing",
         member,
         "",
-        ClaimPartition.newBuilder().setEpoch(epoch).setStart(start).build(),
+        claim.build(),
         built -> result.complete(built.get()));
     return result;
   }
@@ -93,7 +99,7 @@ class GroupOffsetManagerTest {
   }
 
   private OffsetFetchResult read() {
-    return PartitionMessages.readOffsets(fixture.partition, "billing", 0);
+    return PartitionMessages.readOffsets(fixture.partition, "billing", 0, 0);
   }
 
   @Test
@@ -116,6 +122,72 @@ class GroupOffsetManagerTest {
     assertThat(second.getStarted()).isFalse();
     assertThat(second.getFenceEpoch()).isEqualTo(9);
     assertThat(second.getHighWatermark()).isEqualTo(40);
+  }
+
+  @Test
+  void groupWithManyRangesGetsOneCommitPerEntry() {
+    fixture.store(7_000);
+    claim(5, "m");
+    List<OffsetRange> ranges = alternatingRanges(3_000);
+    for (int from = 0; from < 3_000; from += 1_000) {
+      committing(at(5, 0).addAllProcessed(ranges.subList(from, from + 1_000)));
+    }
+    var oneTooMany = committing(at(5, 0));
+    var ofAnotherGroup = commitAs("", "audit", "");
+    fixture.raft.commitAll();
+    fixture.raft.commitAll();
+
+    assertThat(code(oneTooMany.join().getError())).isEqualTo(ErrorCode.THROTTLED);
+    assertThat(ofAnotherGroup.join().error()).isNull();
+    assertThat(commit(at(5, 0)).hasError()).isFalse();
+  }
+
+  @Test
+  void rangesOfSeveralCommitsAreReadInPages() {
+    fixture.store(6_000);
+    claim(5, "m");
+    List<OffsetRange> ranges = alternatingRanges(1_500);
+    commit(at(5, 0).addAllProcessed(ranges.subList(0, 750)));
+    commit(at(5, 0).addAllProcessed(ranges.subList(750, 1_500)));
+
+    var last = PartitionMessages.readOffsets(fixture.partition, "billing", 0, 3_000);
+    assertThat(last.getProcessedList()).containsExactly(range(3_000, 3_001));
+    assertThat(last.getProcessedRecords()).isEqualTo(1_500);
+
+    assertThat(claim(9, "n").getProcessedList()).isEqualTo(ranges.subList(0, 1_000));
+    var rest =
+        claiming(
+            "n",
+            ClaimPartition.newBuilder().setEpoch(9).setProcessedFrom(ranges.get(999).getEnd()));
+    fixture.raft.commitAll();
+    assertThat(rest.join().getProcessedList()).isEqualTo(ranges.subList(1_000, 1_500));
+  }
+
+  @Test
+  void transactionStoresTheRangesOfAllItsCommits() {
+    fixture.store(20);
+    claim(5, "m");
+    List<GroupCommand> staged = new ArrayList<>();
+    for (OffsetRange range : alternatingRanges(5)) {
+      var commit = CommitCommand.newBuilder().addRanges(range.getFirst()).addRanges(range.getEnd());
+      staged.add(GroupCommand.newBuilder().setGroup("billing").setCommit(commit).build());
+    }
+
+    groups().applyStaged(staged);
+    assertThat(read().getProcessedList()).isEqualTo(alternatingRanges(5));
+  }
+
+  @Test
+  void rangesOfOneGroupLeaveRoomForOthers() {
+    fixture.store(6_000);
+    claim(5, "m");
+    Quota memory = leaveOffsetMemory(4_000);
+    alternatingRanges(300).forEach(range -> commit(at(5, 0).addProcessed(range)));
+    assertThat(memory.total().available()).isBetween(2_000L, 2_500L);
+  }
+
+  private static List<OffsetRange> alternatingRanges(int count) {
+    return LongStream.rangeClosed(1, count).mapToObj(i -> range(2 * i, 2 * i + 1)).toList();
   }
 
   @Test
@@ -285,9 +357,10 @@ class GroupOffsetManagerTest {
     assertThat(code(read().getError())).isEqualTo(ErrorCode.NOT_READY);
     fixture.raft.quorumContact = true;
     assertThat(read().getCommitted()).isTrue();
-    assertThat(PartitionMessages.readOffsets(fixture.partition, "unknown", 0).getCommitted())
+    assertThat(PartitionMessages.readOffsets(fixture.partition, "unknown", 0, 0).getCommitted())
         .isFalse();
-    assertThat(PartitionMessages.readOffsets(fixture.partition, "unknown", 0).hasError()).isFalse();
+    assertThat(PartitionMessages.readOffsets(fixture.partition, "unknown", 0, 0).hasError())
+        .isFalse();
     fixture.raft.stepDown(2, 0);
     assertThat(code(read().getError())).isEqualTo(ErrorCode.NOT_LEADER);
     fixture.raft.elect(5);
@@ -308,7 +381,7 @@ class GroupOffsetManagerTest {
     assertThat(read().getLagRecords()).isEqualTo(8);
     assertThat(read().getLagMillis()).isEqualTo(55_000);
     assertThat(
-            PartitionMessages.readOffsets(fixture.partition, "billing", 100_000)
+            PartitionMessages.readOffsets(fixture.partition, "billing", 100_000, 0)
                 .getRetentionLeftMillis())
         .isEqualTo(45_000);
     assertThat(groups().read("billing").retentionLeftMillis(100_000)).isEqualTo(45_000);
@@ -316,7 +389,7 @@ class GroupOffsetManagerTest {
     assertThat(groups().read("billing").retentionLeftMillis(0)).isEqualTo(-1);
     assertThat(groups().read("unknown").retentionLeftMillis(50_000)).isEqualTo(-1);
     assertThat(
-            PartitionMessages.readOffsets(fixture.partition, "billing", 50_000)
+            PartitionMessages.readOffsets(fixture.partition, "billing", 50_000, 0)
                 .getRetentionLeftMillis())
         .isZero();
     assertThat(read().getRetentionLeftMillis()).isEqualTo(-1);
@@ -324,7 +397,7 @@ class GroupOffsetManagerTest {
     assertThat(read().getLagRecords()).isZero();
     assertThat(read().getLagMillis()).isZero();
     assertThat(
-            PartitionMessages.readOffsets(fixture.partition, "billing", 100_000)
+            PartitionMessages.readOffsets(fixture.partition, "billing", 100_000, 0)
                 .getRetentionLeftMillis())
         .isEqualTo(-1);
     assertThat(groups().read("billing").retentionLeftMillis(100_000)).isEqualTo(-1);

@@ -2,6 +2,7 @@ package io.millrace.broker.state;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.protocol.topic.ProcessedRanges;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.BitSet;
@@ -102,19 +103,25 @@ class ProcessedOffsetsProperties {
 
   @Example
   void dropsHighestRangesAboveLimit() {
-    long[] even = new long[2 * (ProcessedOffsets.MAX_RANGES + 5)];
+    long[] even = new long[2 * (ProcessedRanges.MAX_STORED + 5)];
     for (int i = 0; i < even.length / 2; i++) {
       even[2 * i] = 10L + 2 * i;
       even[2 * i + 1] = 11L + 2 * i;
     }
     ProcessedOffsets set = ProcessedOffsets.of(0, Arrays.stream(even).boxed().toList());
-    assertThat(set.ranges()).isEqualTo(ProcessedOffsets.MAX_RANGES);
+    assertThat(set.ranges()).isEqualTo(ProcessedRanges.MAX_STORED);
     assertThat(contains(set, 10)).isTrue();
-    assertThat(set.end()).isEqualTo(10 + 2 * ProcessedOffsets.MAX_RANGES - 1);
+    assertThat(set.end()).isEqualTo(10 + 2 * ProcessedRanges.MAX_STORED - 1);
     ProcessedOffsets more = set.union(ProcessedOffsets.of(0, List.of(3L, 4L)));
     assertThat(contains(more, 3)).isTrue();
-    assertThat(more.ranges()).isEqualTo(ProcessedOffsets.MAX_RANGES);
+    assertThat(more.ranges()).isEqualTo(ProcessedRanges.MAX_STORED);
     assertThat(contains(more, set.end() - 1)).isFalse();
+  }
+
+  @Example
+  void pageMayStartInsideARange() {
+    var set = ProcessedOffsets.of(0, List.of(1L, 2L, 4L, 8L, 9L, 10L));
+    assertThat(set.page(6).bounds()).containsExactly(6L, 8L, 9L, 10L);
   }
 
   @Example
@@ -126,7 +133,7 @@ class ProcessedOffsetsProperties {
         .contains("8 to 10", "below 9");
     assertThat(ProcessedOffsets.validate(5, List.of(6L))).isNotNull();
     List<Long> many = new ArrayList<>();
-    for (long i = 0; i <= ProcessedOffsets.MAX_RANGES; i++) {
+    for (long i = 0; i <= ProcessedRanges.MAX_PER_MESSAGE; i++) {
       many.add(10 + 2 * i);
       many.add(11 + 2 * i);
     }

@@ -15,9 +15,7 @@ import java.util.Set;
  *
  * <p>The members of a consumer group divide the partitions of their topics among themselves. Each
  * member commits its progress in the background. A commit can contain gaps, so a slow record does
- * not hold back later ones, and only unprocessed records are redelivered after a restart. But it
- * holds at most 1,000 gaps per partition. While more records than that wait behind a retry or for a
- * batch, the processed ones beyond them are not committed yet, even by {@link #commit}.
+ * not hold back later ones, and only unprocessed records are redelivered after a restart.
  *
  * <p>Broker failures and leader changes are retried internally. These methods are thread-safe.
  */

@@ -14,6 +14,7 @@ import io.millrace.protocol.message.CommitResult;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.OffsetRange;
 import io.millrace.protocol.message.StartPolicy;
+import io.millrace.protocol.topic.ProcessedRanges;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -89,7 +90,10 @@ final class FakeClaims {
             .setRecordsLost(missing(of, 0, p.logStartOffset))
             .setFenceEpoch(of.fence)
             .setHolder(of.holder);
-        ranges(of).forEach(result::addProcessed);
+        ranges(of).stream()
+            .filter(range -> range.getFirst() >= requested.getProcessedFrom())
+            .limit(ProcessedRanges.MAX_PER_MESSAGE)
+            .forEach(result::addProcessed);
       }
       response.addResults(result);
     }
@@ -147,6 +151,8 @@ final class FakeClaims {
         result.setError(Errors.info(ErrorCode.NOT_CLAIMED, "not claimed"));
       } else if (requested.getOffset() > p.end) {
         result.setError(Errors.info(ErrorCode.OFFSET_OUT_OF_RANGE, "beyond the end"));
+      } else if (requested.getProcessedCount() > ProcessedRanges.MAX_PER_MESSAGE) {
+        result.setError(Errors.info(ErrorCode.MALFORMED_REQUEST, "too many ranges"));
       } else if (requested.hasTransaction()) {
         cluster.transactions.stage(of, () -> store(of, requested));
       } else {

@@ -221,6 +221,11 @@ public final class FakeCluster implements AutoCloseable {
     return claims.groupState(group, partition(topic, partition).topicId, partition).offset;
   }
 
+  /** Forgets the processed ranges, as a leader does that is short of memory. */
+  public synchronized void dropRanges(String group, String topic, int partition) {
+    claims.groupState(group, partition(topic, partition).topicId, partition).processed.clear();
+  }
+
   /** Returns the processed offsets above the committed offset. */
   public synchronized List<Long> processedAbove(String group, String topic, int partition) {
     return List.copyOf(

@@ -37,7 +37,13 @@ final class FakeTransactions {
   }
 
   void stage(FakeClaims.GroupState group, Runnable onCommit) {
-    staged.put(group, onCommit);
+    Runnable earlier = staged.getOrDefault(group, () -> {});
+    staged.put(
+        group,
+        () -> {
+          earlier.run();
+          onCommit.run();
+        });
   }
 
   boolean isStaged(FakeClaims.GroupState group) {

@@ -157,7 +157,7 @@ public final class WhereCommand extends ClientCommand {
 
   private List<DeliveryStatus> inConsumerGroups(RecordLocation location, byte[] key)
       throws InterruptedException {
-    var groups = operations().groupsAt(location.topicPartition());
+    var groups = operations().groupsAt(location.topicPartition(), location.offset());
     List<DeliveryStatus> statuses = new ArrayList<>();
     for (OffsetFetchResult offsets : await(groups)) {
       if (isSelected(offsets.getGroup())) {

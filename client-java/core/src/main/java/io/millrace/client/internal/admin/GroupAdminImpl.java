@@ -249,9 +249,13 @@ public final class GroupAdminImpl implements GroupAdmin {
 
   /** Reads the state of all groups in one partition, page by page, into {@code found}. */
   public CompletableFuture<List<OffsetFetchResult>> groupsAt(
-      TopicPartition partition, List<OffsetFetchResult> found, Deadline deadline) {
+      TopicPartition partition,
+      long processedFrom,
+      List<OffsetFetchResult> found,
+      Deadline deadline) {
     String after = found.isEmpty() ? "" : found.get(found.size() - 1).getGroup();
-    var request = OffsetFetchRequest.newBuilder().setAfterGroup(after);
+    var request =
+        OffsetFetchRequest.newBuilder().setAfterGroup(after).setProcessedFrom(processedFrom);
     PartitionCall.Format<OffsetFetchPartition, ?, OffsetFetchResponse> format =
         new PartitionCall.Format<>(
             Api.OFFSET_FETCH,
@@ -265,7 +269,7 @@ public final class GroupAdminImpl implements GroupAdmin {
             page -> {
               found.addAll(page.getResultsList());
               return page.getMore()
-                  ? groupsAt(partition, found, deadline)
+                  ? groupsAt(partition, processedFrom, found, deadline)
                   : CompletableFuture.completedFuture(found);
             });
   }

@@ -95,7 +95,9 @@ public final class HandlerSubscription<K, V> extends AbstractGroupMember<K, V>
               onTaskReady(); // This worker is still busy with the rest of the batch.
             }
             session.counters().handled += part.size();
-            if (config.ackMode() != AckMode.MANUAL) {
+            if (config.ackMode() == AckMode.MANUAL) {
+              pending.forEach(PendingRecord::releaseContents);
+            } else {
               session.acknowledge(pending);
             }
           });

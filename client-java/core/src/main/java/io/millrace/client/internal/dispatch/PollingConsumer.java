@@ -95,7 +95,9 @@ public final class PollingConsumer<K, V> extends AbstractGroupMember<K, V>
 
   private void finishLastPoll() {
     session.checkOpen();
-    if (config.ackMode() != AckMode.MANUAL) {
+    if (config.ackMode() == AckMode.MANUAL) {
+      lastPoll.forEach(PendingRecord::releaseContents);
+    } else {
       session.counters().handled += lastPoll.size();
       session.acknowledge(lastPoll);
     }

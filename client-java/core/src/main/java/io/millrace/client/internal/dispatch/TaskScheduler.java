@@ -270,7 +270,6 @@ final class TaskScheduler {
     log(task, failure, "retrying in " + TimeUnit.NANOSECONDS.toMillis(delayNanos) + " ms");
     queues.retryAt(task.queue, Ticks.now() + delayNanos);
     task.queue.items().forEach(waiting -> waiting.pending.park());
-    session.fetcher().wakeup(); // Intake may have stopped at the limit of commit gaps.
     onReady.run();
   }
 

@@ -14,6 +14,7 @@ import io.millrace.common.TopicPartition;
 import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.message.CommitPartition;
 import io.millrace.protocol.message.OffsetRange;
+import io.millrace.protocol.topic.ProcessedRanges;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -33,9 +34,6 @@ import java.util.Map;
  * <p>Guarded by the session lock.
  */
 public final class AssignedPartition {
-
-  /** The protocol's limit on processed ranges in one commit. */
-  private static final int MAX_RANGES = 1_000;
 
   enum State {
     CLAIMING,
@@ -62,12 +60,12 @@ public final class AssignedPartition {
   State state = State.CLAIMING;
   int pendingRecords;
 
-  /** How many of the pending records are parked. */
-  int parkedRecords;
-
   // Null until the claim is granted.
   PartitionProgress progress;
   Fetcher.Handle fetch;
+
+  /** The progress of the claim or of the latest successful commit. */
+  ProcessedOffsets stored;
 
   /** The claim or commit in flight, or null. */
   Call<?> request;
@@ -110,7 +108,7 @@ public final class AssignedPartition {
   long reportedRecordsLost;
   boolean paused;
 
-  /** Whether intake has stopped because the commit's limit on processed ranges is reached. */
+  /** Whether intake has stopped because the leader's limit on processed ranges is reached. */
   boolean gapLimitReached;
 
   /** Whether records redriven for another group were skipped since the last check. */
@@ -136,16 +134,6 @@ public final class AssignedPartition {
     return state == State.ACTIVE;
   }
 
-  /**
-   * Returns whether the limit on a commit's ranges allows another open record. Parked records and
-   * batches may exceed it, at the price of more duplicates for the next owner. Transactions cannot
-   * pay that price.
-   */
-  boolean mayTake() {
-    return progress.mayTake(
-        session.usesTransactions ? 0 : parkedRecords + session.gapExemptRecords);
-  }
-
   /** Returns whether progress can be committed. */
   public boolean isClaimed() {
     return progress != null && state != State.CLOSED;
@@ -156,7 +144,8 @@ public final class AssignedPartition {
   }
 
   void startAt(ProcessedOffsets start, boolean committed) {
-    progress = new PartitionProgress(start, MAX_RANGES);
+    progress = new PartitionProgress(start, ProcessedRanges.MAX_STORED);
+    stored = start;
     committedVersion = committed ? progress.version() : -1;
   }
 
@@ -190,7 +179,7 @@ public final class AssignedPartition {
     if (record.offset() < progress.position() || progress.isInherited(record.offset())) {
       return Fetcher.Verdict.SKIP;
     }
-    if (!mayTake()) {
+    if (!progress.mayTake()) {
       gapLimitReached = true;
       return Fetcher.Verdict.PAUSE;
     }
@@ -242,7 +231,7 @@ public final class AssignedPartition {
     if (gapLimitReached) {
       text +=
           "; at the limit of "
-              + MAX_RANGES
+              + ProcessedRanges.MAX_STORED
               + " commit gaps, waiting for offset "
               + progress.oldestOpen();
     }

@@ -2,6 +2,7 @@ package io.millrace.client.internal.group;
 
 import com.google.protobuf.ByteString;
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.internal.ClientContext;
 import io.millrace.client.internal.group.AssignedPartition.State;
 import io.millrace.client.internal.metadata.PartitionCall;
@@ -16,6 +17,8 @@ import io.millrace.protocol.message.ClaimResult;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.StartPolicy;
+import io.millrace.protocol.topic.ProcessedRanges;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 
@@ -88,43 +91,61 @@ final class Claims {
   }
 
   private void send(AssignedPartition partition, StartPolicy start, long startOffset) {
-    ClaimCall call = new ClaimCall(partition, start, startOffset);
-    partition.request = call;
+    var claim =
+        ClaimPartition.newBuilder()
+            .setTopicId(partition.topicId())
+            .setPartition(partition.name.partition())
+            .setEpoch(partition.assignment.claimEpoch())
+            .setStart(start)
+            .setStartOffset(startOffset);
+    send(new ClaimCall(partition, claim.build(), new ArrayList<>()));
+  }
+
+  private void send(ClaimCall call) {
+    call.target.request = call;
     session.lock.defer(() -> session.context.requests().submit(List.of(call)));
   }
 
+  /** Repeats the claim, which is idempotent, until it has read all processed ranges. */
   private final class ClaimCall extends SessionCall<ClaimPartition, ClaimResult> {
-    private final StartPolicy start;
-    private final long startOffset;
+    private final ClaimPartition entry;
+    private final List<ProcessedRange> ranges;
 
-    ClaimCall(AssignedPartition partition, StartPolicy start, long startOffset) {
+    ClaimCall(
+        AssignedPartition partition, ClaimPartition entry, List<ProcessedRange> earlierRanges) {
       super(format, session, partition);
-      this.start = start;
-      this.startOffset = startOffset;
+      this.entry = entry;
+      this.ranges = earlierRanges;
     }
 
     @Override
     protected ClaimPartition entry(ByteString topicId) {
-      return ClaimPartition.newBuilder()
-          .setTopicId(topicId)
-          .setPartition(target.name.partition())
-          .setEpoch(target.assignment.claimEpoch())
-          .setStart(start)
-          .setStartOffset(startOffset)
-          .build();
+      return entry;
     }
 
     @Override
     protected boolean isWanted() {
-      return session.lock.get(() -> target.state == State.CLAIMING);
+      // A claim that was granted must finish, so that it can be released.
+      return session.lock.get(
+          () ->
+              target.state == State.CLAIMING
+                  || (target.state == State.RELEASING && !ranges.isEmpty()));
     }
 
     @Override
     void succeeded(ClaimResult result) {
       if (isFenced(result)) {
         session.onClaimFenced(target, result.getFenceEpoch());
+        return;
+      }
+      result
+          .getProcessedList()
+          .forEach(range -> ranges.add(new ProcessedRange(range.getFirst(), range.getEnd())));
+      if (result.getProcessedCount() == ProcessedRanges.MAX_PER_MESSAGE) {
+        long from = ranges.get(ranges.size() - 1).end();
+        send(new ClaimCall(target, entry.toBuilder().setProcessedFrom(from).build(), ranges));
       } else {
-        session.onClaimed(target, result);
+        session.onClaimed(target, result, ranges);
       }
     }
 

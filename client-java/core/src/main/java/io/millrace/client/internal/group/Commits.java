@@ -101,7 +101,7 @@ final class Commits {
       // The final commit also releases the claim, so it is sent even without new progress.
       boolean release = partition.state == State.RELEASING && partition.pendingRecords == 0;
       if (release || partition.committedVersion != partition.progress.version()) {
-        CommitCall call = new CommitCall(partition, release);
+        CommitCall call = new CommitCall(partition, Snapshot.of(partition, release), 0);
         partition.request = call;
         calls.add(call);
         if (partition.lastError().isEmpty()) {
@@ -154,20 +154,39 @@ final class Commits {
     }
   }
 
-  /** Commits a snapshot of a partition's progress. */
-  private final class CommitCall extends SessionCall<CommitPartition, CommitResult> {
-    private final CommitPartition entry;
-    private final long version;
+  /** A partition's progress at one version, and the commits that store it, one after the other. */
+  private record Snapshot(
+      ProcessedOffsets progress, long version, List<ProcessedOffsets> parts, boolean release) {
+    static Snapshot of(AssignedPartition partition, boolean release) {
+      ProcessedOffsets progress = partition.progress.current();
+      // A leader that was short of memory has dropped ranges, so the final commit sends all again.
+      ProcessedOffsets stored = release ? new ProcessedOffsets(0, List.of()) : partition.stored;
+      return new Snapshot(
+          progress, partition.progress.version(), progress.commitsAfter(stored), release);
+    }
+  }
 
-    CommitCall(AssignedPartition partition, boolean release) {
+  /** Commits one part of a snapshot. Only the first part can rewind, and only the last release. */
+  private final class CommitCall extends SessionCall<CommitPartition, CommitResult> {
+    private final Snapshot snapshot;
+    private final int part;
+    private final CommitPartition entry;
+
+    CommitCall(AssignedPartition partition, Snapshot snapshot, int part) {
       super(format, session, partition);
+      this.snapshot = snapshot;
+      this.part = part;
+      boolean rewind = partition.rewind || (snapshot.release && partition.rewindOnRelease);
       this.entry =
           partition
-              .commitOf(partition.progress.current())
-              .setRewind(partition.rewind || (release && partition.rewindOnRelease))
-              .setRelease(release)
+              .commitOf(snapshot.parts.get(part))
+              .setRewind(rewind && part == 0)
+              .setRelease(snapshot.release && isLast())
               .build();
-      this.version = partition.progress.version();
+    }
+
+    private boolean isLast() {
+      return part == snapshot.parts.size() - 1;
     }
 
     @Override
@@ -190,8 +209,15 @@ final class Commits {
 
     @Override
     void succeeded(CommitResult result) {
+      if (!isLast()) {
+        var next = new CommitCall(target, snapshot, part + 1);
+        target.request = next;
+        session.lock.defer(() -> session.context.requests().submit(List.of(next)));
+        return;
+      }
       target.rewind = false;
-      target.committedVersion = version;
+      target.stored = snapshot.progress;
+      target.committedVersion = snapshot.version;
       session.onCommitted(target);
       if (entry.getRelease()) {
         session.onReleased(target);
@@ -202,7 +228,7 @@ final class Commits {
 
     @Override
     void rejected(MillraceException error) {
-      if (entry.getRelease()) {
+      if (snapshot.release) {
         session.lose(target, error.getMessage());
         return;
       }

@@ -76,12 +76,6 @@ public final class GroupSession {
   /** Signalled when a commit finishes or a partition is closed. */
   final Condition changed = lock.newCondition();
 
-  /** How many open records a partition may have beyond the limit on gaps, to fill batches. */
-  final int gapExemptRecords;
-
-  /** Whether a transaction has acknowledged records, so that all commits must be exact. */
-  volatile boolean usesTransactions;
-
   private final ParkedRecords parked;
   private final Counters counters = new Counters();
   private final Fetcher fetcher;
@@ -122,8 +116,7 @@ public final class GroupSession {
           new Prefetch(
               records, prefetch.perPartition(), prefetch.bytes(), prefetch.maxPollRecords());
     }
-    this.gapExemptRecords =
-        batchSize > 1 && config.ackMode() != AckMode.MANUAL ? prefetch.records() : 0;
+
     this.parked = new ParkedRecords(prefetch.bytes());
     this.context = context;
     this.config = config;
@@ -217,11 +210,7 @@ public final class GroupSession {
   }
 
   /** Starts consuming a partition from the progress stored by its leader. */
-  void onClaimed(AssignedPartition partition, ClaimResult result) {
-    List<ProcessedRange> ranges =
-        result.getProcessedList().stream()
-            .map(range -> new ProcessedRange(range.getFirst(), range.getEnd()))
-            .toList();
+  void onClaimed(AssignedPartition partition, ClaimResult result, List<ProcessedRange> ranges) {
     partition.startAt(new ProcessedOffsets(result.getOffset(), ranges), true);
     if (partition.state == State.RELEASING) {
       commits.flush();
@@ -461,7 +450,7 @@ public final class GroupSession {
     if (!partition.isActive()) {
       return;
     }
-    partition.gapLimitReached &= !partition.mayTake();
+    partition.gapLimitReached &= !partition.progress.mayTake();
     Fetcher.Status status = partition.fetch.status();
     if (status.paused() && !partition.gapLimitReached && !partition.paused) {
       partition.fetch.resume();

@@ -1,8 +1,5 @@
 package io.millrace.client.internal.group;
 
-import io.millrace.client.consumer.ConsumerRecord;
-import io.millrace.client.internal.fetch.Fetcher;
-
 /**
  * Accounts for the records of a member that wait for a retry, or behind one. They hold no prefetch
  * credit, or one bad record of a busy key would stop its partition. Their size is limited instead.
@@ -30,9 +27,9 @@ public final class ParkedRecords {
     return bytes >= maxBytes;
   }
 
-  /** Adds a record with {@code sign} 1, or removes it with -1. */
-  void account(ConsumerRecord<byte[], byte[]> record, int sign) {
-    bytes += sign * (RECORD_BYTES + Fetcher.sizeOf(record));
-    count += sign;
+  /** Counts records and the size of their contents. Negative values remove them. */
+  void add(int records, long contentBytes) {
+    bytes += (long) records * RECORD_BYTES + contentBytes;
+    count += records;
   }
 }

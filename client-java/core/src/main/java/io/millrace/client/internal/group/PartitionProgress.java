@@ -1,6 +1,7 @@
 package io.millrace.client.internal.group;
 
 import io.millrace.client.admin.ProcessedRange;
+import io.millrace.protocol.topic.ProcessedRanges;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -20,8 +21,7 @@ import java.util.TreeMap;
  *
  * <p>With n open offsets and k inherited ranges, a commit needs at most n + k ranges in any
  * completion order. {@link #mayTake} keeps that sum within {@code maxRanges}, so that every commit
- * is exact. The caller can exempt records from that limit. A commit may then lack its highest
- * ranges, whose records the next owner would process again. Not thread-safe.
+ * is exact. Not thread-safe.
  */
 final class PartitionProgress {
 
@@ -52,13 +52,8 @@ final class PartitionProgress {
   }
 
   /** Returns whether another record may be open. One is always allowed, to ensure progress. */
-  boolean mayTake(int exempt) {
-    return open.size() <= exempt || open.size() - exempt + inherited.size() < maxRanges;
-  }
-
-  /** Returns whether every commit is exact, in whatever order the open records finish. */
-  boolean staysExact() {
-    return open.size() <= 1 || open.size() + inherited.size() <= maxRanges;
+  boolean mayTake() {
+    return open.isEmpty() || open.size() + inherited.size() < maxRanges;
   }
 
   /** Opens a record. Offsets must ascend. */
@@ -85,10 +80,12 @@ final class PartitionProgress {
     return removed;
   }
 
-  /** Undoes {@link #done}. Returns false without a change if that needs too many ranges. */
+  /**
+   * Undoes {@link #done}. Returns false without a change if one commit could not hold the result.
+   */
   boolean reopen(Collection<Long> offsets) {
     offsets.stream().sorted().forEach(open::add);
-    if (ranges().size() > maxRanges) {
+    if (current().above().size() > Math.min(maxRanges, ProcessedRanges.MAX_PER_MESSAGE)) {
       offsets.forEach(open::remove);
       return false;
     }
@@ -142,11 +139,6 @@ final class PartitionProgress {
   }
 
   ProcessedOffsets current() {
-    List<ProcessedRange> above = ranges();
-    return new ProcessedOffsets(committed(), above.subList(0, Math.min(above.size(), maxRanges)));
-  }
-
-  private List<ProcessedRange> ranges() {
     List<ProcessedRange> above = new ArrayList<>();
     for (int i = 0; i < open.size(); i++) {
       long first = open.get(i) + 1;
@@ -156,7 +148,7 @@ final class PartitionProgress {
       }
     }
     inherited.forEach((first, end) -> above.add(new ProcessedRange(first, end)));
-    return above;
+    return new ProcessedOffsets(committed(), above);
   }
 
   /** Returns what {@link #current} would be if these open offsets were done. Changes nothing. */

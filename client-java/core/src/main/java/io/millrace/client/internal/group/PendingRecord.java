@@ -5,6 +5,8 @@ import io.millrace.client.internal.fetch.Fetcher;
 import io.millrace.client.internal.handle.Failure;
 import io.millrace.client.internal.handle.RecordDecoder;
 import java.io.IOException;
+import java.lang.ref.WeakReference;
+import java.util.List;
 
 /**
  * A record that has been taken from the fetcher and not yet acknowledged or abandoned. It holds one
@@ -13,8 +15,8 @@ import java.io.IOException;
 public final class PendingRecord {
 
   private final AssignedPartition partition;
-  private final ConsumerRecord<byte[], byte[]> record;
-  private volatile ConsumerRecord<?, ?> delivered;
+  private ConsumerRecord<byte[], byte[]> record;
+  private volatile WeakReference<ConsumerRecord<?, ?>> delivered;
   private boolean parked;
   private boolean settled;
 
@@ -42,32 +44,53 @@ public final class PendingRecord {
   public <K, V> ConsumerRecord<K, V> decode(RecordDecoder<K, V> decoder) throws IOException {
     ConsumerRecord<K, V> decoded = decoder.decode(record);
     if (partition.manualAck) {
-      delivered = decoded;
+      delivered = new WeakReference<>(decoded);
     }
     return decoded;
   }
 
   /** Returns the instance of the latest attempt, which identifies the record in a manual ack. */
   ConsumerRecord<?, ?> delivered() {
-    return delivered;
+    return delivered == null ? null : delivered.get();
+  }
+
+  /**
+   * Frees the contents of a record that now only waits for its manual ack. Otherwise, an
+   * application that acknowledges every 500 large records would reach the byte limit first, and
+   * wait forever.
+   */
+  public void releaseContents() {
+    if (settled) {
+      return;
+    }
+    long bytes = Fetcher.sizeOf(record);
+    record =
+        new ConsumerRecord<>(
+            record.topic(),
+            record.partition(),
+            record.offset(),
+            record.timestampMillis(),
+            null,
+            null,
+            List.of());
+    if (parked) {
+      partition.session.parked().add(0, -bytes);
+    } else {
+      partition.releaseCredit(0, bytes);
+    }
   }
 
   /** Exchanges the record's credit for room among the {@link ParkedRecords}, if there is any. */
   public void park() {
     if (!parked && !settled && !partition.session.parked().isFull()) {
       parked = true;
-      accountParked(1);
+      partition.session.parked().add(1, Fetcher.sizeOf(record));
       partition.releaseCredit(1, Fetcher.sizeOf(record));
     }
   }
 
   public boolean isParked() {
     return parked;
-  }
-
-  private void accountParked(int sign) {
-    partition.parkedRecords += sign;
-    partition.session.parked().account(record, sign);
   }
 
   /** Returns whether the result no longer matters, because the record will be redelivered. */
@@ -97,7 +120,7 @@ public final class PendingRecord {
       partition.awaitingAck.remove(record.offset());
     }
     if (parked) {
-      accountParked(-1);
+      partition.session.parked().add(-1, -Fetcher.sizeOf(record));
     }
     return !parked;
   }

@@ -37,7 +37,6 @@ public final class TransactionAcks {
 
   public TransactionAcks(GroupSession session) {
     this.session = session;
-    session.usesTransactions = true;
   }
 
   /** Adds records. One that is not pending makes {@link #stage} fail. */
@@ -70,8 +69,10 @@ public final class TransactionAcks {
    * @throws MillraceException with the code CLAIM_FENCED if a record is no longer pending
    */
   public void stage(TransactionRef transaction, Deadline deadline) {
-    Map<TopicPartition, CommitPartition> entries =
-        session.lock.get(() -> entries(transaction, deadline));
+    session.lock.get(() -> rounds(transaction, deadline)).forEach(round -> send(round, deadline));
+  }
+
+  private void send(Map<TopicPartition, CommitPartition> entries, Deadline deadline) {
     var results =
         session
             .context
@@ -91,7 +92,8 @@ public final class TransactionAcks {
     }
   }
 
-  private Map<TopicPartition, CommitPartition> entries(
+  /** Returns the commits to stage. A partition with many ranges takes part in several rounds. */
+  private List<Map<TopicPartition, CommitPartition>> rounds(
       TransactionRef transaction, Deadline deadline) {
     // The commit of a seek replaces all progress, so it must not arrive after the staged one.
     if (!session.await(
@@ -102,22 +104,22 @@ public final class TransactionAcks {
           interrupted ? ErrorCode.INTERRUPTED : ErrorCode.REQUEST_TIMEOUT,
           "the consumer's last seek is not committed yet");
     }
-    // Before the member's first transaction, parked records may have exceeded the range limit.
-    if (records.keySet().stream().anyMatch(p -> p.isClaimed() && !p.progress.staysExact())) {
-      reclaim(
-          new MillraceException(
-              ErrorCode.CLAIM_FENCED, "too many records wait behind retries for an exact commit"));
-    }
     checkPending();
-    Map<TopicPartition, CommitPartition> entries = new HashMap<>();
+    List<Map<TopicPartition, CommitPartition>> rounds = new ArrayList<>();
     records.forEach(
         (partition, pending) -> {
           // The records' own ranges would not do. The gaps between them may exceed the range limit.
           List<Long> offsets = pending.stream().map(each -> each.record().offset()).toList();
-          var commit = partition.commitOf(partition.progress.currentWith(offsets));
-          entries.put(partition.name, commit.setTransaction(transaction).build());
+          var parts = partition.progress.currentWith(offsets).commitsAfter(partition.stored);
+          for (int i = 0; i < parts.size(); i++) {
+            if (i == rounds.size()) {
+              rounds.add(new HashMap<>());
+            }
+            var commit = partition.commitOf(parts.get(i)).setTransaction(transaction);
+            rounds.get(i).put(partition.name, commit.build());
+          }
         });
-    return entries;
+    return rounds;
   }
 
   private void checkPending() {

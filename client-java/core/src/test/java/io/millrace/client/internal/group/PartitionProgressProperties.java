@@ -94,7 +94,7 @@ class PartitionProgressProperties {
     ProcessedOffsets inFlight = null;
     for (int step = 0; step < steps; step++) {
       int what = random.nextInt(4);
-      if (what == 0 && open.size() < prefetch && progress.mayTake(0)) {
+      if (what == 0 && open.size() < prefetch && progress.mayTake()) {
         Long next = records.ceiling(progress.position());
         while (next != null && progress.isInherited(next)) {
           next = records.higher(next);

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.client.admin.ProcessedRange;
 import java.util.List;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 
 class PartitionProgressTest {
@@ -107,10 +108,9 @@ class PartitionProgressTest {
   void takesNoMoreRecordsAtTheRangeLimit() {
     PartitionProgress progress = new PartitionProgress(new ProcessedOffsets(0, List.of()), 3);
     take(progress, 0, 1, 2);
-    assertThat(progress.mayTake(0)).isFalse();
-    assertThat(progress.mayTake(1)).isTrue();
+    assertThat(progress.mayTake()).isFalse();
     progress.done(1);
-    assertThat(progress.mayTake(0)).isTrue();
+    assertThat(progress.mayTake()).isTrue();
   }
 
   /** With the maximum number of inherited ranges, the first gap must still be processed. */
@@ -120,9 +120,9 @@ class PartitionProgressTest {
         new PartitionProgress(
             new ProcessedOffsets(0, List.of(new ProcessedRange(2, 3), new ProcessedRange(4, 5))),
             2);
-    assertThat(progress.mayTake(0)).isTrue();
+    assertThat(progress.mayTake()).isTrue();
     progress.take(0);
-    assertThat(progress.mayTake(0)).isFalse();
+    assertThat(progress.mayTake()).isFalse();
     progress.done(0);
     progress.take(1);
     assertThat(progress.current().above()).hasSize(2);
@@ -146,19 +146,17 @@ class PartitionProgressTest {
   }
 
   @Test
-  void commitBeyondTheRangeLimitKeepsTheLowestRanges() {
-    PartitionProgress progress = new PartitionProgress(new ProcessedOffsets(0, List.of()), 1);
-    take(progress, 0, 1, 2, 3);
-    progress.done(1);
-    progress.done(3);
-    assertThat(progress.staysExact()).isFalse();
-    assertThat(progress.current())
-        .isEqualTo(new ProcessedOffsets(0, List.of(new ProcessedRange(1, 2))));
+  void largeCommitSendsOnlyTheChangedRangesInParts() {
+    List<ProcessedRange> ranges =
+        LongStream.range(1, 2_501).mapToObj(i -> new ProcessedRange(2 * i, 2 * i + 1)).toList();
+    var progress = new ProcessedOffsets(1, ranges);
 
-    progress.done(0);
-    assertThat(progress.staysExact()).isTrue();
-    assertThat(progress.current())
-        .isEqualTo(new ProcessedOffsets(2, List.of(new ProcessedRange(3, 4))));
+    assertThat(progress.commitsAfter(new ProcessedOffsets(0, ranges.subList(0, 700))))
+        .containsExactly(
+            new ProcessedOffsets(1, ranges.subList(700, 1_700)),
+            new ProcessedOffsets(1, ranges.subList(1_700, 2_500)));
+    assertThat(progress.commitsAfter(new ProcessedOffsets(0, ranges)))
+        .containsExactly(new ProcessedOffsets(1, List.of()));
   }
 
   @Test
