@@ -196,6 +196,16 @@ class HeadersTest {
   }
 
   @Test
+  void ownHeadersWinOverForwardedOnesInEitherOrder() {
+    var next = ProducerRecord.of("next", "v");
+    List<Header> forwarded = consumed().headers();
+    assertThat(next.withMessageId("new").withHeader("own", "1").withHeaders(forwarded).headers())
+        .isEqualTo(
+            next.withHeaders(forwarded).withMessageId("new").withHeader("own", "1").headers())
+        .contains(new Header(QueueHeaders.MESSAGE_ID, Records.bytes("new")));
+  }
+
+  @Test
   void deadLetterKeepsThePriorityAndTheRedriveRun() {
     var failure = new FailureHeaders("t", 0, 0, 0, "g", 1, FailureKind.UNKNOWN, null, null, 0, 0);
     var letter =

@@ -13,8 +13,8 @@ import org.springframework.context.ApplicationContext;
  * Ends an application without a web server once its last listener has failed. It has no health
  * endpoint. Left alone, it would exit with 0, or a thread pool would keep it alive without work.
  *
- * @param startedByMain whether the process's {@code main} method has called {@code
- *     SpringApplication.run} itself
+ * @param startedByMain whether the process's main class has called {@code SpringApplication.run}
+ *     itself
  */
 record WorkerExit(ApplicationContext context, boolean startedByMain) {
 
@@ -34,14 +34,14 @@ record WorkerExit(ApplicationContext context, boolean startedByMain) {
             frame
                 .getClassName()
                 .matches("org\\.springframework\\.boot\\..*SpringApplication(Builder)?");
-    return Arrays.stream(Thread.currentThread().getStackTrace())
-        .dropWhile(inSpringApplication.negate())
-        .dropWhile(inSpringApplication)
-        .filter(frame -> !frame.getClassName().matches(LAUNCHER_CLASSES))
-        .map(StackTraceElement::getMethodName)
-        .distinct()
-        .toList()
-        .equals(List.of("main"));
+    List<StackTraceElement> callers =
+        Arrays.stream(Thread.currentThread().getStackTrace())
+            .dropWhile(inSpringApplication.negate())
+            .dropWhile(inSpringApplication)
+            .filter(frame -> !frame.getClassName().matches(LAUNCHER_CLASSES))
+            .toList();
+    return callers.stream().map(StackTraceElement::getClassName).distinct().count() == 1
+        && callers.get(callers.size() - 1).getMethodName().equals("main");
   }
 
   /**

@@ -54,17 +54,15 @@ public record ProducerRecord<K, V>(
   }
 
   /**
-   * Replaces the headers, including the message id. This record keeps its own delay, TTL and
-   * priority, unless the list sets new ones. Those of a consumed record are not passed on.
+   * Adds headers, such as those of a consumed record, unless this record already has one of that
+   * name. So its own message id applies whether it is set before or after this call.
    */
   public ProducerRecord<K, V> withHeaders(List<Header> headers) {
     List<Header> all = new ArrayList<>(Objects.requireNonNullElse(headers, List.of()));
     for (Header own : this.headers) {
-      if (QueueHeaders.STEERING.contains(own.key())
-          && !TextHeaders.any(all, header -> header.key().equals(own.key()))) {
-        all.add(own);
-      }
+      all.removeIf(header -> header.key().equals(own.key()));
     }
+    all.addAll(this.headers);
     return new ProducerRecord<>(topic, partition, key, value, all, timestampMillis);
   }
 
@@ -77,7 +75,7 @@ public record ProducerRecord<K, V>(
     List<Header> all = new ArrayList<>(headers);
     all.removeIf(header -> header.key().equals(name));
     TextHeaders.add(all, name, Checks.notNull(name, text));
-    return withHeaders(all);
+    return new ProducerRecord<>(topic, partition, key, value, all, timestampMillis);
   }
 
   /**

@@ -145,7 +145,7 @@ public final class JsonSerde<T> implements Serde<T> {
     if (WRAPPERS.contains(failure.getClass().getSimpleName()) && failure.getCause() != null) {
       return isMalformedInput(failure.getCause());
     }
-    return failure.getClass().getName().contains(".jackson.")
+    return failure.getClass().getName().matches("(com\\.fasterxml|tools)\\.jackson\\..*")
         || failure instanceof CharConversionException;
   }
 

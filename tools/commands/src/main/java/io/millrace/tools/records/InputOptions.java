@@ -75,8 +75,13 @@ final class InputOptions {
     if (format == Format.json) {
       return line -> {
         var record = JsonRecords.parse(line, topic, partition);
-        return record.withHeaders(
-            Stream.concat(record.headers().stream(), added.stream()).toList());
+        return new ProducerRecord<>(
+            record.topic(),
+            record.partition(),
+            record.key(),
+            record.value(),
+            Stream.concat(record.headers().stream(), added.stream()).toList(),
+            record.timestampMillis());
       };
     }
     byte[] marker = bytes(nullMarker);

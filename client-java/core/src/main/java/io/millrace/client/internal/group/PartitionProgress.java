@@ -81,7 +81,8 @@ final class PartitionProgress {
   }
 
   /**
-   * Undoes {@link #done}. Returns false without a change if one commit could not hold the result.
+   * Undoes {@link #done}. Returns false without a change if one commit could not hold the result. A
+   * rewind in parts would briefly mark processed records as unprocessed.
    */
   boolean reopen(Collection<Long> offsets) {
     offsets.stream().sorted().forEach(open::add);

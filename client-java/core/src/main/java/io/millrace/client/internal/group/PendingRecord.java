@@ -16,7 +16,10 @@ public final class PendingRecord {
 
   private final AssignedPartition partition;
   private ConsumerRecord<byte[], byte[]> record;
+
+  /** Weak, so that a record which the application drops without an ack does not stay in memory. */
   private volatile WeakReference<ConsumerRecord<?, ?>> delivered;
+
   private boolean parked;
   private boolean settled;
 

@@ -108,7 +108,8 @@ public final class TransactionAcks {
     List<Map<TopicPartition, CommitPartition>> rounds = new ArrayList<>();
     records.forEach(
         (partition, pending) -> {
-          // The records' own ranges would not do. The gaps between them may exceed the range limit.
+          // Stage the whole progress. The records' own ranges would leave gaps for the leader to
+          // keep.
           List<Long> offsets = pending.stream().map(each -> each.record().offset()).toList();
           var parts = partition.progress.currentWith(offsets).commitsAfter(partition.stored);
           for (int i = 0; i < parts.size(); i++) {

@@ -114,7 +114,7 @@ public final class Slowdown {
    */
   public void postponed(String job, String reason, long now) {
     if (postponedJobs.size() > CAPACITY) {
-      postponedJobs.clear();
+      postponedJobs.clear(); // Bounds the set. So many jobs fill the bucket anyway.
     }
     failed(postponedJobs.add(job), false, reason, now);
   }
