@@ -156,7 +156,7 @@ final class GroupCommandBatcher {
   private boolean copiesManyRangesAgain(GroupCommand commit, Map<String, Integer> rangesByGroup) {
     String group = commit.getGroup();
     boolean again = rangesByGroup.containsKey(group);
-    int ranges = again ? rangesByGroup.get(group) : offsets.apply(group).ranges();
+    int ranges = rangesByGroup.getOrDefault(group, offsets.apply(group).ranges());
     rangesByGroup.put(group, ranges + commit.getCommit().getRangesCount() / 2);
     return again && ranges > MANY_RANGES;
   }
