@@ -79,7 +79,7 @@ class BitFlipIT extends DiskFaultTestBase {
       case WHOLE_SEGMENT -> disks.get(broker).lose(segments.get(segments.size() / 2));
       case LAST_SEGMENT -> flip(broker, last, disks.get(broker).content(last).length / 2);
       case END_OF_LAST_SEGMENT -> flip(broker, last, disks.get(broker).content(last).length - 1);
-      case INDEX -> flip(broker, anIndex(broker), 256 + 70);
+      case INDEX -> flipIndexEntry(broker, anIndex(broker));
       case CHECKPOINT -> flip(broker, newestCheckpoint(broker), 20);
       case VERSION_OF_A_CHECKPOINT -> flip(broker, newestCheckpoint(broker), 5);
       case HARD_STATE_A -> flip(broker, raft.resolve("votes.a"), 40);
@@ -100,6 +100,11 @@ class BitFlipIT extends DiskFaultTestBase {
       footer += (int) BatchHeader.sizeInBytes(content, footer);
     }
     flip(broker, segment, random.nextInt(footer));
+  }
+
+  /** Hits the second entry, or the end of the file if the segment is too short to have one. */
+  private void flipIndexEntry(int broker, Path index) {
+    flip(broker, index, Math.min(256 + 70, disks.get(broker).content(index).length - 1));
   }
 
   private int lastSegmentBytes(int broker) {
