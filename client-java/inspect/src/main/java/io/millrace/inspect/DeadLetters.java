@@ -34,7 +34,10 @@ import java.util.stream.LongStream;
  */
 public final class DeadLetters {
 
-  /** The marks of a partition must fit into one response. */
+  /**
+   * Limits the separate runs of closed dead letters in one partition. They are read back with one
+   * request, whose response has at most this many ranges.
+   */
   private static final int MAX_RANGES = ProcessedRanges.MAX_PER_MESSAGE;
 
   private static final int PREFETCH_RECORDS = 10_000;

@@ -86,7 +86,10 @@ public final class Listeners implements SmartLifecycle {
     }
   }
 
-  /** Holds the lock, so that a listener that fails before the next has started is not the last. */
+  /**
+   * Starts the listeners, and makes {@link #lastHasFailed} wait meanwhile. Otherwise, a first
+   * listener that fails at once would look like the only one, and end the application.
+   */
   private synchronized void startAll() {
     listeners.stream().filter(Listener::autoStartup).forEach(Listener::start);
   }

@@ -21,7 +21,9 @@ import java.util.Objects;
  * @param perPartition the same limit for each partition. Default: 0, which means its fair share.
  * @param bytes the maximum compressed size of fetched but undelivered batches. Each request in
  *     flight may exceed it by one batch. The delivered records may take as much again, plus one
- *     batch per partition, and so may those that wait for or behind a retry. Default: 32 MiB.
+ *     batch per partition, and so may those that wait for or behind a retry. A record that only
+ *     waits for its manual ack does not count, because the client no longer holds its contents.
+ *     Default: 32 MiB.
  * @param maxPollRecords the maximum number of records per poll, at most {@code records}. Default:
  *     500.
  */

@@ -98,12 +98,7 @@ final class Claims {
             .setEpoch(partition.assignment.claimEpoch())
             .setStart(start)
             .setStartOffset(startOffset);
-    send(new ClaimCall(partition, claim.build(), new ArrayList<>()));
-  }
-
-  private void send(ClaimCall call) {
-    call.target.request = call;
-    session.lock.defer(() -> session.context.requests().submit(List.of(call)));
+    new ClaimCall(partition, claim.build(), new ArrayList<>()).submit();
   }
 
   /** Repeats the claim, which is idempotent, until it has read all processed ranges. */
@@ -143,7 +138,7 @@ final class Claims {
           .forEach(range -> ranges.add(new ProcessedRange(range.getFirst(), range.getEnd())));
       if (result.getProcessedCount() == ProcessedRanges.MAX_PER_MESSAGE) {
         long from = ranges.get(ranges.size() - 1).end();
-        send(new ClaimCall(target, entry.toBuilder().setProcessedFrom(from).build(), ranges));
+        new ClaimCall(target, entry.toBuilder().setProcessedFrom(from).build(), ranges).submit();
       } else {
         session.onClaimed(target, result, ranges);
       }

@@ -210,9 +210,7 @@ final class Commits {
     @Override
     void succeeded(CommitResult result) {
       if (!isLast()) {
-        var next = new CommitCall(target, snapshot, part + 1);
-        target.request = next;
-        session.lock.defer(() -> session.context.requests().submit(List.of(next)));
+        new CommitCall(target, snapshot, part + 1).submit();
         return;
       }
       target.rewind = false;

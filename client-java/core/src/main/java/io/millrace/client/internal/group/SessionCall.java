@@ -3,6 +3,7 @@ package io.millrace.client.internal.group;
 import io.millrace.client.internal.metadata.PartitionCall;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.common.MillraceException;
+import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -25,6 +26,12 @@ abstract class SessionCall<E, T> extends PartitionCall<E, T> {
     super(format, target.name, target.topicId(), Deadline.NONE);
     this.session = session;
     this.target = target;
+  }
+
+  /** Makes this the partition's call in flight, and sends it once the session lock is released. */
+  final void submit() {
+    target.request = this;
+    session.lock.defer(() -> session.context.requests().submit(List.of(this)));
   }
 
   abstract void succeeded(T result);

@@ -92,7 +92,10 @@ public final class TransactionAcks {
     }
   }
 
-  /** Returns the commits to stage. A partition with many ranges takes part in several rounds. */
+  /**
+   * Returns the commits to stage, in rounds that are sent one after the other. A round has at most
+   * one commit for each partition. A partition whose ranges exceed one commit is in several rounds.
+   */
   private List<Map<TopicPartition, CommitPartition>> rounds(
       TransactionRef transaction, Deadline deadline) {
     // The commit of a seek replaces all progress, so it must not arrive after the staged one.
