@@ -45,10 +45,7 @@ public final class LaggingBrokers {
     return leadersAheadOf(brokerId) > 0;
   }
 
-  /**
-   * Returns whether a broker lags behind several others, so that it should give up its leaderships.
-   * If it lags behind only one, that one may be the slow broker.
-   */
+  /** Returns whether a broker lags behind more than one other. */
   boolean lagsBehindSeveral(int brokerId) {
     return leadersAheadOf(brokerId) > 1;
   }

@@ -3,6 +3,7 @@ package io.millrace.broker.peer;
 import java.util.List;
 import java.util.function.IntPredicate;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 
 /**
  * Tells a slow broker from an overloaded cluster. A broker should lose its leaderships for
@@ -46,9 +47,14 @@ public final class SlowBrokers {
     return lagging.lagsBehindAny(brokerId) && !loadCausesLag();
   }
 
-  /** Returns whether a broker lags by its own fault, so that it should lead nothing. */
+  /**
+   * Returns whether a broker lags by its own fault, so that it should lead nothing. That is so if
+   * it lags behind several leaders. A lag behind one leader may be that leader's fault, so it
+   * counts only while all other brokers keep up. Often one leader is all that a slow broker lags
+   * behind, because the others are idle, or because TCP gives them a larger share of its link.
+   */
   public boolean isSlowFollower(int brokerId) {
-    return lagging.lagsBehindSeveral(brokerId) && !loadCausesLag();
+    return isBehind(brokerId) && (lagging.lagsBehindSeveral(brokerId) || othersKeepUp(brokerId));
   }
 
   /** Returns whether a broker's uplink has lately been saturated, unlike that of most brokers. */
@@ -64,6 +70,12 @@ public final class SlowBrokers {
   /** Records that this broker has given up partitions because of its uplink. */
   public void uplinkRelieved() {
     saturated.handedOver();
+  }
+
+  private boolean othersKeepUp(int brokerId) {
+    return Stream.concat(Stream.of(self), livePeers.get().stream())
+        .filter(other -> other != brokerId)
+        .noneMatch(other -> lagging.lagsBehindAny(other) || saturated.contains(other));
   }
 
   /** Both conditions are needed, because one slow leader can make all other brokers lag. */

@@ -28,7 +28,7 @@ class LaggingBrokersTest {
   }
 
   @Test
-  void brokerIsTheSlowOneOnlyIfItLagsBehindSeveral() {
+  void countsEachLeaderThatIsAheadOnce() {
     var repair = lagging.newRepair();
     followAtDistance(7000);
     repair.accept(2);

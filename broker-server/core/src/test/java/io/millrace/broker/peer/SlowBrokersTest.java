@@ -44,6 +44,19 @@ class SlowBrokersTest {
   }
 
   @Test
+  void lagBehindOneLeaderIsTheFollowersFaultWhileAllOthersKeepUp() {
+    lagging.update(3, 1, false);
+    assertThat(slow.isSlowFollower(3)).isTrue();
+
+    lagging.update(2, 1, false);
+    assertThat(slow.isSlowFollower(3)).isFalse();
+
+    lagging.update(2, 0, false);
+    saturateOwnUplink();
+    assertThat(slow.isSlowFollower(3)).isFalse();
+  }
+
+  @Test
   void theOnlyBrokerThatLagsIsSlowUnderAnyLoad() {
     saturateOwnUplink();
     saturated.update(2, true);
