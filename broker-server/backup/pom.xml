@@ -19,14 +19,17 @@
     <dependency>
       <groupId>io.millrace</groupId>
       <artifactId>millrace-auth</artifactId>
+      <scope>test</scope>
     </dependency>
     <dependency>
       <groupId>io.millrace</groupId>
       <artifactId>millrace-queue</artifactId>
+      <scope>test</scope>
     </dependency>
     <dependency>
       <groupId>io.millrace</groupId>
       <artifactId>millrace-transaction</artifactId>
+      <scope>test</scope>
     </dependency>
   </dependencies>
 

@@ -3,12 +3,14 @@ package io.millrace.auth;
 import io.millrace.auth.message.AlterUser;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Extension;
+import io.millrace.broker.Restorer;
 import io.millrace.broker.cluster.ClusterMetadata;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.broker.config.ConfigKey;
 import java.io.IOException;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.LongSupplier;
 
 /**
@@ -38,6 +40,11 @@ public final class AuthExtension implements Extension {
   @Override
   public List<ConfigKey<?>> settings() {
     return List.of(MAX_FAILED_LOGINS);
+  }
+
+  @Override
+  public Optional<Restorer> restorer() {
+    return Optional.of(new UserRestorer());
   }
 
   @Override

@@ -118,6 +118,7 @@ record ResponseFilter(Caller caller, ApiKind kind, boolean namedTopics, Responde
     return status.toBuilder()
         .clearGauges()
         .clearReachedLimits()
+        .clearNotices()
         .clearReplicas()
         .addAllReplicas(replicas)
         .build();

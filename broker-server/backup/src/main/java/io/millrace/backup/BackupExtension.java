@@ -3,7 +3,6 @@ package io.millrace.backup;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Extension;
 import io.millrace.protocol.frame.ApiKind;
-import java.util.List;
 
 /** Wires the requests of backup and restore into a broker. */
 public final class BackupExtension implements Extension {
@@ -16,11 +15,6 @@ public final class BackupExtension implements Extension {
   }
 
   @Override
-  public List<String> requires() {
-    return List.of("millrace-auth", "millrace-queue", "millrace-transaction");
-  }
-
-  @Override
   public void install(BrokerServices broker) {
     var backup = new BackupApi(broker);
     broker.routes().add(ApiKind.BACKUP, backup);
@@ -28,6 +22,7 @@ public final class BackupExtension implements Extension {
 
     uploads = new Uploads(broker);
     broker.metadataGroup().addPart(PendingRestore.NONE);
+    broker.reportNotice(() -> PendingRestore.of(broker.metadata().state()).notice());
     broker.routes().add(ApiKind.RESTORE, new RestoreApi(broker, uploads));
   }
 

@@ -9,12 +9,16 @@ import io.millrace.backup.message.RestorePlan;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.MetadataResult;
+import io.millrace.broker.cluster.message.TopicImage;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataPart;
 import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.limit.Limit;
+import io.millrace.common.ErrorCode;
+import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 
 /**
  * The plan of the restore that has begun and not ended, which is this module's part of the cluster
@@ -25,6 +29,9 @@ import java.util.Map;
 record PendingRestore(RestorePlan plan) implements MetadataPart {
 
   static final PendingRestore NONE = new PendingRestore(RestorePlan.getDefaultInstance());
+
+  private static final String REMEDY =
+      "if the command has stopped, run it again, or run `restore --cancel`";
 
   static PendingRestore of(MetadataState state) {
     return state.parts().get(PendingRestore.class);
@@ -39,6 +46,31 @@ record PendingRestore(RestorePlan plan) implements MetadataPart {
     return plan;
   }
 
+  /** Returns the names of the topics that have yet to be published. */
+  private List<String> awaitedTopics() {
+    return plan.getPublished()
+        ? List.of()
+        : plan.getTopicsList().stream().map(TopicImage::getName).toList();
+  }
+
+  /** Describes an unfinished restore for the status. */
+  Optional<String> notice() {
+    return awaitedTopics().isEmpty()
+        ? Optional.empty()
+        : Optional.of(
+            "the restore of %.300s is unfinished; %s"
+                .formatted(String.join(", ", awaitedTopics()), REMEDY));
+  }
+
+  /** Keeps running applications from taking a name during the upload. They wait for the topic. */
+  @Override
+  public void checkNewTopic(String name) {
+    if (plan.getReservesNames() && awaitedTopics().contains(name)) {
+      throw new RejectedException(
+          ErrorCode.TOPIC_EXISTS, "topic %s is being restored; %s", name, REMEDY);
+    }
+  }
+
   @Override
   public Descriptor commandType() {
     return EndRestore.getDescriptor();
@@ -49,8 +81,15 @@ record PendingRestore(RestorePlan plan) implements MetadataPart {
       MetadataCommand command, MetadataState next, MetadataResult.Builder result) {
     if (command.hasImportImage()) {
       MetadataImage image = command.getImportImage().getImage();
-      return with(
-          MetadataCommands.toPart(image, PendingRestoreImage.parser()).getPlan(), next.index());
+      RestorePlan imported = MetadataCommands.toPart(image, PendingRestoreImage.parser()).getPlan();
+      PendingRestore pending = with(imported, next.index());
+      for (String name : pending.awaitedTopics()) {
+        if (imported.getReservesNames() && next.topic(name) != null) {
+          throw new RejectedException(
+              ErrorCode.TOPIC_EXISTS, "topic %s has just been created", name);
+        }
+      }
+      return pending;
     }
     EndRestore end = MetadataCommands.toPart(command, EndRestore.parser());
     return end.hasPlanId() && (end.getPlanId() == 0 || end.getPlanId() == plan.getId())

@@ -16,6 +16,7 @@ import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.RejectedException;
@@ -28,6 +29,8 @@ import io.netty.buffer.Unpooled;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -35,7 +38,9 @@ import java.util.concurrent.CompletableFuture;
  * there:
  *
  * <pre>
- * PLAN               {@link RestoredMetadata} checks for conflicts, and places the replicas
+ * PREVIEW            {@link RestoredMetadata} checks for conflicts, and places the replicas
+ * MEASURE_SPACE      the tool checks that they fit
+ * PLAN               one metadata entry stores the placement, and reserves the topics' names
  * OPEN to COMPLETE   each broker builds its {@link UploadedReplica}s
  * PUBLISH            one metadata entry adds the topics, groups, queues and users
  *                    the brokers move their replicas into place, and elect leaders
@@ -53,7 +58,7 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
     String user = context.scope().user();
     boolean needsLeader =
         switch (request.getStep()) {
-          case PLAN, PUBLISH, END -> true;
+          case PREVIEW, PLAN, PUBLISH, END -> true;
           default -> false;
         };
     if (needsLeader && !(broker.metadataGroup().isReady() && broker.clock().isSynchronized())) {
@@ -78,7 +83,10 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
       RestoreRequest request, ByteBuffer payload, String user, MetadataState state) {
     try {
       return switch (request.getStep()) {
-        case PLAN -> plan(RestoreSpec.parseFrom(payload), user, state);
+        case PREVIEW -> plan(RestoreSpec.parseFrom(payload), user, state, false);
+        case PLAN -> plan(RestoreSpec.parseFrom(payload), user, state, true);
+        case MEASURE_SPACE ->
+            completedFuture(RestoreProgress.newBuilder().setRoom(uploads.measureSpace()).build());
         case PUBLISH -> publish(RestoreSpec.parseFrom(payload), request.getPlanId(), user, state);
         case END ->
             commit(
@@ -95,30 +103,54 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
   }
 
   private CompletableFuture<RestoreProgress> plan(
-      RestoreSpec spec, String user, MetadataState state) throws InvalidProtocolBufferException {
+      RestoreSpec spec, String user, MetadataState state, boolean apply)
+      throws InvalidProtocolBufferException {
     RestorePlan pending = PendingRestore.of(state).plan();
     boolean deletedSince =
         pending.getPublished()
             && pending.getTopicsList().stream()
                 .anyMatch(topic -> state.topic(Uuids.of(topic.getId())) == null);
-    if (pending.getFingerprint().equals(spec.getFingerprint()) && !deletedSince) {
+    if (!spec.hasBackup()
+        || (pending.getFingerprint().equals(spec.getFingerprint()) && !deletedSince)) {
       return completedFuture(progressOf(state));
     }
-    List<String> notices =
-        pending.getId() == 0 || pending.getPublished()
-            ? List.of()
-            : List.of("this restore replaces an unfinished one, whose upload is deleted");
-    return commit(metadataOf(spec, user, state).planCommand(broker.liveness()::isReachable))
-        .thenApply(planned -> progressOf(planned).toBuilder().addAllNotices(notices).build());
+    RestoredMetadata metadata = metadataOf(spec, user, state);
+    MetadataCommand command = metadata.planCommand(broker.liveness()::isReachable);
+    MetadataState preview = RestoredMetadata.tryOut(command, state);
+    var progress = RestoreProgress.newBuilder().addAllNotices(metadata.notices(preview));
+    if (pending.getId() != 0 && !pending.getPublished()) {
+      progress.addNotices("this restore replaces an unfinished one, whose upload is deleted");
+    }
+    return usedAmong(metadata.namesakes(), apply)
+        .thenCompose(
+            used -> {
+              if (!used.isEmpty()) {
+                return completedFuture(
+                    RestoreProgress.newBuilder().addAllOccupiedNames(used).build());
+              }
+              return (apply ? commit(command) : completedFuture(preview))
+                  .thenApply(planned -> progress.mergeFrom(progressOf(planned)).build());
+            });
+  }
+
+  /** Returns the names of the topics that have had records. */
+  private CompletableFuture<List<String>> usedAmong(List<TopicEntry> topics, boolean seal) {
+    Map<String, CompletableFuture<Boolean>> unused = new TreeMap<>();
+    topics.forEach(
+        topic -> unused.put(topic.name(), broker.emptyTopicCheck().isUnused(topic, seal)));
+    return CompletableFuture.allOf(unused.values().toArray(CompletableFuture[]::new))
+        .thenApply(
+            done -> unused.keySet().stream().filter(name -> !unused.get(name).join()).toList());
   }
 
   private RestoreProgress upload(RestoreRequest request, ByteBuffer payload, MetadataState state)
       throws IOException {
     RestorePlan plan = PendingRestore.of(state).require(request.getPlanId());
-    if (!broker.diskSpace().admits(payload.remaining())) {
+    if (payload.remaining() > uploads.roomBytes()) {
       throw new RejectedException(
           ErrorCode.DISK_FULL,
-          "only %d bytes are free; add space, or run `restore --cancel` to delete the upload",
+          "only %d bytes are free, which producers need; add space, or run"
+              + " `restore --cancel` to delete the upload",
           broker.diskSpace().freeBytes());
     }
     return uploads.get(plan, request.getTopic(), request.getPartition()).handle(request, payload);
@@ -130,7 +162,7 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
     RestorePlan plan = PendingRestore.of(state).require(planId);
     RestoredMetadata metadata = metadataOf(spec, user, state);
     RestoreProgress progress =
-        RestoreProgress.newBuilder().addAllNotices(metadata.notices(plan)).build();
+        RestoreProgress.newBuilder().addAllNotices(metadata.notices(state)).build();
     if (plan.getPublished()) {
       return completedFuture(progress);
     }
@@ -149,10 +181,8 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
             });
   }
 
-  private RestoredMetadata metadataOf(RestoreSpec spec, String user, MetadataState state)
-      throws InvalidProtocolBufferException {
-
-    return new RestoredMetadata(spec, state, user, broker.clock().now());
+  private RestoredMetadata metadataOf(RestoreSpec spec, String user, MetadataState state) {
+    return new RestoredMetadata(spec, state, user, broker.clock().now(), broker.restorers());
   }
 
   private static RestoreProgress progressOf(MetadataState state) {
@@ -166,6 +196,11 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
         .submit(command, METADATA_TIMEOUT_MILLIS)
         .thenCompose(
             result -> {
+              if (MetadataResults.code(result) == ErrorCode.TOPIC_EXISTS) {
+                // An application was faster. The tool repeats the step, which checks the topic
+                // again.
+                throw new RejectedException(ErrorCode.NOT_READY, result.getErrorText());
+              }
               if (!MetadataResults.isDone(result)) {
                 throw new RejectedException(MetadataResults.code(result), result.getErrorText());
               }

@@ -2,24 +2,23 @@ package io.millrace.backup;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
-import io.millrace.auth.Users;
-import io.millrace.auth.message.UserImage;
-import io.millrace.auth.message.UsersImage;
 import io.millrace.backup.message.CapturedMetadata;
+import io.millrace.backup.message.CarriedIds;
 import io.millrace.backup.message.PendingRestoreImage;
 import io.millrace.backup.message.RestorePlan;
 import io.millrace.backup.message.RestoreSpec;
+import io.millrace.broker.Restorer;
 import io.millrace.broker.cluster.Placement;
 import io.millrace.broker.cluster.message.ImportImage;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.message.TopicImage;
 import io.millrace.broker.cluster.metadata.BrokerEntry;
-import io.millrace.broker.cluster.metadata.ConsumerGroupEntry;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataLimits;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.broker.cluster.metadata.message.GroupStateImage;
 import io.millrace.broker.cluster.metadata.message.GroupTopicImage;
@@ -28,19 +27,13 @@ import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.limit.Limit;
 import io.millrace.broker.time.Moment;
-import io.millrace.common.DeadLetterNames;
 import io.millrace.common.ErrorCode;
-import io.millrace.protocol.message.QueueInfo;
-import io.millrace.protocol.message.TransactionPhase;
-import io.millrace.queue.message.DefinitionsImage;
-import io.millrace.transaction.message.RegistryImage;
-import io.millrace.transaction.message.TransactionState;
+import java.time.Instant;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
+import java.util.Objects;
 import java.util.function.IntPredicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -51,12 +44,24 @@ import java.util.stream.Stream;
  */
 final class RestoredMetadata {
 
-  /** Producer ids have 40 bits. A higher counter than this could make the cluster run out. */
-  private static final long MAX_COUNTER = 1L << 39;
+  /** Leaves room to count on, also for the JSON readers that keep only 53 bits. */
+  private static final long MAX_INDEX = 1L << 53;
+
+  /** More metadata entries than a cluster can write in a millisecond. */
+  private static final long INDEXES_PER_MILLI = 1000;
+
+  /** Exceeds any plausible number of metadata entries since a snapshot. */
+  private static final long SKIPPED_WITHOUT_CLOCK = 1_000_000_000;
+
+  /** Restored terms count the seconds since this time, which lasts for 60 years in 31 bits. */
+  private static final long TERM_ORIGIN_MILLIS =
+      Instant.parse("2025-01-01T00:00:00Z").toEpochMilli();
+
+  private static final long MAX_TERM = 2_000_000_000;
 
   private final RestoreSpec spec;
   private final MetadataImage backup;
-  private final RegistryImage transactions;
+  private final Map<String, Restorer> modules;
   private final MetadataState cluster;
 
   /** A cluster that was rebuilt from the same settings has the same id, but other incarnations. */
@@ -69,11 +74,15 @@ final class RestoredMetadata {
    * @param cluster the metadata to which the backup is added
    * @param caller the user who restores
    */
-  RestoredMetadata(RestoreSpec spec, MetadataState cluster, String caller, Moment now)
-      throws InvalidProtocolBufferException {
+  RestoredMetadata(
+      RestoreSpec spec,
+      MetadataState cluster,
+      String caller,
+      Moment now,
+      Map<String, Restorer> modules) {
     this.spec = spec;
     this.backup = spec.getBackup().getImage();
-    this.transactions = RegistryImage.parseFrom(backup.getSidecar());
+    this.modules = modules;
     this.cluster = cluster;
     this.sameCluster =
         cluster.brokers().stream()
@@ -85,32 +94,79 @@ final class RestoredMetadata {
 
   // The plan
 
-  /** Returns the command that stores a new plan, after checking that it could be published. */
-  MetadataCommand planCommand(IntPredicate isBrokerUp) {
+  /** Returns the cluster's topics that have the name of a restored one. */
+  List<TopicEntry> namesakes() {
+    return backup.getTopicsList().stream()
+        .map(this::newName)
+        .map(cluster::topic)
+        .filter(Objects::nonNull)
+        .toList();
+  }
+
+  private String newName(TopicImage topic) {
+    return spec.getNewName().isEmpty() ? topic.getName() : spec.getNewName();
+  }
+
+  /**
+   * Returns the command that stores a new plan, after checking that it could be published. It
+   * deletes the {@link #namesakes}, so the caller must seal them and find them unused before it
+   * commits.
+   */
+  MetadataCommand planCommand(IntPredicate isBrokerUp) throws InvalidProtocolBufferException {
     checkBackup();
     var plan =
         RestorePlan.newBuilder()
             .setFingerprint(spec.getFingerprint())
-            .setTimeShiftMillis(timeShift());
+            .setTimeShiftMillis(timeShift())
+            .setMinTerm(Math.min(MAX_TERM, (now.wall() - TERM_ORIGIN_MILLIS) / 1000))
+            .setReservesNames(true);
     Placement.Load load = Placement.Load.of(cluster);
     backup.getTopicsList().forEach(topic -> plan.addTopics(place(topic, isBrokerUp, load)));
-    queues().forEach(queue -> plan.addQueueIds(queue.getId()));
-    for (TransactionState state : transactions.getIdsList()) {
 
-      if (state.getPhase() == TransactionPhase.TRANSACTION_COMMITTING) {
-        plan.addCommittedTransactions(state.getNumber());
-      }
+    var image = MetadataImage.newBuilder().setIndex(minIndex());
+    var options = ImportImage.newBuilder();
+    for (var module : modules.entrySet()) {
+      List<Long> ids = module.getValue().plan(importOf(plan.build()), image);
+      plan.putCarriedIds(module.getKey(), CarriedIds.newBuilder().addAllIds(ids).build());
+      options.setReservedIndexes(Math.max(options.getReservedIndexes(), ids.size()));
     }
-    var image =
-        MetadataImage.newBuilder()
-            .setIndex(backup.getIndex())
-            .setNextProducerId(backup.getNextProducerId())
-            .setSidecar(registry().toByteString());
-    MetadataCommand command =
-        command(image, plan, ImportImage.newBuilder().setReservedIndexes(plan.getQueueIdsCount()));
+    for (TopicEntry topic : namesakes()) {
+      options
+          .addReplacedBuilder()
+          .setId(Uuids.toBytes(topic.id()))
+          .setCheckedSeal(topic.nextSeal());
+    }
+    MetadataCommand command = command(image, plan, options);
     MetadataState planned = tryOut(command, cluster);
     tryOut(publishCommand(PendingRestore.of(planned).plan()), planned);
     return command;
+  }
+
+  /**
+   * Returns a metadata index above all that clients may hold from the backup's cluster, as claim
+   * epochs, queue ids and transaction numbers. It follows the wall clock, unless that is behind the
+   * backup. A fixed distance would issue the same indexes again when one backup is restored twice.
+   */
+  private long minIndex() {
+    if (sameCluster) {
+      return backup.getIndex();
+    }
+    long byClock = now.wall() * INDEXES_PER_MILLI;
+    return byClock > backup.getIndex() ? byClock : backup.getIndex() + SKIPPED_WITHOUT_CLOCK;
+  }
+
+  private Restorer.Import importOf(RestorePlan plan) {
+    Map<ByteString, TopicImage> topics = new HashMap<>();
+    for (int i = 0; i < plan.getTopicsCount(); i++) {
+      topics.put(backup.getTopics(i).getId(), plan.getTopics(i));
+    }
+    return new Restorer.Import(
+        backup,
+        cluster,
+        topics,
+        now.elapsed(),
+        caller,
+        spec.getReplaceUsers() || isClusterUnused());
   }
 
   private void checkBackup() {
@@ -119,17 +175,8 @@ final class RestoredMetadata {
     } catch (IllegalArgumentException e) {
       throw new RejectedException("the backup cannot be restored here: %s", e.getMessage());
     }
-    if (Math.max(backup.getIndex(), backup.getNextProducerId()) > MAX_COUNTER) {
-      throw new RejectedException("the backup has an index or a producer id above %d", MAX_COUNTER);
-    }
-    List<String> existing = topicNames().filter(name -> cluster.topic(name) != null).toList();
-    if (!existing.isEmpty()) {
-      throw new RejectedException(
-          ErrorCode.TOPIC_EXISTS,
-          "the cluster already has %d of the topics: %.1000s; choose others with --topic, or delete these."
-              + " Running Kafka clients create a deleted topic again: stop them first, and save what they wrote",
-          existing.size(),
-          String.join(", ", existing));
+    if (backup.getIndex() > MAX_INDEX) {
+      throw new RejectedException("the backup has a metadata index above %d", MAX_INDEX);
     }
   }
 
@@ -158,7 +205,7 @@ final class RestoredMetadata {
 
   /** Gives a topic a new id and new replicas. They count as started, so none may begin empty. */
   private TopicImage place(TopicImage topic, IntPredicate isBrokerUp, Placement.Load load) {
-    TopicSettingsRules.checkName(topic.getName());
+    TopicSettingsRules.checkName(newName(topic));
     TopicSettingsRules.checkRestored(topic.getOverrides());
     if (topic.getPartitionsCount() < topic.getOverrides().getPartitions()) {
       throw new RejectedException("the backup lacks partitions of topic %s", topic.getName());
@@ -179,7 +226,10 @@ final class RestoredMetadata {
     TopicSettingsRules.checkBrokers(replicas, brokers.size(), up.size());
 
     var placed =
-        topic.toBuilder().setId(Uuids.toBytes(Platform.current().randomUuid())).clearPartitions();
+        topic.toBuilder()
+            .setName(newName(topic))
+            .setId(Uuids.toBytes(Platform.current().randomUuid()))
+            .clearPartitions();
     for (List<Integer> chosen :
         Placement.place(topic.getPartitionsCount(), replicas, up, down, load)) {
       var partition = placed.addPartitionsBuilder();
@@ -194,74 +244,30 @@ final class RestoredMetadata {
     return placed.build();
   }
 
-  /**
-   * Returns the most recently used transactional ids that fit into the plan. The others have
-   * expired.
-   */
-  private RegistryImage registry() {
-    var registry = RegistryImage.newBuilder();
-    long room = Limit.METADATA_ENTRY_BYTES.max() / 2;
-    var newestFirst = Comparator.comparingLong(TransactionState::getUpdatedMillis).reversed();
-    for (TransactionState state : transactions.getIdsList().stream().sorted(newestFirst).toList()) {
-      room -= state.getSerializedSize();
-      if (room >= 0) {
-        registry.addIds(finished(state));
-      }
-    }
-    return registry.build();
-  }
-
-  /** Ends a transaction as the coordinator would after a long outage: an open one has timed out. */
-  private TransactionState finished(TransactionState state) {
-    var next = state.toBuilder().clearTopics().setUpdatedMillis(now.elapsed());
-    switch (state.getPhase()) {
-      case TRANSACTION_COMMITTING -> next.setPhase(TransactionPhase.TRANSACTION_COMMITTED);
-      case TRANSACTION_ABORTING -> next.setPhase(TransactionPhase.TRANSACTION_ABORTED);
-      case TRANSACTION_OPEN -> {
-        next.setPhase(TransactionPhase.TRANSACTION_ABORTED)
-            .setForced(true)
-            .setPrevious(state.getProducer());
-        next.getProducerBuilder().setEpoch(state.getProducer().getEpoch() + 1);
-      }
-      default -> {}
-    }
-    return next.build();
-  }
-
   // Publishing
 
   /** Returns the command that adds the topics together with their groups and queues. */
   MetadataCommand publishCommand(RestorePlan plan) {
     var image = MetadataImage.newBuilder().setUnknownFields(backup.getUnknownFields());
-    Map<ByteString, ByteString> topicIds = new HashMap<>();
-    for (int i = 0; i < plan.getTopicsCount(); i++) {
-      topicIds.put(backup.getTopics(i).getId(), plan.getTopics(i).getId());
-      image.addTopics(plan.getTopics(i).toBuilder().setRestoredMillis(now.elapsed()));
+    Restorer.Import restore = importOf(plan);
+    for (TopicImage topic : plan.getTopicsList()) {
+      image.addTopics(topic.toBuilder().setRestoredMillis(now.elapsed()));
     }
     for (GroupStateImage original : backup.getGroupsList()) {
-      GroupStateImage group = withTopicIds(original, topicIds);
+      GroupStateImage group = withTopicIds(original, restore.topics());
       if (!group.hasUsed() || group.getUsed().getTopicsCount() + group.getTopicsCount() > 0) {
         image.addGroups(group);
       }
     }
-    var queues = DefinitionsImage.newBuilder();
-    for (QueueInfo queue : queues()) {
-      queues.addQueues(
-          queue.toBuilder()
-              .setId(newQueueId(plan, queue.getId()))
-              .setTopicId(topicIds.get(queue.getTopicId()))
-              .setRestoredMillis(now.elapsed()));
-    }
-    MetadataCommands.setPart(image, queues.build());
-    MetadataCommands.setPart(
-        image,
-        UsersImage.newBuilder()
-            .addAllUsers(differentUsers().filter(this::isRestored).toList())
-            .build());
+    modules.forEach(
+        (name, module) ->
+            module.convertMetadata(restore, RestoredPartition.conversion(plan, name), image));
     return command(
         image,
         RestorePlan.newBuilder().setId(plan.getId()).setPublished(true),
-        ImportImage.newBuilder().setClusterSettings(isClusterUnused()));
+        ImportImage.newBuilder()
+            .setClusterSettings(isClusterUnused())
+            .setRestartConsumers(spec.getNewName().isEmpty()));
   }
 
   private static MetadataCommand command(
@@ -272,94 +278,44 @@ final class RestoredMetadata {
 
   /** Returns a group with only the restored topics, under their new ids. */
   private GroupStateImage withTopicIds(
-      GroupStateImage original, Map<ByteString, ByteString> topicIds) {
+      GroupStateImage original, Map<ByteString, TopicImage> topics) {
     var group = original.toBuilder().clearTopics().setTimeMillis(now.elapsed());
     for (GroupTopicImage topic : original.getTopicsList()) {
-      if (topicIds.containsKey(topic.getTopicId())) {
-        group.addTopics(topic.toBuilder().setTopicId(topicIds.get(topic.getTopicId())));
+      if (topics.containsKey(topic.getTopicId())) {
+        group.addTopics(topic.toBuilder().setTopicId(topics.get(topic.getTopicId()).getId()));
       }
     }
     if (original.hasUsed()) {
       var used = group.getUsedBuilder().clear();
       for (var topic : original.getUsed().getTopicsList()) {
-        if (topicIds.containsKey(topic.getTopicId())) {
-          used.addTopics(topic.toBuilder().setTopicId(topicIds.get(topic.getTopicId())));
+        if (topics.containsKey(topic.getTopicId())) {
+          used.addTopics(topic.toBuilder().setTopicId(topics.get(topic.getTopicId()).getId()));
         }
       }
     }
     return group.build();
   }
 
-  private Set<ByteString> oldTopicIds() {
-    return backup.getTopicsList().stream().map(TopicImage::getId).collect(Collectors.toSet());
-  }
-
-  private List<QueueInfo> queues() {
-    Set<ByteString> topics = oldTopicIds();
-    return MetadataCommands.toPart(backup, DefinitionsImage.parser()).getQueuesList().stream()
-        .filter(queue -> topics.contains(queue.getTopicId()))
-        .toList();
-  }
-
-  /**
-   * Returns one of the indexes that the plan has reserved. A queue of this cluster may have the old
-   * id.
-   */
-  static long newQueueId(RestorePlan plan, long oldId) {
-    return plan.getId() - plan.getQueueIdsList().indexOf(oldId);
-  }
-
-  // Users
-
   private boolean isClusterUnused() {
-    return !sameCluster && cluster.topics().isEmpty() && Users.of(cluster).byName().size() <= 1;
-  }
-
-  /**
-   * Returns the backup's users that the cluster lacks, or has with another password or other ACLs.
-   */
-  private Stream<UserImage> differentUsers() {
-    return MetadataCommands.toPart(backup, UsersImage.parser()).getUsersList().stream()
-        .filter(
-            user -> {
-              UserImage current = Users.of(cluster).byName().get(user.getName());
-              return current == null
-                  || !current.getCredentials().equals(user.getCredentials())
-                  || !current.getAclsList().equals(user.getAclsList());
-            });
-  }
-
-  /** The caller is never replaced, so that a restore cannot lock its administrator out. */
-  private boolean isRestored(UserImage user) {
-    return (spec.getReplaceUsers() || isClusterUnused()) && !user.getName().equals(caller);
+    return !sameCluster
+        && cluster.topics().size() == namesakes().size()
+        && modules.values().stream().noneMatch(module -> module.isInUse(cluster));
   }
 
   // Notices
 
   /** Describes where the published cluster will differ from the backup, and what to do about it. */
-  List<String> notices(RestorePlan plan) {
-    List<String> skipped =
-        differentUsers().filter(user -> !isRestored(user)).map(UserImage::getName).toList();
+  List<String> notices(MetadataState planned) throws InvalidProtocolBufferException {
+    RestorePlan plan = PendingRestore.of(planned).plan();
     List<String> notices = new ArrayList<>();
     addNotice(
         notices,
-        "this user runs the restore, and keeps the current password and ACLs",
-        skipped.stream().filter(caller::equals));
-    addNotice(
-        notices,
-        "the cluster is in use, so until you run `restore DIR --only-users`, these users and their ACLs are not restored",
-        skipped.stream().filter(name -> !name.equals(caller)));
-    addNotice(notices, "these transactions were open, and are now aborted", abortedTransactions());
-    addNotice(
-        notices,
-        "failed jobs stay in their queues until you restore or create these dead-letter topics",
-        missingDeadLetterTopics());
-    addNotice(
-        notices,
-        "a running Kafka consumer can keep a position beyond the restored records, and skip new ones;"
-            + " restart these groups before the producers",
-        runningGroups());
-    if (!plan.getPublished() && omitsClusterSettings(plan)) {
+        "these topics never had a record, and are replaced",
+        plan.getPublished() ? Stream.empty() : namesakes().stream().map(TopicEntry::name));
+    for (Restorer module : modules.values()) {
+      module.addNotices(importOf(plan), (text, names) -> addNotice(notices, text, names));
+    }
+    if (!plan.getPublished() && omitsClusterSettings(plan, planned)) {
       notices.add(
           "the cluster is in use, so it keeps its Kafka configs for brokers and for other groups;"
               + " the backup has more, so set those again with a Kafka admin client");
@@ -374,51 +330,16 @@ final class RestoredMetadata {
     }
   }
 
-  private Stream<String> abortedTransactions() {
-    Set<ByteString> topics = oldTopicIds();
-    return transactions.getIdsList().stream()
-        .filter(state -> state.getPhase() == TransactionPhase.TRANSACTION_OPEN)
-        .filter(
-            state ->
-                state.getTopicsList().stream().anyMatch(each -> topics.contains(each.getTopicId())))
-        .map(TransactionState::getId);
-  }
-
-  private Stream<String> missingDeadLetterTopics() {
-    return queues().stream()
-        .map(queue -> DeadLetterNames.topic(queue.getTopic(), queue.getName()))
-        .filter(name -> cluster.topic(name) == null && topicNames().noneMatch(name::equals));
-  }
-
-  /**
-   * Returns the groups that have offsets in the restored topics, and Kafka members in this cluster.
-   */
-  private Stream<String> runningGroups() {
-    Set<ByteString> topics = oldTopicIds();
-    return backup.getGroupsList().stream()
-        .filter(
-            group ->
-                group.getUsed().getTopicsList().stream()
-                    .anyMatch(each -> topics.contains(each.getTopicId())))
-        .map(group -> cluster.groups().get(group.getGroup()))
-        .filter(group -> group != null && group.classic() != null && group.hasMembers())
-        .map(ConsumerGroupEntry::name);
-  }
-
-  private Stream<String> topicNames() {
-    return backup.getTopicsList().stream().map(TopicImage::getName);
-  }
-
   /** Only the modules know their settings, so this compares the results with and without them. */
-  private boolean omitsClusterSettings(RestorePlan plan) {
+  private boolean omitsClusterSettings(RestorePlan plan, MetadataState planned) {
     MetadataCommand command = publishCommand(plan);
     MetadataCommand.Builder withSettings = command.toBuilder();
     withSettings.getImportImageBuilder().setClusterSettings(true);
-    long index = cluster.index() + 1;
-    return !cluster
+    long index = planned.index() + 1;
+    return !planned
         .apply(index, command)
         .state()
         .parts()
-        .equals(cluster.apply(index, withSettings.build()).state().parts());
+        .equals(planned.apply(index, withSettings.build()).state().parts());
   }
 }

@@ -1,28 +1,38 @@
 package io.millrace.backup;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.millrace.backup.message.CarriedIds;
 import io.millrace.backup.message.RestorePlan;
+import io.millrace.broker.Restorer;
 import io.millrace.broker.log.compacted.message.CompactedFooter;
 import io.millrace.broker.state.message.GroupImage;
 import io.millrace.broker.state.message.PartitionImage;
 import io.millrace.broker.state.message.TimeEntry;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
-import io.millrace.queue.message.Change;
-import io.millrace.queue.message.QueueImage;
-import io.millrace.queue.message.QueuesImage;
-import io.millrace.transaction.message.TableEntry;
-import io.millrace.transaction.message.TableImage;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.UUID;
 
 /**
  * Replaces the few values in a copied partition that mean something only in its old cluster. Record
  * batches and offsets stay as they are. Every replica gets the same result from the same plan.
  */
-record RestoredPartition(RestorePlan plan) {
+record RestoredPartition(RestorePlan plan, Map<String, Restorer> modules) {
+
+  /** Keeps the terms apart if the clock is wrong. */
+  private static final long MIN_SKIPPED_TERMS = 1000;
+
+  /**
+   * Returns a term above all that the original has reached since the snapshot. Terms are Kafka's
+   * leader epochs, so a consumer that is further ahead detects a truncation (KIP-320). In a reused
+   * term, it would skip the new records below its position.
+   */
+  long term(long original) {
+    return Math.max(plan.getMinTerm(), original + MIN_SKIPPED_TERMS);
+  }
 
   /** Converts an entry. It precedes the checkpoint, so only the log and Raft will look at it. */
   ByteBuffer entry(ByteBuffer batch) {
@@ -46,11 +56,10 @@ record RestoredPartition(RestorePlan plan) {
   }
 
   /**
-   * Converts the state. It forgets the producers, because one of this cluster may have the same id,
-   * and its first batch would be taken for a retry. It also forgets the claims, whose epochs would
-   * fence a group that is already running here.
+   * Converts the core's state. It forgets the producers, whose sequences have moved on since. It
+   * also forgets the claims, whose epochs would fence a group that is already running here.
    */
-  PartitionImage state(PartitionImage original) throws InvalidProtocolBufferException {
+  PartitionImage.Builder state(PartitionImage original) {
     var state =
         original.toBuilder().clearProducers().clearProducersExpiredBeforeMillis().clearGroups();
     for (GroupImage group : original.getGroupsList()) {
@@ -66,47 +75,25 @@ record RestoredPartition(RestorePlan plan) {
     state
         .getCleanPointBuilder()
         .setNextHorizonSinceMillis(time(original.getCleanPoint().getNextHorizonSinceMillis()));
-    return state
-        .setLogTimeMillis(time(original.getLogTimeMillis()))
-        .setQueues(queues(QueuesImage.parseFrom(original.getQueues())).toByteString())
-        .build();
+    return state.setLogTimeMillis(time(original.getLogTimeMillis()));
   }
 
-  private QueuesImage queues(QueuesImage original) {
-    var queues = QueuesImage.newBuilder();
-    for (QueueImage each : original.getQueuesList()) {
-      if (plan.getQueueIdsList().contains(each.getId())) { // Otherwise it was being deleted.
-        var queue = each.toBuilder().setId(RestoredMetadata.newQueueId(plan, each.getId()));
-        for (Change.Builder change : queue.getDeliveriesBuilderList()) {
-          change.getDeliveryBuilder().setUntilMillis(time(change.getDelivery().getUntilMillis()));
-        }
-        queues.addQueues(queue);
-      }
+  /** Converts the state of the modules, and returns the entries that they append. */
+  List<ByteBuffer> convertModules(PartitionImage.Builder state)
+      throws InvalidProtocolBufferException {
+    List<ByteBuffer> entries = new ArrayList<>();
+    for (var module : modules.entrySet()) {
+      entries.addAll(module.getValue().convertPartition(conversion(plan, module.getKey()), state));
     }
-    return queues.build();
+    return entries;
   }
 
-  /**
-   * Returns the markers that end the open transactions. One commits if the coordinator had decided
-   * so before the cut, in which case all of its records are in the backup.
-   */
-  List<ByteBuffer> markers(PartitionImage state) throws InvalidProtocolBufferException {
-    List<ByteBuffer> markers = new ArrayList<>();
-    for (TableImage.Open open : TableImage.parseFrom(state.getTransactions()).getOpenList()) {
-      long number = open.getBegin().getNumber();
-      var entry = TableEntry.newBuilder();
-      entry
-          .getMarkerBuilder()
-          .setProducerId(open.getBegin().getProducer().getId())
-          .setNumber(number)
-          .setCommit(plan.getCommittedTransactionsList().contains(number));
-      markers.add(ControlBatch.encode(ControlType.TRANSACTION, entry.build()));
-    }
-    return markers;
+  static Restorer.Conversion conversion(RestorePlan plan, String module) {
+    CarriedIds ids = plan.getCarriedIdsOrDefault(module, CarriedIds.getDefaultInstance());
+    return new Restorer.Conversion(ids.getIdsList(), plan.getId(), plan.getTimeShiftMillis());
   }
 
-  /** Converts an elapsed time. A value of 0 or less stands for "none". */
   private long time(long millis) {
-    return millis <= 0 ? millis : Math.max(1, millis + plan.getTimeShiftMillis());
+    return conversion(plan, "core").time(millis);
   }
 }

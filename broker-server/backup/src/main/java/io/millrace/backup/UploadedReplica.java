@@ -1,7 +1,6 @@
 package io.millrace.backup;
 
 import io.millrace.backup.message.CapturedReplica;
-import io.millrace.backup.message.RestorePlan;
 import io.millrace.backup.message.RestoreProgress;
 import io.millrace.broker.api.RequestLimits;
 import io.millrace.broker.common.Platform;
@@ -82,14 +81,18 @@ public final class UploadedReplica {
   private long unsyncedBytes;
 
   UploadedReplica(
-      Disk disk, Path directory, LogIdentity identity, List<Integer> brokers, RestorePlan plan) {
+      Disk disk,
+      Path directory,
+      LogIdentity identity,
+      List<Integer> brokers,
+      RestoredPartition conversion) {
     this.disk = disk;
     this.directory = directory;
     this.compactedUpload = directory.resolve("upload-compacted");
     this.stateUpload = directory.resolve("upload-state");
     this.identity = identity;
     this.brokers = brokers;
-    this.conversion = new RestoredPartition(plan);
+    this.conversion = conversion;
   }
 
   /** Performs one of the steps from OPEN to COMPLETE. After a failure, the upload starts over. */
@@ -176,7 +179,9 @@ public final class UploadedReplica {
     // A state that exceeds this could not be loaded, and fails to parse instead.
     int maxStateBytes = (int) Math.min(1 << 30, Platform.current().maxHeapBytes() / 8);
     var original = CapturedReplica.parseFrom(AtomicFile.read(disk, stateUpload, maxStateBytes));
-    PartitionImage state = conversion.state(original.getState());
+    PartitionImage.Builder converted = conversion.state(original.getState());
+    List<ByteBuffer> markers = conversion.convertModules(converted);
+    PartitionImage state = converted.build();
     PartitionState.checkVersion(state);
     log.truncateSuffix(index - 1); // An earlier attempt may have been interrupted.
     if (original.hasCompacted()) {
@@ -187,13 +192,13 @@ public final class UploadedReplica {
         "the log and its state end at different offsets");
     check(log.firstStoredOffset() <= state.getLogStartOffset(), "the first records are missing");
 
-    long term = original.getLeaderTerm();
+    long term = conversion.term(original.getLeaderTerm());
     var voters = GroupConfiguration.newBuilder();
     brokers.forEach(broker -> voters.addPeers(PeerIds.nameOf(broker, 0)));
     log.append(
         List.of(
             new BatchEntry(index, term, ControlBatch.encode(ControlType.CONF, voters.build()))));
-    for (ByteBuffer marker : conversion.markers(state)) {
+    for (ByteBuffer marker : markers) {
       log.append(List.of(new BatchEntry(log.lastIndex() + 1, term, marker)));
     }
     close(); // Also fsyncs the log.

@@ -1,5 +1,6 @@
 package io.millrace.backup;
 
+import io.millrace.backup.message.DiskRoom;
 import io.millrace.backup.message.RestorePlan;
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.cluster.message.ReplicaImage;
@@ -11,6 +12,7 @@ import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.common.ErrorCode;
 import java.io.IOException;
@@ -63,11 +65,47 @@ final class Uploads {
               new LogIdentity(broker.identity().clusterId(), Uuids.of(each.getId()), partition);
           return byDirectory.computeIfAbsent(
               root.resolve(DataLayout.replicaName(identity.topicId(), partition)),
-              directory -> new UploadedReplica(disk, directory, identity, brokers, plan));
+              directory ->
+                  new UploadedReplica(
+                      disk,
+                      directory,
+                      identity,
+                      brokers,
+                      new RestoredPartition(plan, broker.restorers())));
         }
       }
     }
     throw new RejectedException("this broker expects no upload of %s-%d", topic, partition);
+  }
+
+  /**
+   * Returns how many more bytes may be uploaded. Uploads stop at twice the free space at which
+   * producers do, so that a restore never stops another topic.
+   */
+  long roomBytes() throws IOException {
+    return disk.usableBytes(broker.dataDirectory()) - 2 * broker.diskSpace().limits().lowBytes();
+  }
+
+  synchronized DiskRoom measureSpace() throws IOException {
+    return DiskRoom.newBuilder()
+        .setDisk(disk.fileSystemId(broker.dataDirectory()))
+        .setRoomBytes(roomBytes())
+        .setUploadedBytes(disk.exists(root) ? bytesBelow(root) : 0)
+        .build();
+  }
+
+  private long bytesBelow(Path directory) throws IOException {
+    long bytes = 0;
+    for (Path each : disk.list(directory)) {
+      if (disk.isDirectory(each)) {
+        bytes += bytesBelow(each);
+      } else {
+        try (DiskFile file = disk.open(each, false)) {
+          bytes += file.size();
+        }
+      }
+    }
+    return bytes;
   }
 
   void scheduleCleanup() {

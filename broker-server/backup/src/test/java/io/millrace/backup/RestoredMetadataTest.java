@@ -4,11 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
+import io.millrace.auth.AuthExtension;
 import io.millrace.auth.Users;
 import io.millrace.auth.message.UserImage;
 import io.millrace.auth.message.UsersImage;
+import io.millrace.backup.message.EndRestore;
 import io.millrace.backup.message.RestorePlan;
 import io.millrace.backup.message.RestoreSpec;
+import io.millrace.broker.Restorer;
 import io.millrace.broker.cluster.message.MetadataCommand;
 import io.millrace.broker.cluster.message.MetadataImage;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
@@ -17,11 +20,14 @@ import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.time.Moment;
 import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.TopicSettings;
 import io.millrace.protocol.message.TransactionPhase;
 import io.millrace.queue.message.DefinitionsImage;
+import io.millrace.transaction.TransactionExtension;
 import io.millrace.transaction.message.RegistryImage;
 import java.io.IOException;
 import java.util.List;
+import java.util.Map;
 import java.util.UUID;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -30,20 +36,90 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 class RestoredMetadataTest {
 
-  private static final Moment NOW = new Moment(5_000, 100_000);
+  private static final Map<String, Restorer> MODULES =
+      Map.of(
+          "auth",
+          new AuthExtension().restorer().orElseThrow(),
+          "transaction",
+          new TransactionExtension().restorer().orElseThrow());
+
+  private Moment now = new Moment(5_000, 100_000);
 
   private final RestoreSpec.Builder spec = RestoreSpec.newBuilder().setFingerprint("f");
   private final MetadataImage.Builder backup = spec.getBackupBuilder().getImageBuilder();
   private MetadataState cluster = MetadataState.EMPTY.with(Users.NONE).with(PendingRestore.NONE);
 
   @Test
-  void indexesAndProducerIdsContinueAboveThoseOfTheBackup() throws IOException {
-    backup.setIndex(900).setNextProducerId(4001);
+  void secondRestoreOfABackupStartsAboveWhatTheFirstHasReached() throws IOException {
+    MetadataState rebuilt = cluster;
+    backup.setIndex(900);
+    RestorePlan first = plan();
 
-    restore();
+    cluster = rebuilt;
+    now = new Moment(5_000, now.wall() + 60_000);
+    RestorePlan second = plan();
 
-    assertThat(cluster.index()).isGreaterThan(900);
-    assertThat(cluster.nextProducerId()).isEqualTo(4001);
+    assertThat(first.getId()).isGreaterThan(1_000_000);
+    assertThat(second.getId() - first.getId()).isGreaterThan(1_000_000);
+    assertThat(second.getMinTerm() - first.getMinTerm()).isEqualTo(60);
+  }
+
+  @Test
+  void indexesAreSkippedEvenIfTheClockIsBehindTheBackup() throws IOException {
+    backup.setIndex(1L << 50);
+
+    assertThat(plan().getId()).isGreaterThan(backup.getIndex() + 1_000_000);
+  }
+
+  @Test
+  void planReplacesAnUnusedTopicAndReservesItsName() throws IOException {
+    createNamesake();
+
+    plan();
+
+    assertThat(cluster.topics()).isEmpty();
+    assertThatThrownBy(() -> createTopic(3)).hasMessageContaining("being restored");
+    apply(MetadataCommands.ofPart(EndRestore.newBuilder().setPlanId(0).build()));
+    createTopic(3);
+  }
+
+  @Test
+  void topicIsKeptIfAProducerHasHadItsSealLifted() throws IOException {
+    createNamesake();
+    MetadataCommand plan = metadata().planCommand(broker -> true);
+
+    apply(MetadataCommands.publishPartitions(new UUID(2, 2), 1, 1));
+    assertThatThrownBy(() -> apply(plan)).hasMessageContaining("being written to");
+
+    apply(MetadataCommands.deleteTopic("t", ByteString.EMPTY));
+    createTopic(3);
+    assertThatThrownBy(() -> apply(plan)).hasMessageContaining("has just been created");
+  }
+
+  private void createNamesake() {
+    var current = MetadataImage.newBuilder();
+    current.addBrokersBuilder().setId(1).setIncarnation(incarnation("this"));
+    cluster = cluster.restore(current.build().toByteString());
+    createTopic(2);
+    var saved = backup.addTopicsBuilder().setName("t").setId(Uuids.toBytes(new UUID(1, 1)));
+    saved
+        .setOverrides(cluster.existingTopic("t").overrides())
+        .addPartitionsBuilder()
+        .addReplicasBuilder()
+        .setBroker(1)
+        .setIncarnation(incarnation("other"));
+  }
+
+  private void createTopic(int id) {
+    var settings = TopicSettings.newBuilder().setPartitions(1).setReplicas(1).build();
+    var command = MetadataCommands.createTopic("t", new UUID(id, id), settings).toBuilder();
+    command
+        .getCreateTopicBuilder()
+        .addAssignmentsBuilder()
+        .addReplicasBuilder()
+        .setBroker(1)
+        .setIncarnation(incarnation("this"));
+    apply(command.build());
   }
 
   @ParameterizedTest
@@ -69,7 +145,7 @@ class RestoredMetadataTest {
     registry.addIdsBuilder().setNumber(3).setPhase(TransactionPhase.TRANSACTION_ABORTING);
     backup.setSidecar(registry.build().toByteString());
 
-    assertThat(plan().getCommittedTransactionsList()).containsExactly(2L);
+    assertThat(plan().getCarriedIdsOrThrow("transaction").getIdsList()).containsExactly(2L);
   }
 
   @Test
@@ -152,7 +228,7 @@ class RestoredMetadataTest {
   }
 
   private RestoredMetadata metadata() throws IOException {
-    return new RestoredMetadata(spec.build(), cluster, "admin", NOW);
+    return new RestoredMetadata(spec.build(), cluster, "admin", now, MODULES);
   }
 
   private RestorePlan plan() throws IOException {
@@ -163,8 +239,9 @@ class RestoredMetadataTest {
   private List<String> restore() throws IOException {
     RestorePlan plan = plan();
     RestoredMetadata metadata = metadata();
+    List<String> notices = metadata.notices(cluster);
     apply(metadata.publishCommand(plan));
-    return metadata.notices(plan);
+    return notices;
   }
 
   private void apply(MetadataCommand command) {

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.backup.message.CapturedReplica;
+import io.millrace.backup.message.CarriedIds;
 import io.millrace.backup.message.RestorePlan;
 import io.millrace.backup.message.RestoreProgress;
 import io.millrace.broker.common.RejectedException;
@@ -21,12 +22,14 @@ import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.RestoreRequest;
 import io.millrace.protocol.message.RestoreRequest.Step;
+import io.millrace.queue.QueueExtension;
 import io.millrace.queue.message.QueueImage;
 import io.millrace.queue.message.QueuesImage;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import java.util.UUID;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.AfterEach;
@@ -44,9 +47,11 @@ class UploadedReplicaTest {
       RestorePlan.newBuilder()
           .setId(900)
           .setTimeShiftMillis(7)
-          .addQueueIds(11)
-          .addQueueIds(12)
+          .setMinTerm(70_000)
+          .putCarriedIds("queue", CarriedIds.newBuilder().addIds(11).addIds(12).build())
           .build();
+  private final RestoredPartition conversion =
+      new RestoredPartition(plan, Map.of("queue", new QueueExtension().restorer().orElseThrow()));
   private Path directory;
   private UploadedReplica upload;
 
@@ -55,7 +60,7 @@ class UploadedReplicaTest {
     directory = root.resolve("replica");
     upload =
         new UploadedReplica(
-            disk, directory, new LogIdentity("c", new UUID(1, 1), 0), List.of(1, 5, 6), plan);
+            disk, directory, new LogIdentity("c", new UUID(1, 1), 0), List.of(1, 5, 6), conversion);
     send(Step.OPEN, 50, ByteBuffer.allocate(0));
   }
 
@@ -82,6 +87,7 @@ class UploadedReplicaTest {
     Checkpoint checkpoint = CheckpointStore.open(disk, directory).checkpoints().get(0);
     assertThat(checkpoint.getConfigurations(0).getConfiguration().getPeersList())
         .contains(PeerIds.nameOf(6, 0));
+    assertThat(checkpoint.getTerm()).isEqualTo(70_000);
     PartitionImage restored = PartitionImage.parseFrom(checkpoint.getState());
     assertThat(restored.getLogTimeMillis()).isEqualTo(107);
     assertThat(restored.getProducersList()).isEmpty();
@@ -90,8 +96,7 @@ class UploadedReplicaTest {
     QueueImage queue = QueuesImage.parseFrom(restored.getQueues()).getQueues(0);
     assertThat(queue.getId()).isEqualTo(899);
     assertThat(queue.getDeliveries(0).getDelivery().getUntilMillis()).isEqualTo(207);
-    assertThat(ControlBatch.logTimeOf(new RestoredPartition(plan).entry(timeEntry(50))))
-        .isEqualTo(107);
+    assertThat(ControlBatch.logTimeOf(conversion.entry(timeEntry(50)))).isEqualTo(107);
   }
 
   @Test

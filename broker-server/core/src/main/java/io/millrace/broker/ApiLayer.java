@@ -89,6 +89,7 @@ final class ApiLayer {
             raft.peers::notUp,
             partitions.raftGroups::progress,
             context.reachedLimits,
+            context.notices,
             context::certificates,
             context.meters);
     ByteBudget queued = new ByteBudget(context.config.get(BrokerConfig.APPEND_INFLIGHT_BYTES) / 2);

@@ -25,6 +25,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutorService;
 import java.util.function.Supplier;
@@ -56,6 +57,8 @@ final class BrokerContext {
 
   /** The sources of the limits that the broker's status reports as reached. */
   final List<Supplier<Stream<ReachedLimit>>> reachedLimits = new CopyOnWriteArrayList<>();
+
+  final List<Supplier<Optional<String>>> notices = new CopyOnWriteArrayList<>();
 
   /** A coarse timer for request deadlines. */
   final Timer timer;

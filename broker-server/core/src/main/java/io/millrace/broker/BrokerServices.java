@@ -22,6 +22,7 @@ import io.millrace.broker.config.HostPort;
 import io.millrace.broker.credentials.ServerTls;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.fetch.FetchCoordinator;
+import io.millrace.broker.growth.EmptyTopicCheck;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.limit.Quota;
@@ -46,6 +47,9 @@ import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
@@ -106,6 +110,25 @@ public final class BrokerServices {
   /** Adds a module's reached limits to the broker's status. The source must be thread-safe. */
   public void reportLimits(Supplier<Stream<ReachedLimit>> reached) {
     broker.context.reachedLimits.add(reached);
+  }
+
+  /** Shows a line in {@code cluster status} for as long as the supplier has one. */
+  public void reportNotice(Supplier<Optional<String>> notice) {
+    broker.context.notices.add(notice);
+  }
+
+  /** Returns the restorers of the enabled modules, by module name. */
+  public Map<String, Restorer> restorers() {
+    Map<String, Restorer> restorers = new TreeMap<>();
+    for (Extension module : broker.extensions.all()) {
+      module.restorer().ifPresent(restorer -> restorers.put(module.name(), restorer));
+    }
+    return restorers;
+  }
+
+  /** Returns the check that asks a topic's leaders for its records. */
+  public EmptyTopicCheck emptyTopicCheck() {
+    return new EmptyTopicCheck(broker.partitions.barriers);
   }
 
   public BrokerConfig config() {

@@ -70,6 +70,11 @@ public interface Extension {
     return disk;
   }
 
+  /** Returns how to restore the module's state from a backup, unless it needs no conversion. */
+  default Optional<Restorer> restorer() {
+    return Optional.empty();
+  }
+
   /** Plugs the module into a broker that has no connections and no replicas yet. */
   default void install(BrokerServices broker) throws IOException {}
 

@@ -2,11 +2,13 @@ package io.millrace.queue;
 
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Extension;
+import io.millrace.broker.Restorer;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.QueueInfo;
 import java.util.List;
+import java.util.Optional;
 
 /** Wires the queues' requests, partition state and metrics into a broker. */
 public final class QueueExtension implements Extension {
@@ -33,6 +35,11 @@ public final class QueueExtension implements Extension {
   @Override
   public List<ConfigKey<?>> settings() {
     return List.of(MEMORY_BYTES, INDEX_MEMORY_BYTES);
+  }
+
+  @Override
+  public Optional<Restorer> restorer() {
+    return Optional.of(new QueueRestorer());
   }
 
   @Override

@@ -118,7 +118,7 @@ record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPart {
 
   @Override
   public Queues apply(MetadataCommand command, MetadataState next, MetadataResult.Builder result) {
-    if (command.hasDeleteTopic()) {
+    if (command.hasDeleteTopic() || command.getImportImage().getReplacedCount() > 0) {
       return without(queue -> next.topic(queue.getTopic()) == null);
     }
     if (command.hasAlterTopic()) {

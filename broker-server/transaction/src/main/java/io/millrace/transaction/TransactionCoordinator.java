@@ -632,8 +632,14 @@ public final class TransactionCoordinator {
     return epochOf(sender).equals(state.getProducer());
   }
 
+  /** Includes the epochs that a restore has skipped; see {@link TransactionRestorer#retired}. */
   private static boolean isPrevious(TransactionRef sender, TransactionState state) {
-    return state.hasPrevious() && epochOf(sender).equals(state.getPrevious());
+    ProducerEpoch previous = state.getPrevious();
+    int last = state.getForced() ? state.getProducer().getEpoch() - 1 : previous.getEpoch();
+    return state.hasPrevious()
+        && sender.getProducerId() == previous.getId()
+        && sender.getEpoch() >= previous.getEpoch()
+        && sender.getEpoch() <= last;
   }
 
   static ProducerEpoch epochOf(TransactionRef sender) {

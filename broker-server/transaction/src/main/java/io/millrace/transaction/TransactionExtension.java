@@ -2,10 +2,12 @@ package io.millrace.transaction;
 
 import io.millrace.broker.BrokerServices;
 import io.millrace.broker.Extension;
+import io.millrace.broker.Restorer;
 import io.millrace.broker.config.ConfigKey;
 import io.millrace.broker.limit.Limit;
 import io.millrace.protocol.batch.ControlType;
 import java.util.List;
+import java.util.Optional;
 
 /** Wires the transactions' requests, their coordinator and their partition state into a broker. */
 public final class TransactionExtension implements Extension {
@@ -36,6 +38,11 @@ public final class TransactionExtension implements Extension {
   @Override
   public List<ConfigKey<?>> settings() {
     return List.of(MEMORY_BYTES);
+  }
+
+  @Override
+  public Optional<Restorer> restorer() {
+    return Optional.of(new TransactionRestorer());
   }
 
   @Override

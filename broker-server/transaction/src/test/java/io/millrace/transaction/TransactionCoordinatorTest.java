@@ -21,6 +21,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The limits, which the simulation is too short to reach. Nothing fails here. */
@@ -65,6 +66,26 @@ class TransactionCoordinatorTest implements TransactionCoordinator.Environment {
     TransactionRef next = refOf(coordinator.init(last, TIMEOUT_MILLIS, 0, ANNA));
 
     assertThat(next.getEpoch()).isZero();
+    open(next);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"0, false", "0, true", "5, false", "5, true"})
+  void producerThatOutlivesItsClusterLearnsOfTheAbortAndRecovers(
+      int epochsAhead, boolean raiseEpoch) {
+    TransactionRef saved = refOf(init("old", ANNA));
+    open(saved);
+    coordinator.end(saved, true, false, ANNA).join();
+    append(TransactionRestorer.retired(registry.get("old"), nowMillis));
+    TransactionRef running = saved.toBuilder().setEpoch(epochsAhead).build();
+
+    assertThat(errorOf(coordinator.end(running, true, raiseEpoch, ANNA)))
+        .isEqualTo(ErrorCode.TRANSACTION_ABORTED);
+    assertThat(errorOf(coordinator.add(running, PARTITION, AddMode.OPEN_OR_EXTEND)))
+        .isEqualTo(ErrorCode.TRANSACTION_ABORTED);
+
+    TransactionRef next = refOf(coordinator.init(running, TIMEOUT_MILLIS, 0, ANNA));
+    assertThat(next.getProducerId()).isNotEqualTo(saved.getProducerId());
     open(next);
   }
 

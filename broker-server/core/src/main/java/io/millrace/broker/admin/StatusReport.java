@@ -31,6 +31,7 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
@@ -49,6 +50,7 @@ public record StatusReport(
     Supplier<List<Integer>> downPeers,
     UnaryOperator<String> changes,
     List<Supplier<Stream<ReachedLimit>>> limits,
+    List<Supplier<Optional<String>>> noticeSources,
     Supplier<List<CertificateExpiry>> certificates,
     MeterRegistry meters) {
 
@@ -57,6 +59,10 @@ public record StatusReport(
   /** Returns the metadata leader's broker id, or 0 if it is unknown. */
   public int metadataLeader(int localBrokerId) {
     return metadataGroup.isReady() ? localBrokerId : metadataGroup.leader();
+  }
+
+  public List<String> notices() {
+    return noticeSources.stream().flatMap(source -> source.get().stream()).toList();
   }
 
   public List<ReplicaStatus> replicas(BrokerStatusRequest request) {

@@ -137,6 +137,7 @@ final class CommandPreparer {
     if (existing != null && !existing.id().equals(id)) {
       throw existing.alreadyExists();
     }
+    state.parts().checkNewTopic(create.getName());
     List<Integer> brokers = eligibleBrokers(state);
     List<Integer> up = brokers.stream().filter(liveness::isReachable).toList();
     checkInitialVoters(state, create.getSettings().getReplicas(), brokers.size(), up.size());

@@ -5,6 +5,7 @@ import io.millrace.broker.cluster.message.ProducerIdBlock;
 import io.millrace.broker.cluster.metadata.MetadataCommands;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Platform;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.util.ArrayDeque;
@@ -17,6 +18,16 @@ import java.util.concurrent.CompletableFuture;
  * Allocates producer ids from blocks reserved in the metadata log. An id is never reused: the rest
  * of a block is discarded when the broker stops.
  *
+ * <p>Each cluster starts counting at a random number, because a producer can outlive its cluster:
+ *
+ * <pre>
+ * old cluster     gives id 1 to producer A, and loses its disks
+ * new cluster     gives id 1 to producer B, and stores B's sequence 0
+ * producer A      sends its own sequence 0, which is acknowledged as a retry and not stored
+ * </pre>
+ *
+ * <p>A restore could not prevent that, since B may get its id before the restore.
+ *
  * <p>Thread-safe and non-blocking.
  */
 public final class ProducerIds {
@@ -27,6 +38,12 @@ public final class ProducerIds {
   static final int MAX_WAITING = 10_000;
 
   static final long FETCH_TIMEOUT_MILLIS = 10_000;
+
+  /** Clusters of earlier versions count from 1, and stay below this. */
+  private static final long MIN_START = 1L << 32;
+
+  /** An id has 40 bits, so at least half of them remain. */
+  private static final long MAX_START = 1L << 39;
 
   private final int self;
   private final MetadataService metadata;
@@ -68,10 +85,12 @@ public final class ProducerIds {
   }
 
   private void fetchBlock() {
+    var command = MetadataCommands.allocateProducerIds(self, BLOCK).toBuilder();
+    command
+        .getAllocateProducerIdsBuilder()
+        .setStart(Platform.current().random().nextLong(MIN_START, MAX_START));
     FatalErrorHandler.watch(
-        metadata
-            .submit(MetadataCommands.allocateProducerIds(self, BLOCK), FETCH_TIMEOUT_MILLIS)
-            .thenAccept(this::fetched));
+        metadata.submit(command.build(), FETCH_TIMEOUT_MILLIS).thenAccept(this::fetched));
   }
 
   private void fetched(MetadataResult result) {

@@ -323,11 +323,16 @@ public final class DataDirectory implements AutoCloseable {
     }
   }
 
-  private static void checkFormatArguments(String clusterId, int brokerId, List<Integer> voters) {
+  /** Throws unless a data directory can have this cluster id. */
+  public static void checkClusterId(String clusterId) {
     if (!clusterId.matches("[A-Za-z0-9._-]{1,64}")) {
       throw rejected(
           "Cluster id \"%s\" must be 1 to 64 letters, digits, '.', '-' or '_'", clusterId);
     }
+  }
+
+  private static void checkFormatArguments(String clusterId, int brokerId, List<Integer> voters) {
+    checkClusterId(clusterId);
     if (brokerId < 1 || brokerId > BrokerConfig.MAX_BROKER_ID) {
       throw rejected("Broker id %s is outside 1..%s", brokerId, BrokerConfig.MAX_BROKER_ID);
     }

@@ -59,6 +59,7 @@ public record BarrierProgress(PartitionLookup partitions, LeaderCaller leaders) 
           return Result.newBuilder()
               .setReached(barriers.reachedAt(firstUnprocessed(partition, request)))
               .setHasRecords(start < partition.highWatermark())
+              .setEverHadRecords(partition.highWatermark() > 0)
               .setHasRecordsBeforeBarrier(barriers.precedesNewest(start))
               .build();
         });

@@ -7,12 +7,14 @@ import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.message.MetadataResult;
 import io.millrace.broker.cluster.metadata.MetadataResults;
 import io.millrace.broker.cluster.metadata.TopicEntry;
+import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.message.BarrierProgressRequest;
 import io.millrace.protocol.message.BarrierProgressResponse.Result;
 import io.millrace.protocol.message.TopicChanges;
 import java.util.Collection;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -50,12 +52,34 @@ public record EmptyTopicCheck(BarrierProgress progress) implements KeyCheck {
                     : completedFuture(result));
   }
 
+  /**
+   * Returns whether a topic never had a record, so that a restore may replace it. The future fails
+   * with NOT_READY if an unavailable partition leaves that open.
+   *
+   * @param binding whether the answer must stay true until the topic's next seal is lifted
+   */
+  public CompletableFuture<Boolean> isUnused(TopicEntry topic, boolean binding) {
+    return askLeaders(topic, binding ? topic.nextSeal() : 0)
+        .thenApply(
+            results -> {
+              boolean used = results.stream().anyMatch(Result::getEverHadRecords);
+              if (!used && results.stream().anyMatch(Result::hasError)) {
+                throw new RejectedException(ErrorCode.NOT_READY, unavailable(topic.name()));
+              }
+              return !used;
+            });
+  }
+
   private CompletableFuture<MetadataResult> ask(TopicEntry topic, boolean grows, long seal) {
+    return askLeaders(topic, seal).thenApply(results -> decide(topic.name(), grows, results));
+  }
+
+  private CompletableFuture<Collection<Result>> askLeaders(TopicEntry topic, long seal) {
     var request =
         BarrierProgressRequest.newBuilder().setTopicId(Uuids.toBytes(topic.id())).setSeal(seal);
     return progress
         .askLeaders(topic, request.build(), LeaderCaller.Policy.IDEMPOTENT)
-        .thenApply(results -> decide(topic.name(), grows, results.values()));
+        .thenApply(Map::values);
   }
 
   private static MetadataResult decide(String topic, boolean grows, Collection<Result> results) {
@@ -71,10 +95,12 @@ public record EmptyTopicCheck(BarrierProgress progress) implements KeyCheck {
               .formatted(topic, problem));
     }
     return results.stream().anyMatch(Result::hasError)
-        ? MetadataResults.error(
-            ErrorCode.NOT_READY,
-            "a partition of %s is unavailable, and may have records; see `cluster status`"
-                .formatted(topic))
+        ? MetadataResults.error(ErrorCode.NOT_READY, unavailable(topic))
         : MetadataResult.getDefaultInstance();
+  }
+
+  private static String unavailable(String topic) {
+    return "a partition of %s is unavailable, and may have records; see `cluster status`"
+        .formatted(topic);
   }
 }

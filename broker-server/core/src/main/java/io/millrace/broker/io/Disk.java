@@ -57,6 +57,13 @@ public interface Disk {
   /** Returns an id that changes with every reboot, that is, whenever the page cache is lost. */
   String bootId();
 
+  /**
+   * Returns an id that is equal for the directories that share their free space, in any process.
+   */
+  default String fileSystemId(Path directory) throws IOException {
+    return directory.toString();
+  }
+
   /** Returns false if the files exist only in this process, so that nobody else could use them. */
   default boolean isShared() {
     return true;

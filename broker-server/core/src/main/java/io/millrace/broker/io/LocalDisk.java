@@ -151,6 +151,11 @@ public class LocalDisk implements Disk {
   }
 
   @Override
+  public String fileSystemId(Path directory) throws IOException {
+    return bootId + "/" + Files.getAttribute(directory, "unix:dev");
+  }
+
+  @Override
   public WriteBufferPool writeBuffers() {
     return writeBuffers;
   }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -31,7 +32,16 @@ class ProducerIdsTest {
         }
       }
     }
-    assertThat(cluster.node(1).group.state().nextProducerId()).isEqualTo(9001);
+    assertThat(cluster.node(1).group.state().nextProducerId())
+        .isEqualTo(Collections.min(given) + 9000);
+  }
+
+  @Test
+  void rebuiltClusterIssuesOtherIds() {
+    FakeCluster rebuilt = FakeCluster.started(1);
+    long first = rebuilt.join(new ProducerIds(1, rebuilt.node(1).metadata).next());
+
+    assertThat(cluster.join(newProducerIds(1).next())).isNotEqualTo(first);
   }
 
   @Test
@@ -47,7 +57,8 @@ class ProducerIdsTest {
     futures.forEach(future -> given.add(future.join()));
     assertThat(given).hasSize(2500);
     assertThat(cluster.forwards - before).isEqualTo(2);
-    assertThat(cluster.node(1).group.state().nextProducerId()).isEqualTo(3001);
+    assertThat(cluster.node(1).group.state().nextProducerId())
+        .isEqualTo(Collections.min(given) + 3000);
   }
 
   @Test
@@ -77,7 +88,8 @@ class ProducerIdsTest {
     cluster.scheduler.advance(100);
     assertThat(lost).isCompletedExceptionally();
     cluster.link = FakeCluster.Link.UP;
-    assertThat(cluster.join(ids.next())).isEqualTo(1001);
+    long afterLostBlock = cluster.node(1).group.state().nextProducerId();
+    assertThat(cluster.join(ids.next())).isEqualTo(afterLostBlock).isGreaterThan(1000);
   }
 
   @Test

@@ -13,11 +13,13 @@ import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.internal.network.Api;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
+import io.millrace.client.queue.QueueConsumerConfig;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.common.Header;
 import io.millrace.common.TopicPartition;
 import io.millrace.embedded.ClusterFixture;
 import io.millrace.inspect.ClusterOperations;
+import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.message.BackupRequest;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -27,7 +29,9 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Locale;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AutoClose;
@@ -141,9 +145,15 @@ class BackupIT {
   void runWithFewerTopicsCannotHideTheOthers() {
     create(TopicSpec.builder(topic));
     create(TopicSpec.builder(topic + ".other"));
+    send("a");
     backUp("--topic", topic + ".other");
+    send("b");
 
-    assertThat(backups.fail("backup", original, "--topic", topic)).contains(topic + ".other");
+    backups.backUp(original, "--keep=1", "--topic", topic + ".other");
+
+    assertThat(failedRestore()).contains(topic + "/0 was left out", "--partial");
+    assertThat(failedRestore("--partial")).contains("from offset 1 on");
+    assertThat(Backups.values(target, first)).containsExactly("a");
     assertThat(backups.fail("backup", replacement)).contains("another directory");
   }
 
@@ -270,6 +280,64 @@ class BackupIT {
   }
 
   @Test
+  void backupCopiesADamagedFileAgainOrSaysThatItCannot() throws IOException {
+    create(TopicSpec.builder(topic));
+    send("a");
+    backUp();
+    damage(backups.files(".records").get(0));
+
+    backUp();
+    assertThat(restoreAndDelete("--snapshot=1")).containsExactly("a");
+
+    damage(backups.files(".records").get(0));
+    damage(backups.files(".snapshot").get(1));
+    deleteAllRecords();
+    assertThat(backups.fail("backup", original, "--topic", topic))
+        .contains("could not be copied again", ".snapshot is damaged");
+    backUp("--keep=1");
+  }
+
+  @Test
+  void partialRestoreKeepsTheRecordsAroundDamagedFiles() throws IOException {
+    create(TopicSpec.builder(topic));
+    source.admin().queues().create(QueueSpec.of(topic, topic)).join();
+    try (var writer = source.transactionalProducer(topic, Serdes.string(), Serdes.string())) {
+      for (String value : List.of("a", "b", "c", "d", "e")) {
+        // The marker of each transaction is in the next file.
+        writer.transact(
+            transaction -> {
+              transaction.send(record(null, value)).join();
+              send(value.toUpperCase(Locale.ROOT));
+              backUp();
+            });
+      }
+    }
+    for (int file : List.of(0, 2, 4)) {
+      damage(backups.files(".records").get(file));
+    }
+
+    assertThat(failedRestore("--partial"))
+        .contains("offsets 0 to 1", "offsets 4 to 5", "offsets 8 to 9");
+
+    assertThat(Backups.records(target, first))
+        .extracting(RecordView::offset)
+        .containsExactly(2L, 3L, 6L, 7L);
+    List<String> jobs = new CopyOnWriteArrayList<>();
+    target.subscribeQueue(
+        QueueConsumerConfig.builder(topic).build(),
+        Serdes.string(),
+        Serdes.string(),
+        job -> jobs.add(job.value()));
+    target.producer(Serdes.string(), Serdes.string()).send(record(null, "new")).join();
+    await()
+        .untilAsserted(() -> assertThat(jobs).containsExactlyInAnyOrder("b", "B", "d", "D", "new"));
+  }
+
+  private static void damage(Path file) throws IOException {
+    Files.write(file, new byte[9]);
+  }
+
+  @Test
   void interruptedBackupContinuesAfterItsLastFile() throws IOException {
     create(TopicSpec.builder(topic));
     send("a");
@@ -295,7 +363,10 @@ class BackupIT {
     target.admin().createTopic(TopicSpec.of(topic + ".other", 1, 1)).join();
     target.admin().queues().create(QueueSpec.of(topic, topic + ".other")).join();
     assertThat(failedRestore()).contains("queue " + topic + " already exists");
+    target.admin().queues().delete(topic).join();
     target.admin().createTopic(TopicSpec.of(topic, 1, 1)).join();
+    target.producer(Serdes.string(), Serdes.string()).send(record(null, "deleted")).join();
+    target.admin().deleteRecords(first, 1).join();
     assertThat(failedRestore()).contains("already has", topic);
 
     assertThat(backups.restore(replacement, "--cancel").get("cancelled").getAsBoolean()).isFalse();

@@ -35,7 +35,12 @@ final class AbortedRecords {
       giveUpOnOpen(); // Their markers may be among the missing entries.
     }
     nextIndex = index + 1;
-    if (BatchHeader.isTransactional(batch, 0)) {
+    if (!BatchHeader.isControl(batch, 0) && BatchHeader.recordCount(batch, 0) == 0) {
+      // Offsets of a damaged file. Queues would wait for their records, unless they count as
+      // aborted.
+      aborted.add(new Range(BatchHeader.baseOffset(batch, 0), BatchHeader.nextOffset(batch, 0)));
+      giveUpOnOpen();
+    } else if (BatchHeader.isTransactional(batch, 0)) {
       BatchHeader header = BatchHeader.read(batch, 0);
       openByProducer
           .computeIfAbsent(header.producerId(), id -> new Open(0, new ArrayList<>()))
@@ -71,8 +76,9 @@ final class AbortedRecords {
 
   /**
    * Returns a partition's serialized {@link TableImage} with the aborted records that were found.
+   * The table already knows the outcomes from {@code logStartOffset} on.
    */
-  ByteString addTo(ByteString transactions) throws IOException {
+  ByteString addTo(ByteString transactions, long logStartOffset) throws IOException {
     TableImage table = TableImage.parseFrom(transactions);
     giveUpOnOpen();
     // The restore itself ends the transactions that are open at the cut.
@@ -82,7 +88,8 @@ final class AbortedRecords {
                 .flatMap(each -> decode(each.getOffsetsList()).stream())
                 .toList());
     for (Range range : sorted(undecided)) {
-      List<Range> unknown = range.without(open);
+      List<Range> unknown =
+          new Range(range.first(), Math.min(range.end(), logStartOffset)).without(open);
       aborted.addAll(unknown);
       hasUnknownOutcomes |= !unknown.isEmpty();
     }

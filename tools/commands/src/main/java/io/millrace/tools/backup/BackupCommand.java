@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.millrace.backup.message.CapturedMetadata;
 import io.millrace.backup.message.CapturedReplica;
 import io.millrace.backup.message.Cut;
+import io.millrace.broker.cluster.message.TopicImage;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.inspect.Formats;
@@ -17,17 +18,22 @@ import java.io.Closeable;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.NavigableMap;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -54,6 +60,9 @@ public final class BackupCommand extends ClientCommand {
 
   private static final Duration KEEP_FILES_INTERVAL = Duration.ofSeconds(3);
 
+  /** How much of the older files each run verifies. */
+  private static final long VERIFIED_BYTES = 1L << 30;
+
   @Parameters(paramLabel = "DIR", description = "The backup directory. It is created if missing.")
   private Path path;
 
@@ -73,6 +82,18 @@ public final class BackupCommand extends ClientCommand {
   @Option(names = "--prune-only", description = "Only apply --keep. Needs no cluster.")
   private boolean pruneOnly;
 
+  @Option(
+      names = "--partial",
+      description =
+          "Write a snapshot even if some partitions are unavailable. Names them, and exits with 1.")
+  private boolean partial;
+
+  @Option(names = "--dry-run", description = "Only show what --keep would delete.")
+  private boolean dryRun;
+
+  /** What this run has failed to do. */
+  private final Set<String> failures = new LinkedHashSet<>();
+
   private BackupDirectory directory;
   private Brokers brokers;
   private Transfer transfer;
@@ -84,10 +105,14 @@ public final class BackupCommand extends ClientCommand {
 
   @Override
   protected void run() throws IOException, InterruptedException {
-    if (keep == null ? pruneOnly : keep < 1) {
+    if (keep == null ? pruneOnly || dryRun : keep < 1) {
       throw new UsageException("pruning needs --keep with a number of 1 or more");
     }
     directory = new BackupDirectory(path);
+    if (dryRun) {
+      output().fields(prune());
+      return;
+    }
     if (pruneOnly) {
       directory.requireSnapshots();
     } else {
@@ -102,35 +127,100 @@ public final class BackupCommand extends ClientCommand {
         addSnapshot(fields);
       }
       if (keep != null) {
-        fields.put("prunedSnapshots", directory.prune(keep));
+        fields.putAll(prune());
+      }
+      for (Path file : directory.deleteRepairedFiles()) {
+        failures.add(
+            file
+                + " could not be copied again, so older snapshots lack its records; put an"
+                + " intact copy beside it, or delete it to accept that");
       }
     }
     output().fields(fields);
+    failIfIncomplete(List.copyOf(failures));
+  }
+
+  /** Applies {@code --keep}, which counts only intact snapshots. Returns the fields to print. */
+  private Map<String, Object> prune() throws IOException {
+    NavigableMap<Integer, Path> snapshots = directory.requireSnapshots();
+    var catalog = new Catalog(directory, snapshots);
+    catalog.damaged().forEach(this::warn);
+    List<Integer> intact =
+        new ArrayList<>(catalog.entries().stream().map(Catalog.Entry::number).toList());
+    if (dryRun && !pruneOnly) {
+      intact.add(snapshots.lastKey() + 1); // The snapshot that the run would add.
+    }
+    failIfIncomplete(intact.isEmpty() ? catalog.damaged() : List.of());
+    int count = keep;
+    for (Catalog.Topic topic : catalog.deletedTopics()) {
+      int newer = intact.size() - 1 - intact.indexOf(topic.snapshot());
+      if (newer == 1 && !pruneOnly) {
+        count = Math.max(count, 2); // The first warning must come before the deletion.
+      }
+      warn(
+          "snapshot %s has the last copy of the deleted topic %s, with %s; --keep deletes it %s"
+              .formatted(
+                  topic.snapshot(),
+                  topic.name(),
+                  Formats.count(topic.records(), "record"),
+                  newer >= count ? "now" : "in " + Formats.count(count - newer, "run")));
+    }
+    List<Integer> kept = intact.subList(Math.max(0, intact.size() - count), intact.size());
+    if (!dryRun) {
+      directory.prune(kept);
+    }
+    Map<String, Object> fields = new LinkedHashMap<>();
+    fields.put("prunedSnapshots", snapshots.headMap(kept.get(0)).size());
+    fields.put("oldFirstSnapshot", snapshots.firstKey());
+    fields.put("newFirstSnapshot", kept.get(0));
+    return fields;
   }
 
   private void addSnapshot(Map<String, Object> fields) throws IOException, InterruptedException {
     var newest = directory.snapshots().lastEntry();
-    Cut previous = newest == null ? null : directory.readSnapshot(newest.getValue());
+    int number = newest == null ? 1 : newest.getKey() + 1;
+    Cut previous = newestIntactSnapshot();
+    var verified = new Transfer("verified", "older files", progress());
+    directory
+        .verifyShare(number, VERIFIED_BYTES, verified)
+        .forEach(damage -> warn(damage + "; copying it again"));
 
     transfer = new Transfer("copied", progress());
-    var cuts = new ClusterCut(brokers, name -> selected.isEmpty() || selected.contains(name));
+    var cuts = new ClusterCut(brokers, this::isSelected, partial);
     Cut first = cuts.take();
     if (previous != null) {
       checkSameCluster(previous.getMetadata(), first.getMetadata());
-      checkHidesNoTopic(previous);
     }
-    Cut cut = copyUntilComplete(first, cuts);
+    Cut cut =
+        withOmittedPartitions(
+            copyUntilComplete(first, cuts), previous == null ? Cut.getDefaultInstance() : previous);
     if (!ClusterCut.topicNames(cut).containsAll(selected)) {
       throw new CommandException("one of the topics %s was deleted during the backup", selected);
     }
-    int number = newest == null ? 1 : newest.getKey() + 1;
     directory.writeSnapshot(number, cut);
 
     fields.put("snapshot", number);
     fields.put("topics", ClusterCut.topicNames(cut).size());
     fields.put("missedRecords", previous == null ? 0 : reportMissed(previous, cut));
     fields.put("pauseMillis", cuts.longestHoldMillis());
+    fields.put("verifiedBytes", verified.bytes());
     transfer.report(fields);
+  }
+
+  private boolean isSelected(String topic) {
+    return selected.isEmpty() || selected.contains(topic);
+  }
+
+  /** Returns null if there is none. */
+  private Cut newestIntactSnapshot() throws IOException {
+    for (Path file : directory.snapshots().descendingMap().values()) {
+      try {
+        return directory.readSnapshot(file);
+      } catch (BackupDirectory.DamagedFileException e) {
+        failures.add(e.getMessage());
+      }
+    }
+    return null;
   }
 
   /**
@@ -153,14 +243,56 @@ public final class BackupCommand extends ClientCommand {
     return ids;
   }
 
-  /** A restore takes the newest snapshot, so that one must not hide the topics of the others. */
-  private void checkHidesNoTopic(Cut previous) throws InterruptedException {
-    List<String> existing = await(admin().listTopics());
-    for (String topic : ClusterCut.topicNames(previous)) {
-      if (!selected.isEmpty() && !selected.contains(topic) && existing.contains(topic)) {
-        throw new CommandException(
-            "%s also has topic %s; add it with --topic, or use another directory", path, topic);
+  /**
+   * Completes a cut with the previous state of the partitions that this run has not copied.
+   * Otherwise they would look deleted: a restore would omit them without a word, and pruning would
+   * remove their files.
+   */
+  private Cut withOmittedPartitions(Cut copied, Cut previous) {
+    Map<ByteString, Map<Integer, CapturedReplica>> byTopic = new HashMap<>();
+    Stream.concat(
+            previous.getReplicasList().stream()
+                .map(each -> each.toBuilder().setOutdated(true).build()),
+            copied.getReplicasList().stream())
+        .forEach(
+            each ->
+                byTopic
+                    .computeIfAbsent(each.getTopicId(), id -> new HashMap<>())
+                    .put(each.getPartition(), each));
+    Cut.Builder cut = copied.toBuilder().clearReplicas();
+    var image = cut.getMetadataBuilder().getImageBuilder().clearTopics();
+    for (TopicImage topic : copied.getMetadata().getImage().getTopicsList()) {
+      Map<Integer, CapturedReplica> known = byTopic.getOrDefault(topic.getId(), Map.of());
+      if (isSelected(topic.getName()) || !known.isEmpty()) {
+        var replicas =
+            IntStream.range(0, topic.getPartitionsCount())
+                .mapToObj(number -> known.getOrDefault(number, neverCopied(topic, number)))
+                .toList();
+        image.addTopics(topic);
+        cut.addAllReplicas(replicas);
+        reportOmitted(topic.getName(), replicas);
       }
+    }
+    return cut.build();
+  }
+
+  private static CapturedReplica neverCopied(TopicImage topic, int partition) {
+    var replica = CapturedReplica.newBuilder().setTopicId(topic.getId()).setPartition(partition);
+    replica.getStateBuilder().setVersion(1);
+    return replica.addSegmentStarts(1).setOutdated(true).build();
+  }
+
+  private void reportOmitted(String topic, List<CapturedReplica> replicas) {
+    if (isSelected(topic)) {
+      replicas.stream()
+          .filter(CapturedReplica::getOutdated)
+          .forEach(
+              each ->
+                  failures.add(
+                      "%s/%s was unavailable, and is saved only below offset %s"
+                          .formatted(topic, each.getPartition(), each.getState().getNextOffset())));
+    } else {
+      warn("topic " + topic + " is not selected, and stays as in the previous snapshot");
     }
   }
 
@@ -170,8 +302,11 @@ public final class BackupCommand extends ClientCommand {
       Cut cut = number == 1 ? first : cuts.take();
       Stopwatch stopwatch = Stopwatch.start();
       var round = new Round();
-      transfer.forEach(SnapshotPartition.allOf(cut), round::copy, this::renewKeepFiles);
-      if (round.problem == null) {
+      transfer.forEach(
+          SnapshotPartition.allOf(ClusterCut.select(cut, this::isSelected)),
+          round::copy,
+          this::renewKeepFiles);
+      if (round.problem == null || (partial && number == MAX_ROUNDS)) {
         return Cut.newBuilder().setMetadata(cut.getMetadata()).addAllReplicas(round.copied).build();
       }
       if (number == MAX_ROUNDS) {
@@ -202,6 +337,10 @@ public final class BackupCommand extends ClientCommand {
           copied.add(new PartitionBackup(brokers, directory, transfer, partition).run().replica());
         }
       } catch (MillraceException e) {
+        if (!e.retriable() && partial) {
+          warn(partition + ": " + e.text());
+          return;
+        }
         if (!e.retriable()) {
           throw e;
         }
@@ -240,17 +379,23 @@ public final class BackupCommand extends ClientCommand {
           before != null
               && (before.raftGroup().equals(each.raftGroup())
                   || each.topic().getRestoredMillis() > 0);
+      if (before != null && !continues && each.replica().getPartition() == 0) {
+        warn(
+            "topic %s was deleted and created again; only earlier snapshots have its old records"
+                .formatted(each.topic().getName()));
+      }
       long missed = start - (continues ? before.endOffset() : 0);
       if (missed > 0) {
         total += missed;
-        context
-            .terminal()
-            .err()
-            .printf(
-                "warning: %s of %s came and went since the last backup; to archive all, back up more often%n",
-                Formats.count(missed, "record"), each);
+        warn(
+            "%s of %s came and went since the last backup; to archive all, back up more often"
+                .formatted(Formats.count(missed, "record"), each));
       }
     }
     return total;
+  }
+
+  private void warn(String text) {
+    context.terminal().err().println("warning: " + text);
   }
 }

@@ -27,6 +27,7 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.TreeMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.zip.CRC32C;
@@ -44,7 +45,12 @@ final class BackupDirectory {
   private static final int FORMAT = 2;
   private static final int ZSTD_LEVEL = 1;
   private static final Pattern RECORDS =
-      Pattern.compile("(\\d{18})-(\\d{18})-(\\p{XDigit}{8})-\\p{XDigit}{8}\\.records");
+      Pattern.compile("(\\d{18})-(\\d{18})-(\\p{XDigit}{8})-\\p{XDigit}{8}\\.records(.*)");
+
+  /**
+   * Ends the name of a file of records that a backup has found damaged. Readers ignore such a file.
+   */
+  private static final String DAMAGED = ".damaged";
 
   /** Far above what a backup writes. It keeps a damaged file from exhausting the heap. */
   private static final int MAX_FILE_BYTES = 256 << 20;
@@ -55,7 +61,22 @@ final class BackupDirectory {
    * @param range their indexes, or their offsets if they are from a compacted file
    * @param tag the {@link #tagOf} its last batch
    */
-  record RecordFile(Path path, Range range, String tag) {}
+  record RecordFile(Path path, Range range, String tag) {
+
+    /** Returns the parts of a range that none of the files has. They must be in ascending order. */
+    static List<Range> gaps(Range range, List<RecordFile> files) {
+      return range.without(files.stream().map(RecordFile::range).toList());
+    }
+  }
+
+  /** A file does not match the checksum in its name. */
+  static final class DamagedFileException extends CommandException {
+    private static final long serialVersionUID = 1L;
+
+    DamagedFileException(Path file, String checksum) {
+      super("%s is damaged: its checksum is %s", file, checksum);
+    }
+  }
 
   private final Disk disk = new LocalDisk();
   private final Path root;
@@ -152,10 +173,14 @@ final class BackupDirectory {
 
   /** Lists the complete files in a directory of a {@link SnapshotPartition}, in ascending order. */
   List<RecordFile> recordFiles(Path directory) throws IOException {
+    return recordFiles(directory, "");
+  }
+
+  private List<RecordFile> recordFiles(Path directory, String suffix) throws IOException {
     List<RecordFile> files = new ArrayList<>();
     for (Path file : list(topics.resolve(directory))) {
       Matcher name = RECORDS.matcher(file.getFileName().toString());
-      if (name.matches()) {
+      if (name.matches() && name.group(4).equals(suffix)) {
         var range = new Range(Long.parseLong(name.group(1)), Long.parseLong(name.group(2)));
         files.add(new RecordFile(file, range, name.group(3)));
       }
@@ -163,17 +188,75 @@ final class BackupDirectory {
     return files;
   }
 
-  /** Returns the files that cover a range, or throws {@link CommandException} if one is missing. */
-  List<RecordFile> recordFiles(Path directory, Range range) throws IOException {
-    List<RecordFile> files =
-        recordFiles(directory).stream().filter(file -> file.range.overlaps(range)).toList();
-    List<Range> missing = range.without(files.stream().map(RecordFile::range).toList());
-    if (!missing.isEmpty()) {
-      throw new CommandException(
-          "%s lacks the files for %s; copy the backup again, or choose another --snapshot",
-          topics.resolve(directory), nameOf(missing.get(0)));
+  String describeMissing(Path directory, Range range) {
+    return "%s lacks the files for %s".formatted(topics.resolve(directory), nameOf(range));
+  }
+
+  /** Returns the directories that can have files of records, children before their parents. */
+  private List<Path> recordDirectories() throws IOException {
+    List<Path> found = new ArrayList<>();
+    for (Path topic : subdirectories(topics)) {
+      for (Path id : subdirectories(topic)) {
+        if (TOPIC_ID.matcher(id.getFileName().toString()).matches()) { // Otherwise it is not ours.
+          addTree(id, found);
+        }
+      }
     }
-    return files;
+    return found;
+  }
+
+  private void addTree(Path parent, List<Path> found) throws IOException {
+    for (Path child : subdirectories(parent)) {
+      addTree(child, found);
+    }
+    found.add(topics.relativize(parent));
+  }
+
+  /**
+   * Verifies one of the shares into which the files of records are divided, and sets the damaged
+   * ones aside. Consecutive runs take consecutive shares. Their number is a power of two, so that
+   * it rarely changes while the directory grows.
+   *
+   * @param shareBytes the approximate maximum size of a share
+   * @return a description of each damaged file
+   */
+  List<String> verifyShare(int run, long shareBytes, Transfer transfer)
+      throws IOException, InterruptedException {
+    List<Path> files = new ArrayList<>();
+    for (Path directory : recordDirectories()) {
+      recordFiles(directory).forEach(file -> files.add(file.path));
+    }
+    long totalBytes = files.stream().mapToLong(file -> file.toFile().length()).sum();
+    long shares = Long.highestOneBit(2 * (totalBytes / shareBytes) + 1);
+    files.removeIf(file -> (Long.parseLong(checksumInName(file), 16) + run) % shares != 0);
+    List<String> damaged = new CopyOnWriteArrayList<>();
+    transfer.forEach(
+        files,
+        file -> {
+          try {
+            transfer.countBytes(verify(file).length);
+          } catch (DamagedFileException e) {
+            disk.rename(file, file.resolveSibling(file.getFileName() + DAMAGED));
+            damaged.add(e.getMessage());
+          }
+        },
+        () -> {});
+    return damaged;
+  }
+
+  /** Deletes the damaged files whose records have been copied again, and returns the others. */
+  List<Path> deleteRepairedFiles() throws IOException {
+    List<Path> unrepaired = new ArrayList<>();
+    for (Path directory : recordDirectories()) {
+      for (RecordFile file : recordFiles(directory, DAMAGED)) {
+        if (RecordFile.gaps(file.range, recordFiles(directory)).isEmpty()) {
+          disk.delete(file.path);
+        } else {
+          unrepaired.add(file.path);
+        }
+      }
+    }
+    return unrepaired;
   }
 
   void writeRecords(Path directory, Range range, List<ByteBuffer> batches) throws IOException {
@@ -210,47 +293,34 @@ final class BackupDirectory {
   }
 
   /**
-   * Deletes all but the newest snapshots, and then the files that those do not need.
-   *
-   * @return the number of deleted snapshots
+   * Deletes the snapshots before the first of these intact ones, and then the files that none of
+   * them needs.
    */
-  int prune(int keep) throws IOException {
-    List<Path> all = List.copyOf(snapshots().values());
-    int deleted = Math.max(0, all.size() - keep);
+  void prune(List<Integer> keptNumbers) throws IOException {
+    NavigableMap<Integer, Path> all = snapshots();
     Map<Path, Long> firstNeeded = new HashMap<>();
-    for (Path kept : all.subList(deleted, all.size())) {
-      for (SnapshotPartition each : SnapshotPartition.allOf(readSnapshot(kept))) {
+    for (int kept : keptNumbers) {
+      for (SnapshotPartition each : SnapshotPartition.allOf(readSnapshot(all.get(kept)))) {
         firstNeeded.merge(each.entriesDirectory(), each.entries().first(), Math::min);
         firstNeeded.put(each.compactedDirectory(), 0L);
       }
     }
-    for (Path old : all.subList(0, deleted)) {
+    for (Path old : all.headMap(keptNumbers.get(0)).values()) {
       disk.delete(old);
     }
     disk.syncDirectory(root.resolve("snapshots"));
-    for (Path topic : subdirectories(topics)) {
-      for (Path id : subdirectories(topic)) {
-        if (TOPIC_ID.matcher(id.getFileName().toString()).matches()) { // Otherwise it is not ours.
-          pruneTree(id, firstNeeded);
-          deleteIfEmpty(topic);
+    for (Path directory : recordDirectories()) {
+      List<RecordFile> files = recordFiles(directory);
+      files.addAll(recordFiles(directory, DAMAGED));
+      for (RecordFile file : files) {
+        if (file.range.end() <= firstNeeded.getOrDefault(directory, Long.MAX_VALUE)) {
+          disk.delete(file.path);
         }
       }
+      clean(directory);
+      deleteIfEmpty(topics.resolve(directory));
+      deleteIfEmpty(topics.resolve(directory.getName(0)));
     }
-    return deleted;
-  }
-
-  private void pruneTree(Path parent, Map<Path, Long> firstNeeded) throws IOException {
-    Path directory = topics.relativize(parent);
-    for (RecordFile file : recordFiles(directory)) {
-      if (file.range.end() <= firstNeeded.getOrDefault(directory, Long.MAX_VALUE)) {
-        disk.delete(file.path);
-      }
-    }
-    clean(directory);
-    for (Path child : subdirectories(parent)) {
-      pruneTree(child, firstNeeded);
-    }
-    deleteIfEmpty(parent);
   }
 
   private List<Path> subdirectories(Path parent) throws IOException {
@@ -283,20 +353,21 @@ final class BackupDirectory {
 
   private byte[] read(Path file) throws IOException {
     byte[] content = verify(file);
-    return Zstd.decompress(content, (int) Zstd.getFrameContentSize(content));
+    return Zstd.decompress(content, uncompressedBytes(content));
   }
 
-  /** Returns the bytes of a listed file, or throws {@link CommandException} if it is damaged. */
+  static int uncompressedBytes(byte[] content) {
+    return (int) Zstd.getFrameContentSize(content);
+  }
+
+  /** Returns the bytes of a listed file, or throws {@link DamagedFileException}. */
   byte[] verify(Path file) throws IOException {
     String name = file.getFileName().toString();
     Path stem = file.resolveSibling(name.substring(0, name.lastIndexOf('-')));
     byte[] content = Files.size(file) > MAX_FILE_BYTES ? new byte[0] : Files.readAllBytes(file);
     String actual = checksum(stem, content);
     if (!actual.equals(checksumInName(file))) {
-      throw new CommandException(
-          "%s is damaged: its checksum is %s; replace it with an intact copy, or delete it and"
-              + " back up again",
-          file, actual);
+      throw new DamagedFileException(file, actual);
     }
     return content;
   }

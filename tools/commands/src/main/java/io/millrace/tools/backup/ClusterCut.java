@@ -40,16 +40,22 @@ final class ClusterCut {
   private final Predicate<String> topics;
   private final Set<Integer> responding = new TreeSet<>();
   private final List<String> problems = new ArrayList<>();
+  private final boolean partial;
   private long longestHoldMillis;
 
-  ClusterCut(Brokers brokers, Predicate<String> topics) {
+  /** Whether the wait for missing leaders is over, so that a cut may lack partitions. */
+  private boolean acceptsGaps;
+
+  ClusterCut(Brokers brokers, Predicate<String> topics, boolean partial) {
+    this.partial = partial;
     this.brokers = new Brokers(brokers.admin(), STEP_TIMEOUT);
     this.timeout = brokers.timeout();
     this.topics = topics;
   }
 
   /**
-   * Returns a cut with the metadata and every partition of the chosen topics. Waits for leaders.
+   * Returns a cut with the metadata and every partition of the chosen topics. Waits for leaders. If
+   * that times out, a partial backup goes on without their partitions.
    */
   Cut take() throws IOException, InterruptedException {
     Stopwatch stopwatch = Stopwatch.start();
@@ -64,8 +70,13 @@ final class ClusterCut {
       }
       Thread.sleep(RETRY_MILLIS);
     } while (stopwatch.nanos() < timeout.toNanos());
+    if (partial && !acceptsGaps) {
+      acceptsGaps = true;
+      return take();
+    }
     throw new CommandException(
-        "no snapshot was written: %.1000s; see `cluster status`", String.join("; ", problems));
+        "no snapshot was written: %.1000s; see `cluster status`%s",
+        String.join("; ", problems), partial ? "" : ", or add --partial to save what is available");
   }
 
   /** Returns the longest time for which a broker has held its new entries. */
@@ -90,7 +101,7 @@ final class ClusterCut {
         leaveOut(broker, e);
       }
     }
-    return select(cut.setSeenMetadataIndex(seenIndex).build(), topics);
+    return cut.setSeenMetadataIndex(seenIndex).build();
   }
 
   private void askAll(BackupRequest request) throws InterruptedException {
@@ -144,7 +155,7 @@ final class ClusterCut {
 
   /** Returns whether nothing is missing, and otherwise notes what is. */
   private boolean isComplete(Cut cut) {
-    MetadataImage metadata = cut.getMetadata().getImage();
+    MetadataImage metadata = select(cut, topics).getMetadata().getImage();
     // A follower can apply a committed entry, and act on it, before the leader does.
     if (metadata.getIndex() == 0 || metadata.getIndex() < cut.getSeenMetadataIndex()) {
       problems.add("the metadata has no leader, or one that is behind");
@@ -159,6 +170,6 @@ final class ClusterCut {
     if (!missing.isEmpty()) {
       problems.add("no leader for " + String.join(", ", missing));
     }
-    return missing.isEmpty();
+    return missing.isEmpty() || acceptsGaps;
   }
 }

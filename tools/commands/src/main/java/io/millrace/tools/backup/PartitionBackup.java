@@ -55,8 +55,7 @@ record PartitionBackup(
   private void copyMissing(Path place, Range needed, BackupRequest.Builder request)
       throws IOException, InterruptedException {
     directory.clean(place);
-    for (Range missing :
-        needed.without(directory.recordFiles(place).stream().map(RecordFile::range).toList())) {
+    for (Range missing : RecordFile.gaps(needed, directory.recordFiles(place))) {
       for (long next = missing.first(); next < missing.end(); ) {
         next = copyOneFile(place, new Range(next, missing.end()), request);
       }

@@ -4,7 +4,6 @@ import io.millrace.backup.UploadedReplica;
 import io.millrace.backup.message.CapturedReplica;
 import io.millrace.backup.message.RestorePlan;
 import io.millrace.backup.message.RestoreProgress;
-import io.millrace.broker.cluster.message.TopicImage;
 import io.millrace.broker.state.message.TimeEntry;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.batch.BatchHeader;
@@ -74,21 +73,13 @@ final class PartitionRestore {
     // is not copied, so the log gets a TIME entry in front.
     boolean needsTime = replica.getFirstLogTimeMillis() > 0 && source.entryCount() > 0;
     firstCopiedIndex = UploadedReplica.FIRST_INDEX + (needsTime ? 1 : 0);
-    String name = source.snapshot.topic().getName();
+
     request =
         RestoreRequest.newBuilder()
             .setPlanId(context.plan.getId())
-            .setTopic(name)
+            .setTopic(source.newName)
             .setPartition(replica.getPartition());
-    TopicImage topic =
-        context.plan.getTopicsList().stream()
-            .filter(each -> each.getName().equals(name))
-            .findFirst()
-            .orElseThrow();
-    topic
-        .getPartitions(replica.getPartition())
-        .getReplicasList()
-        .forEach(each -> uploading.add(each.getBroker()));
+    uploading.addAll(source.brokersIn(context.plan));
     tolerableFailures = (uploading.size() - 1) / 2;
   }
 

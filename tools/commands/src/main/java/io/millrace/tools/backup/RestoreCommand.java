@@ -7,6 +7,7 @@ import io.millrace.backup.message.RestoreSpec;
 import io.millrace.broker.cluster.message.TopicImage;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.common.TopicPartition;
+import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.RestoreRequest.Step;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
@@ -14,9 +15,9 @@ import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.UsageException;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -25,6 +26,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Predicate;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -37,7 +39,8 @@ import picocli.CommandLine.Parameters;
     name = "restore",
     description = {
       "Bring back the topics, groups, queues and users of a backup.",
-      "It verifies the backup first, and never overwrites a topic. If it is interrupted, run it again."
+      "It verifies the backup first, and replaces a topic only if that never had a record.",
+      "If it is interrupted, run it again."
     })
 public final class RestoreCommand extends ClientCommand {
 
@@ -64,6 +67,18 @@ public final class RestoreCommand extends ClientCommand {
       paramLabel = "TOPIC",
       description = "Restore only this topic. Repeatable. Default: all topics")
   private Set<String> selected = new TreeSet<>();
+
+  @Option(
+      names = "--as",
+      paramLabel = "NAME",
+      description = "Restore the one --topic under this name, beside the original.")
+  private String newName;
+
+  @Option(
+      names = "--partial",
+      description =
+          "Leave out damaged files and topics whose names are taken. Names them, and exits with 1.")
+  private boolean partial;
 
   @Option(
       names = "--include-deleted",
@@ -98,18 +113,17 @@ public final class RestoreCommand extends ClientCommand {
       description = "Has no effect.")
   private String compression;
 
+  /** What this run leaves out. */
+  private final List<String> failures = new ArrayList<>();
+
+  private final Set<String> warnings = new HashSet<>();
   private BackupDirectory directory;
 
   @Override
   protected void run() throws IOException, InterruptedException {
     checkOptions();
     if (cancel) {
-      var ended =
-          new Brokers(admin(), requestTimeout())
-              .askLeader(Step.END, 0, RestoreSpec.getDefaultInstance());
-      output()
-          .fields(
-              Map.of("cancelled", ended.getPlan().getId() != 0 && !ended.getPlan().getPublished()));
+      cancel();
       return;
     }
     directory = new BackupDirectory(path);
@@ -123,15 +137,33 @@ public final class RestoreCommand extends ClientCommand {
     }
   }
 
+  private void cancel() throws IOException, InterruptedException {
+    RestorePlan plan =
+        new Brokers(admin(), requestTimeout())
+            .askLeader(dryRun ? Step.PREVIEW : Step.END, 0, RestoreSpec.getDefaultInstance())
+            .getPlan();
+    boolean unfinished = plan.getId() != 0 && !plan.getPublished();
+    Map<String, Object> fields = new LinkedHashMap<>();
+    fields.put(
+        "unfinishedTopics",
+        unfinished ? plan.getTopicsList().stream().map(TopicImage::getName).toList() : List.of());
+    fields.put("cancelled", unfinished && !dryRun);
+    output().fields(fields);
+  }
+
   private void checkOptions() {
+    if (newName != null && (newName.isEmpty() || selected.size() != 1)) {
+      throw new UsageException(
+          "--as needs a name and exactly one --topic, but has %d", selected.size());
+    }
     if (replicas != null && !Set.of(1, 3, 5).contains(replicas)) {
       throw new UsageException("--replicas must be 1, 3 or 5, but is %d", replicas);
     }
     if (path == null && !cancel) {
       throw new UsageException("name the backup directory");
     }
-    if (cancel && (list || dryRun)) {
-      throw new UsageException("--cancel changes the cluster, so leave out --list and --dry-run");
+    if (cancel && list) {
+      throw new UsageException("--cancel changes the cluster, so leave out --list");
     }
     if (onlyUsers && !selected.isEmpty()) {
       throw new UsageException("--only-users restores no topic; use --users with --topic");
@@ -142,41 +174,87 @@ public final class RestoreCommand extends ClientCommand {
   }
 
   private void printSnapshots(NavigableMap<Integer, Path> snapshots) throws IOException {
-    Rows rows = Rows.of("snapshot", "time", "topics");
-    List<String> damaged = new ArrayList<>();
-    for (var snapshot : snapshots.entrySet()) {
-      try {
-        Cut cut = directory.readSnapshot(snapshot.getValue());
-        rows.add(snapshot.getKey(), timeOf(cut), ClusterCut.topicNames(cut));
-      } catch (CommandException e) {
-        damaged.add(e.getMessage()); // The list is needed to find an intact one.
-      }
+    var catalog = new Catalog(directory, snapshots);
+    Rows rows =
+        Rows.of("snapshot", "time", "clusterId", "records", "topics", "createdAgain", "outdated");
+    for (Catalog.Entry entry : catalog.entries()) {
+      var topics = entry.topics().stream().filter(topic -> isSelected(topic.name())).toList();
+      rows.add(
+          entry.number(),
+          entry.time(),
+          entry.clusterId(),
+          topics.stream().mapToLong(Catalog.Topic::records).sum(),
+          namesOf(topics, topic -> true),
+          namesOf(topics, Catalog.Topic::createdAgain),
+          namesOf(topics, Catalog.Topic::outdated));
     }
     output().rows(rows);
-    failIfIncomplete(damaged);
+    failIfIncomplete(catalog.damaged());
   }
 
-  private static String timeOf(Cut cut) {
-    return Instant.ofEpochSecond(cut.getMetadata().getWallMillis() / 1000).toString();
+  private static List<String> namesOf(List<Catalog.Topic> topics, Predicate<Catalog.Topic> filter) {
+    return topics.stream().filter(filter).map(Catalog.Topic::name).toList();
+  }
+
+  private boolean isSelected(String topic) {
+    return selected.contains(topic) || (selected.isEmpty() && !onlyUsers);
+  }
+
+  /** Refuses to guess which topic is meant, if a name has also belonged to a deleted one. */
+  private void checkUnambiguous(NavigableMap<Integer, Path> snapshots, List<String> newest)
+      throws IOException {
+    var catalog = new Catalog(directory, snapshots);
+    catalog.damaged().forEach(this::warn);
+    List<String> deleted = new ArrayList<>();
+    for (Catalog.Topic topic : catalog.deletedTopics()) {
+      boolean createdAgain = newest.contains(topic.name());
+      String text =
+          "topic %s was deleted%s after --snapshot %s, which has %s of it"
+              .formatted(
+                  topic.name(),
+                  createdAgain ? " and created again" : "",
+                  topic.snapshot(),
+                  Formats.count(topic.records(), "record"));
+      if (createdAgain ? isSelected(topic.name()) : selected.contains(topic.name())) {
+        deleted.add(text);
+      }
+    }
+    if (!deleted.isEmpty()) {
+      throw new CommandException(
+          "%.2000s; say which snapshot you mean (the newest is %d), or see: restore --list",
+          String.join("; ", deleted), snapshots.lastKey());
+    }
   }
 
   /** Restores the last of the given snapshots. */
   private void verifyAndRestore(NavigableMap<Integer, Path> snapshots)
       throws IOException, InterruptedException {
-    Cut cut = select(directory.readSnapshot(snapshots.lastEntry().getValue()), snapshots.lastKey());
+    Cut whole = directory.readSnapshot(snapshots.lastEntry().getValue());
+    if (number == null) {
+      checkUnambiguous(snapshots, ClusterCut.topicNames(whole));
+    }
+    Cut selection = select(whole, snapshots.lastKey());
+    Cut cut = dryRun ? selection : withoutOccupiedNames(selection);
     List<StoredPartition> partitions =
         SnapshotPartition.allOf(cut).stream()
-            .map(each -> new StoredPartition(directory, each))
+            .map(each -> new StoredPartition(directory, each, newNameOf(each.topic().getName())))
             .toList();
     if (includeDeleted) {
       includeDeleted(partitions, snapshots);
     }
     var verified = new Transfer("verified", progress());
     verified.forEach(partitions, each -> each.prepare(verified), () -> {});
+    partitions.forEach(each -> failures.addAll(each.damage()));
+    if (!failures.isEmpty() && !partial) {
+      throw new CommandException(
+          "%.4000s. Copy the backup again, choose another --snapshot, or add --partial to"
+              + " restore the rest",
+          String.join("; ", failures));
+    }
 
     Map<String, Object> fields = new LinkedHashMap<>();
     fields.put("snapshot", snapshots.lastKey());
-    fields.put("time", timeOf(cut));
+    fields.put("time", Catalog.timeOf(cut));
     fields.put("topics", ClusterCut.topicNames(cut).size());
     fields.put("verifiedBytes", verified.bytes());
     if (!dryRun) {
@@ -185,7 +263,31 @@ public final class RestoreCommand extends ClientCommand {
       transfer.report(fields);
     }
     output().fields(fields);
-    failIfIncomplete(partitions.stream().flatMap(each -> each.omitted().stream()).toList());
+    partitions.forEach(each -> each.omitted().ifPresent(failures::add));
+    failIfIncomplete(failures);
+  }
+
+  private String newNameOf(String topic) {
+    return newName == null ? topic : newName;
+  }
+
+  /** With {@code --partial}, leaves out the topics whose names are taken. */
+  private Cut withoutOccupiedNames(Cut cut) throws IOException, InterruptedException {
+    if (!partial) {
+      return cut;
+    }
+    var preview =
+        new Brokers(admin(), requestTimeout()).askLeader(Step.PREVIEW, 0, specOf(cut, List.of()));
+    List<String> occupied = preview.getOccupiedNamesList();
+    if (!occupied.isEmpty()) {
+      failures.add(describeOccupied(occupied));
+    }
+    return ClusterCut.select(cut, name -> !occupied.contains(newNameOf(name)));
+  }
+
+  private static String describeOccupied(List<String> names) {
+    return "the cluster already has records in %.1000s; restore each beside it with --topic TOPIC --as NAME"
+        .formatted(String.join(", ", names));
   }
 
   private Cut select(Cut cut, int snapshot) {
@@ -196,8 +298,7 @@ public final class RestoreCommand extends ClientCommand {
           "snapshot %d has no topic %s; find an earlier --snapshot with: restore --list",
           snapshot, String.join(", ", missing));
     }
-    return ClusterCut.select(
-        cut, name -> selected.contains(name) || (selected.isEmpty() && !onlyUsers));
+    return ClusterCut.select(cut, this::isSelected);
   }
 
   private void includeDeleted(
@@ -215,7 +316,10 @@ public final class RestoreCommand extends ClientCommand {
   }
 
   private RestoreSpec specOf(Cut cut, List<StoredPartition> partitions) {
-    var spec = RestoreSpec.newBuilder().setBackup(cut.getMetadata());
+    var spec =
+        RestoreSpec.newBuilder()
+            .setBackup(cut.getMetadata())
+            .setNewName(newName == null ? "" : newName);
     for (TopicImage.Builder topic :
         spec.getBackupBuilder().getImageBuilder().getTopicsBuilderList()) {
       var settings = topic.getOverridesBuilder();
@@ -250,7 +354,11 @@ public final class RestoreCommand extends ClientCommand {
   private void restore(RestoreSpec spec, List<StoredPartition> partitions, Transfer transfer)
       throws IOException, InterruptedException {
     var brokers = new Brokers(admin(), requestTimeout());
-    RestoreProgress planned = brokers.askLeader(Step.PLAN, 0, spec);
+    RestorePlan preview = plan(brokers, Step.PREVIEW, spec).getPlan();
+    if (!preview.getPublished()) {
+      SpaceCheck.run(brokers, preview, partitions);
+    }
+    RestoreProgress planned = plan(brokers, Step.PLAN, spec);
     planned.getNoticesList().forEach(this::warn);
     RestorePlan plan = planned.getPlan();
     var upload =
@@ -271,10 +379,23 @@ public final class RestoreCommand extends ClientCommand {
     brokers.askLeader(Step.END, plan.getId(), RestoreSpec.getDefaultInstance());
   }
 
+  private static RestoreProgress plan(Brokers brokers, Step step, RestoreSpec spec)
+      throws IOException, InterruptedException {
+    RestoreProgress progress = brokers.askLeader(step, 0, spec);
+    List<String> occupied = progress.getOccupiedNamesList();
+    if (!occupied.isEmpty()) {
+      boolean hasOthers = occupied.size() < spec.getBackup().getImage().getTopicsCount();
+      throw new CommandException(
+          "%s%s", describeOccupied(occupied), hasOthers ? ", and the others with --partial" : "");
+    }
+    return progress;
+  }
+
   /** Waits until a leader serves all records of a partition, unless a growth still hides it. */
   private void awaitLeader(SnapshotPartition restored) throws InterruptedException {
     var partition =
-        new TopicPartition(restored.topic().getName(), restored.replica().getPartition());
+        new TopicPartition(
+            newNameOf(restored.topic().getName()), restored.replica().getPartition());
     if (partition.partition() < restored.topic().getOverrides().getPartitions()) {
       long end =
           await(admin().listOffsets(List.of(partition), OffsetSpec.latest()))
@@ -289,6 +410,8 @@ public final class RestoreCommand extends ClientCommand {
   }
 
   private void warn(String text) {
-    context.terminal().err().println("warning: " + text);
+    if (warnings.add(text)) {
+      context.terminal().err().println("warning: " + text);
+    }
   }
 }

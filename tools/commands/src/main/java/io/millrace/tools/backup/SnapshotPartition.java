@@ -45,6 +45,15 @@ record SnapshotPartition(TopicImage topic, CapturedReplica replica) {
     return new Range(info.getStartOffset(), info.getEndOffset());
   }
 
+  /** Returns the number of records, including those of aborted transactions. */
+  long records() {
+    long start = replica.getState().getLogStartOffset();
+    long firstUncompacted = Math.max(start, compacted().end());
+    return endOffset()
+        - firstUncompacted
+        + Math.min(firstUncompacted - start, replica.getCompacted().getInfo().getRecords());
+  }
+
   long endOffset() {
     return replica.getState().getNextOffset();
   }

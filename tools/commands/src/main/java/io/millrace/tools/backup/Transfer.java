@@ -31,6 +31,7 @@ final class Transfer {
   }
 
   private final String verb;
+  private final String noun;
   private final Progress progress;
   private final Stopwatch stopwatch = Stopwatch.start();
   private final AtomicLong records = new AtomicLong();
@@ -38,6 +39,11 @@ final class Transfer {
 
   /** The verb begins the progress line, as in "copied 3 of 12 partitions". */
   Transfer(String verb, Progress progress) {
+    this(verb, "partitions", progress);
+  }
+
+  Transfer(String verb, String noun, Progress progress) {
+    this.noun = noun;
     this.verb = verb;
     this.progress = progress;
   }
@@ -67,10 +73,11 @@ final class Transfer {
         tick.run();
         if (progress.due()) {
           progress.show(
-              "%s %,d of %,d partitions; %s so far, %s/s",
+              "%s %,d of %,d %s; %s so far, %s/s",
               verb,
               done,
               partitions.size(),
+              noun,
               Formats.bytes(bytes()),
               Formats.bytes(stopwatch.rate(bytes())));
         }

@@ -93,7 +93,8 @@ public final class LocalCluster {
 
   /**
    * Settings from the command line. Null selects the stored value, or the default for a new
-   * cluster. The broker count, ports, host and security cannot be changed once the cluster exists.
+   * cluster. The broker count, ports, host, security and id cannot be changed once the cluster
+   * exists.
    */
   public record Settings(
       Integer brokers,
@@ -101,10 +102,11 @@ public final class LocalCluster {
       String host,
       String heap,
       Boolean allowFaults,
-      Boolean secure) {
+      Boolean secure,
+      String clusterId) {
     public Settings(
         Integer brokers, Integer basePort, String host, String heap, Boolean allowFaults) {
-      this(brokers, basePort, host, heap, allowFaults, null);
+      this(brokers, basePort, host, heap, allowFaults, null, null);
     }
 
     public Settings {
@@ -147,6 +149,7 @@ public final class LocalCluster {
     requireUnchanged("--base-port", settings.basePort(), members.get(0).port());
     requireUnchanged("--host", settings.host(), members.get(0).host());
     requireUnchanged("--secure", settings.secure(), cluster.file.secure());
+    requireUnchanged("--cluster-id", settings.clusterId(), cluster.file.clusterId());
     cluster.update(file -> file.withSettings(settings.heap(), null, settings.allowFaults()));
     return cluster;
   }
@@ -166,7 +169,9 @@ public final class LocalCluster {
     if (!secure && !InetAddress.getByName(host).isLoopbackAddress()) {
       throw new UsageException("--host %s is reachable from other machines; add --secure", host);
     }
-    String clusterId = UUID.randomUUID().toString();
+    String clusterId =
+        Objects.requireNonNullElse(settings.clusterId(), UUID.randomUUID().toString());
+    DataDirectory.checkClusterId(clusterId);
     FileChannel lock = lock(home);
     try (lock) {
       if (!home.hasCluster()) {

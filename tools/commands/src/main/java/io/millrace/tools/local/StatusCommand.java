@@ -124,6 +124,7 @@ final class StatusCommand extends Subcommand {
     fields.put("networkFaults", faultRows(view));
     fields.put("reachedLimits", limitRows(view));
     fields.put("expiringCertificates", certificateRows(view));
+    fields.put("notices", noticeRows(view));
     if (!view.acceptedLosses().isEmpty()) {
       fields.put("possibleLosses", lossRows(view));
     }
@@ -303,6 +304,16 @@ final class StatusCommand extends Subcommand {
             "renew it and restart the broker; see docs/guides/security.md");
       }
     }
+    return rows;
+  }
+
+  private static Rows noticeRows(ClusterHealth view) {
+    var rows = Rows.of("notice");
+    view.brokers().stream()
+        .flatMap(broker -> view.status(broker.id()).stream())
+        .flatMap(status -> status.getNoticesList().stream())
+        .distinct()
+        .forEach(rows::add);
     return rows;
   }
 

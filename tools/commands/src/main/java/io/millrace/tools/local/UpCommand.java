@@ -75,11 +75,19 @@ final class UpCommand extends Subcommand {
       description = "Create the cluster with TLS, logins and ACLs, a private CA and an admin user.")
   private Boolean secure;
 
+  @Option(
+      names = "--cluster-id",
+      paramLabel = "ID",
+      description =
+          "Id of a lost cluster, so that its running clients accept this one. Default: random")
+  private String clusterId;
+
   @Mixin private ClusterCommand.StartTimeout timeout;
 
   @Override
   protected void run() throws IOException, InterruptedException {
-    var settings = new LocalCluster.Settings(brokers, basePort, host, heap, allowFaults, secure);
+    var settings =
+        new LocalCluster.Settings(brokers, basePort, host, heap, allowFaults, secure, clusterId);
     if (javaOptions != null && !javaOptions.stream().allMatch(option -> option.startsWith("-"))) {
       throw new UsageException("each --java-option must start with '-': " + javaOptions);
     }

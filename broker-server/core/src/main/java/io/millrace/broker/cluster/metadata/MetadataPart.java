@@ -63,6 +63,9 @@ public interface MetadataPart {
     return Map.of();
   }
 
+  /** Throws {@link RejectedException} if this part has reserved the name of a new topic. */
+  default void checkNewTopic(String name) {}
+
   /** Returns the module's group with this name, if it has one. */
   default Optional<Group> group(String name) {
     return Optional.empty();

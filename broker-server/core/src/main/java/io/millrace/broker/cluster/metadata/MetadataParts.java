@@ -57,6 +57,11 @@ public record MetadataParts(List<MetadataPart> all) {
     return all.stream().flatMap(part -> part.group(name).stream()).findFirst();
   }
 
+  /** See {@link MetadataPart#checkNewTopic}. */
+  public void checkNewTopic(String name) {
+    all.forEach(part -> part.checkNewTopic(name));
+  }
+
   /** Returns whether a command that is not the core's belongs to an installed module. */
   public boolean knows(MetadataCommand command) {
     Set<Integer> fields = command.getUnknownFields().asMap().keySet();

@@ -301,11 +301,11 @@ public final class MetadataRaftGroup implements ReplicaStateMachine {
   }
 
   /**
-   * Takes over the transactional ids of a backup, unless this cluster has issued producer ids. Two
-   * producers could then have the same one. Until then, the sidecar is empty.
+   * Takes over the transactional ids of a backup, unless this cluster has issued producer ids. It
+   * may then have transactional ids of its own.
    */
   private void importSidecar(long index, ByteString image) {
-    if (applied.nextProducerId() == MetadataState.FIRST_PRODUCER_ID) {
+    if (applied.nextProducerId() == MetadataState.FIRST_PRODUCER_ID && !image.isEmpty()) {
       restoreSidecar(index, image);
     }
   }

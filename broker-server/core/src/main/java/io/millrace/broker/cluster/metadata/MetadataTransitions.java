@@ -85,6 +85,7 @@ final class MetadataTransitions {
       }
       return command.getId(); // A duplicate of an applied command.
     }
+    state.parts().checkNewTopic(name);
     if (state.topic(id) != null || state.deleted(id) != null) {
       throw new RejectedException("topic id %s was used before; choose a new one", id);
     }
@@ -198,6 +199,12 @@ final class MetadataTransitions {
     if (topic == null || (idGiven && !topic.id().equals(Uuids.of(command.getId())))) {
       return command.getId(); // Already deleted. A newer topic with the same name is kept.
     }
+    delete(state, draft, topic);
+    return Uuids.toBytes(topic.id());
+  }
+
+  /** Replaces a topic with a tombstone. */
+  static void delete(MetadataState state, Draft draft, TopicEntry topic) {
     List<DeletedTopic.Remaining> remaining = new ArrayList<>();
     for (int p = 0; p < topic.partitions().size(); p++) {
       for (ReplicaEntry replica : topic.existingPartition(p).replicas()) {
@@ -213,16 +220,16 @@ final class MetadataTransitions {
     draft.deleted.put(topic.id(), new DeletedTopic(topic.id(), topic.name(), remaining));
     // Replicas in a lost data directory would never be reported as removed.
     draft.removeDeleted(topic.id(), r -> !state.isRegistered(r.replica()));
-    return Uuids.toBytes(topic.id());
   }
 
   private static ProducerIdBlock allocateProducerIds(Draft draft, AllocateProducerIds command) {
-    long first = draft.nextProducerId;
+    boolean isFirstBlock = draft.nextProducerId == MetadataState.FIRST_PRODUCER_ID;
+    long first = Math.max(draft.nextProducerId, isFirstBlock ? command.getStart() : 0);
     int count = command.getCount();
     if (count < 1 || first > Long.MAX_VALUE - count) {
       throw new RejectedException("cannot allocate %d producer ids from %d", count, first);
     }
-    draft.nextProducerId += count;
+    draft.nextProducerId = first + count;
     return ProducerIdBlock.newBuilder().setFirst(first).setCount(count).build();
   }
 

@@ -114,7 +114,8 @@ public final class SegmentCursor {
     }
     int delta = BatchHeader.lastOffsetDelta(batch, at);
     int count = BatchHeader.recordCount(batch, at);
-    if (BatchHeader.isControl(batch, at) ? delta != -1 || count != 0 : delta < 0 || count < 1) {
+    // A batch without records stands for the offsets that a damaged backup has lost.
+    if (BatchHeader.isControl(batch, at) ? delta != -1 || count != 0 : delta < 0 || count < 0) {
       return count + " records with last offset delta " + delta;
     }
     return null;

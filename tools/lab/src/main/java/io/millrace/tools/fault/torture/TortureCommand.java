@@ -160,7 +160,8 @@ public final class TortureCommand extends Subcommand {
     Progress progress = progress();
     boolean proxied = !Collections.disjoint(faults, ClientProxy.FAULTS);
     String host = proxied ? ClientProxy.BROKER_HOST : null;
-    var settings = new LocalCluster.Settings(brokers, basePort, host, "256m", true, setup.secure());
+    var settings =
+        new LocalCluster.Settings(brokers, basePort, host, "256m", true, setup.secure(), null);
     context.onSignal(() -> signalled = true, Torture.RECOVERY_TIMEOUT.multipliedBy(5));
     try (var cluster =
         new ProcessCluster(home, LocalCluster.openOrCreate(home, settings), progress, kafka)) {

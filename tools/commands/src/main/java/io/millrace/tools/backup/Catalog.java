@@ -1,0 +1,96 @@
+package io.millrace.tools.backup;
+
+import com.google.protobuf.ByteString;
+import io.millrace.backup.message.Cut;
+import io.millrace.broker.cluster.message.TopicImage;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.TreeMap;
+import java.util.stream.Collectors;
+
+/**
+ * The topics in the snapshots of a directory. A name alone does not identify a topic, because a
+ * running Kafka client creates a deleted one again within seconds:
+ *
+ * <pre>
+ * snapshot 41     orders, id A, 20,000 records     the last copy of a deleted topic
+ * snapshot 42     orders, id B, 0 records          created again
+ * </pre>
+ */
+final class Catalog {
+
+  /**
+   * A topic in one snapshot. It is {@code createdAgain} if an earlier snapshot has another of its
+   * name.
+   */
+  record Topic(int snapshot, String name, long records, boolean createdAgain, boolean outdated) {}
+
+  /** A snapshot whose file is intact. */
+  record Entry(int number, String time, String clusterId, List<Topic> topics) {}
+
+  private final List<Entry> entries = new ArrayList<>();
+  private final List<String> damaged = new ArrayList<>();
+
+  /** The newest copy of each topic, by name and id. A restored topic succeeds those of its name. */
+  private final Map<String, Map<ByteString, Topic>> lastCopies = new TreeMap<>();
+
+  Catalog(BackupDirectory directory, NavigableMap<Integer, Path> snapshots) throws IOException {
+    for (var snapshot : snapshots.entrySet()) {
+      try {
+        add(snapshot.getKey(), directory.readSnapshot(snapshot.getValue()));
+      } catch (BackupDirectory.DamagedFileException e) {
+        damaged.add(e.getMessage());
+      }
+    }
+  }
+
+  private void add(int number, Cut cut) {
+    var byTopic =
+        SnapshotPartition.allOf(cut).stream()
+            .collect(Collectors.groupingBy(each -> each.topic().getId()));
+    List<Topic> topics = new ArrayList<>();
+    for (TopicImage image : cut.getMetadata().getImage().getTopicsList()) {
+      var copies = lastCopies.computeIfAbsent(image.getName(), name -> new LinkedHashMap<>());
+      if (image.getRestoredMillis() > 0) {
+        copies.clear();
+      }
+      copies.remove(image.getId());
+      List<SnapshotPartition> partitions = byTopic.get(image.getId());
+      long records = partitions.stream().mapToLong(SnapshotPartition::records).sum();
+      boolean outdated = partitions.stream().anyMatch(each -> each.replica().getOutdated());
+      var topic = new Topic(number, image.getName(), records, !copies.isEmpty(), outdated);
+      copies.put(image.getId(), topic);
+      topics.add(topic);
+    }
+    entries.add(new Entry(number, timeOf(cut), cut.getMetadata().getClusterId(), topics));
+  }
+
+  static String timeOf(Cut cut) {
+    return Instant.ofEpochSecond(cut.getMetadata().getWallMillis() / 1000).toString();
+  }
+
+  /** Returns the intact snapshots, oldest first. */
+  List<Entry> entries() {
+    return entries;
+  }
+
+  /** Describes each of the other snapshots. */
+  List<String> damaged() {
+    return damaged;
+  }
+
+  /** Returns the last copies of the topics that had records, and were deleted and not restored. */
+  List<Topic> deletedTopics() {
+    return lastCopies.values().stream()
+        .flatMap(copies -> copies.values().stream())
+        .filter(
+            topic -> topic.records > 0 && topic.snapshot < entries.get(entries.size() - 1).number)
+        .toList();
+  }
+}
