@@ -157,7 +157,8 @@ final class QueueIndex implements AutoCloseable {
       return null;
     }
     Disposition skipped = duplicate ? Disposition.DUPLICATE : screen(record);
-    if (skipped != null && state.delivery(offset) == null) {
+    // An aborted record has a delivery only if a partial restore has lost it.
+    if (skipped != null && (state.delivery(offset) == null || record.aborted())) {
       return skipped;
     }
     ByteBuffer key = record.view().key();

@@ -1,8 +1,10 @@
 package io.millrace.queue;
 
 import io.millrace.broker.partition.Partition;
+import io.millrace.common.Compression;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.BatchWriter;
 import io.millrace.protocol.batch.IndexedBatch;
 import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordCursor;
@@ -217,10 +219,25 @@ final class QueueLog implements DedupWindow.Log {
       if (batch == null) {
         throw new IOException("it is not in the local log");
       }
-      return new IndexedBatch(batch);
+      boolean isLost = BatchHeader.recordCount(batch, batch.position()) == 0;
+      return new IndexedBatch(isLost ? blankRecordAt(offset) : batch);
     } catch (IOException | InvalidBatchException | MillraceException e) {
       throw failure(offset, e);
     }
+  }
+
+  /**
+   * Stands in for a record that a partial restore has lost. Its offset counts as aborted, so the
+   * queue finishes it without a delivery.
+   */
+  private static ByteBuffer blankRecordAt(long offset) {
+    var writer = new BatchWriter(Compression.NONE, 2 * BatchHeader.SIZE);
+    writer.tryAppend(0, null, null, List.of());
+    ByteBuffer batch =
+        writer.build(
+            BatchHeader.NO_PRODUCER_ID, BatchHeader.NO_PRODUCER_EPOCH, BatchHeader.NO_SEQUENCE);
+    BatchHeader.patch(batch, offset, 0);
+    return batch;
   }
 
   private RecordCursor record(IndexedBatch batch, long offset) {

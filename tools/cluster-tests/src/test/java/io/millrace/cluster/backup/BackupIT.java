@@ -312,6 +312,10 @@ class BackupIT {
             });
       }
     }
+    try (var worker = source.queueConsumer(QueueConsumerConfig.builder(topic).build())) {
+      worker.poll(Duration.ofMinutes(1)).get(0).retry(Duration.ofMillis(1)).join();
+    }
+    backUp();
     for (int file : List.of(0, 2, 4)) {
       damage(backups.files(".records").get(file));
     }

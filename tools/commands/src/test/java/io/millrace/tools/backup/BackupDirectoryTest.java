@@ -1,10 +1,10 @@
 package io.millrace.tools.backup;
 
-import io.millrace.tools.cli.Progress;
-import io.millrace.tools.cli.Terminal;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.protocol.batch.BatchWriter;
+import io.millrace.tools.cli.Progress;
+import io.millrace.tools.cli.Terminal;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
