@@ -33,6 +33,12 @@ final class UserRestorer implements Restorer {
             .map(UserImage::getName)
             .toList();
     notices.accept(
+        "these users get the password and ACLs of the backup",
+        differentUsers(restore)
+            .filter(user -> isRestored(user, restore))
+            .map(UserImage::getName)
+            .filter(Users.of(restore.cluster()).byName()::containsKey));
+    notices.accept(
         "this user runs the restore, and keeps the current password and ACLs",
         skipped.stream().filter(restore.caller()::equals));
     notices.accept(

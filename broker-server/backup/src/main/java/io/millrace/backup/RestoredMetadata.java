@@ -34,6 +34,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.UUID;
 import java.util.function.IntPredicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -225,11 +226,13 @@ final class RestoredMetadata {
     List<Integer> down = brokers.stream().filter(id -> !up.contains(id)).toList();
     TopicSettingsRules.checkBrokers(replicas, brokers.size(), up.size());
 
+    // The lower half of the id stays, so that later backups can tell which topic has come back.
+    var newId =
+        new UUID(
+            Platform.current().randomUuid().getMostSignificantBits(),
+            Uuids.of(topic.getId()).getLeastSignificantBits());
     var placed =
-        topic.toBuilder()
-            .setName(newName(topic))
-            .setId(Uuids.toBytes(Platform.current().randomUuid()))
-            .clearPartitions();
+        topic.toBuilder().setName(newName(topic)).setId(Uuids.toBytes(newId)).clearPartitions();
     for (List<Integer> chosen :
         Placement.place(topic.getPartitionsCount(), replicas, up, down, load)) {
       var partition = placed.addPartitionsBuilder();

@@ -4,12 +4,18 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import io.millrace.backup.message.CarriedIds;
 import io.millrace.backup.message.RestorePlan;
 import io.millrace.broker.Restorer;
+import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.compacted.message.CompactedFooter;
+import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.message.GroupImage;
 import io.millrace.broker.state.message.PartitionImage;
+import io.millrace.broker.state.message.ProducerImage;
+import io.millrace.broker.state.message.StoredBatchImage;
 import io.millrace.broker.state.message.TimeEntry;
+import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
+import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
@@ -56,12 +62,15 @@ record RestoredPartition(RestorePlan plan, Map<String, Restorer> modules) {
   }
 
   /**
-   * Converts the core's state. It forgets the producers, whose sequences have moved on since. It
-   * also forgets the claims, whose epochs would fence a group that is already running here.
+   * Converts the core's state. It forgets the claims, whose epochs would fence a group that is
+   * already running here.
    */
-  PartitionImage.Builder state(PartitionImage original) {
+  PartitionImage.Builder state(PartitionImage original, PartitionLog log) throws IOException {
     var state =
         original.toBuilder().clearProducers().clearProducersExpiredBeforeMillis().clearGroups();
+    for (ProducerImage producer : original.getProducersList()) {
+      state.addProducers(producer(producer, log));
+    }
     for (GroupImage group : original.getGroupsList()) {
       if (group.getCommitted()) {
         state.addGroups(
@@ -76,6 +85,29 @@ record RestoredPartition(RestorePlan plan, Map<String, Restorer> modules) {
         .getCleanPointBuilder()
         .setNextHorizonSinceMillis(time(original.getCleanPoint().getNextHorizonSinceMillis()));
     return state.setLogTimeMillis(time(original.getLogTimeMillis()));
+  }
+
+  /**
+   * Identifies a producer's last batches by their content; see {@link BatchId#ofContent}. The batch
+   * of a transaction is left out, because it may now be aborted.
+   */
+  private ProducerImage producer(ProducerImage original, PartitionLog log) throws IOException {
+    var producer =
+        original.toBuilder()
+            .setEpoch(BatchId.RESTORED_EPOCH)
+            .setLastLogTimeMillis(time(original.getLastLogTimeMillis()))
+            .clearBatches();
+    for (StoredBatchImage stored : original.getBatchesList()) {
+      ByteBuffer batch = log.readAtOffset(stored.getBaseOffset());
+      if (batch != null && !BatchHeader.isTransactional(batch, batch.position())) {
+        BatchId id = BatchId.ofContent(batch);
+        producer.addBatches(
+            stored.toBuilder()
+                .setFirstSequence(id.firstSequence())
+                .setLastSequence(id.lastSequence()));
+      }
+    }
+    return producer.build();
   }
 
   /** Converts the state of the modules, and returns the entries that they append. */
@@ -94,6 +126,6 @@ record RestoredPartition(RestorePlan plan, Map<String, Restorer> modules) {
   }
 
   private long time(long millis) {
-    return conversion(plan, "core").time(millis);
+    return Restorer.Conversion.shift(millis, plan.getTimeShiftMillis());
   }
 }

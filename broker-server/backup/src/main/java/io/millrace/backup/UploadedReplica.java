@@ -179,7 +179,7 @@ public final class UploadedReplica {
     // A state that exceeds this could not be loaded, and fails to parse instead.
     int maxStateBytes = (int) Math.min(1 << 30, Platform.current().maxHeapBytes() / 8);
     var original = CapturedReplica.parseFrom(AtomicFile.read(disk, stateUpload, maxStateBytes));
-    PartitionImage.Builder converted = conversion.state(original.getState());
+    PartitionImage.Builder converted = conversion.state(original.getState(), log);
     List<ByteBuffer> markers = conversion.convertModules(converted);
     PartitionImage state = converted.build();
     PartitionState.checkVersion(state);

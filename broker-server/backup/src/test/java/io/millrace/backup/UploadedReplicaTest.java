@@ -10,14 +10,23 @@ import io.millrace.backup.message.RestoreProgress;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.LocalDisk;
+import io.millrace.broker.limit.Limit;
+import io.millrace.broker.limit.Quota;
 import io.millrace.broker.log.segment.LogIdentity;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.transport.PeerIds;
+import io.millrace.broker.state.BatchId;
+import io.millrace.broker.state.Decision;
+import io.millrace.broker.state.ProducerMemory;
+import io.millrace.broker.state.ProducerOwners;
+import io.millrace.broker.state.ProducerTable;
 import io.millrace.broker.state.message.GroupImage;
 import io.millrace.broker.state.message.PartitionImage;
 import io.millrace.broker.state.message.TimeEntry;
+import io.millrace.common.Compression;
 import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.BatchWriter;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.RestoreRequest;
@@ -27,6 +36,7 @@ import io.millrace.queue.message.QueueImage;
 import io.millrace.queue.message.QueuesImage;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
@@ -90,13 +100,49 @@ class UploadedReplicaTest {
     assertThat(checkpoint.getTerm()).isEqualTo(70_000);
     PartitionImage restored = PartitionImage.parseFrom(checkpoint.getState());
     assertThat(restored.getLogTimeMillis()).isEqualTo(107);
-    assertThat(restored.getProducersList()).isEmpty();
+    assertThat(restored.getProducers(0).getEpoch()).isEqualTo(BatchId.RESTORED_EPOCH);
     assertThat(restored.getGroupsList())
         .containsExactly(GroupImage.newBuilder().setCommitted(true).setOffset(50).build());
     QueueImage queue = QueuesImage.parseFrom(restored.getQueues()).getQueues(0);
     assertThat(queue.getId()).isEqualTo(899);
     assertThat(queue.getDeliveries(0).getDelivery().getUntilMillis()).isEqualTo(207);
     assertThat(ControlBatch.logTimeOf(conversion.entry(timeEntry(50)))).isEqualTo(107);
+  }
+
+  @Test
+  void producerIsKnownOnlyByTheContentOfItsRestoredBatches() throws IOException {
+    send(Step.WRITE_ENTRIES, 2, batch("saved", 0));
+    state
+        .setNextOffset(51)
+        .addProducersBuilder()
+        .setProducerId(7)
+        .addBatchesBuilder()
+        .setBaseOffset(50)
+        .setTerm(1);
+    send(Step.WRITE_STATE, 0, ByteBuffer.wrap(original.build().toByteArray()));
+    send(Step.COMPLETE, 3, ByteBuffer.allocate(0));
+
+    assertThat(decide(batch("saved", 0))).isEqualTo(new Decision.Duplicate<>(50, 1));
+    assertThat(decide(batch("other", 0))).isInstanceOf(Decision.Accept.class);
+    assertThat(decide(batch("ahead", 9))).asString().contains("UNKNOWN_PRODUCER");
+  }
+
+  private Decision<Object> decide(ByteBuffer batch) throws IOException {
+    Checkpoint checkpoint = CheckpointStore.open(disk, directory).checkpoints().get(0);
+    var table =
+        new ProducerTable<>(
+            new ProducerMemory(
+                new Quota(Limit.PRODUCER_MEMORY, 1 << 20), ProducerOwners.TOPICS, "t"));
+    table.restore(PartitionImage.parseFrom(checkpoint.getState()).getProducersList(), 0);
+    return table.decide(BatchId.of(batch, 0), batch, false, Long.MAX_VALUE);
+  }
+
+  private static ByteBuffer batch(String value, int sequence) {
+    var writer = new BatchWriter(Compression.NONE, 1000);
+    writer.tryAppend(1, null, value.getBytes(StandardCharsets.UTF_8), List.of());
+    ByteBuffer batch = writer.build(7, (short) 0, sequence);
+    BatchHeader.patch(batch, 50, 1);
+    return batch;
   }
 
   @Test

@@ -51,9 +51,14 @@ public interface Restorer {
       return planIndex - ids.indexOf(oldId);
     }
 
-    /** Converts an elapsed time. A value of 0 or less stands for "none". */
+    /** Converts an elapsed time of the backup. */
     public long time(long millis) {
-      return millis <= 0 ? millis : Math.max(1, millis + timeShiftMillis);
+      return shift(millis, timeShiftMillis);
+    }
+
+    /** Shifts an elapsed time, unless it is 0 or less, which stands for "none". */
+    public static long shift(long millis, long byMillis) {
+      return millis <= 0 ? millis : Math.max(1, millis + byMillis);
     }
   }
 
@@ -65,7 +70,8 @@ public interface Restorer {
   /**
    * Adds what the cluster imports when the restore begins.
    *
-   * @return the ids from the backup's metadata that the other steps need to know
+   * @return the ids from the backup's metadata that the other steps need to know, such as the
+   *     queues that still exist or the transactions that commit
    */
   default List<Long> plan(Import restore, MetadataImage.Builder image)
       throws InvalidProtocolBufferException {

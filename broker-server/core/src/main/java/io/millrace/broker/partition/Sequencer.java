@@ -247,7 +247,7 @@ final class Sequencer {
     if (batchId != null) {
       Decision<Proposal.OfRecords> decision =
           producers.decide(
-              batchId, options.resume(), options.maybeStoredSince(environment.clock()));
+              batchId, batch, options.resume(), options.maybeStoredSince(environment.clock()));
       if (decision instanceof Decision.Duplicate<Proposal.OfRecords> stored) {
         metrics.duplicates.increment();
         return new Admission.Decided<>(AppendResult.ack(stored.baseOffset(), stored.term(), true));

@@ -1,11 +1,30 @@
 package io.millrace.broker.state;
 
 import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.Crc32c;
 import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;
 
 /** Identifies a batch of an idempotent producer. A retry has the same id. */
 public record BatchId(long producerId, short epoch, int firstSequence, int lastSequence) {
+
+  /** The epoch of an id from {@link #ofContent}. It is below that of every producer. */
+  public static final short RESTORED_EPOCH = -1;
+
+  /**
+   * Identifies a batch of a restored partition, with a checksum and its first timestamp in the
+   * place of the sequences. Those have lost their meaning: the producer may be far ahead of the
+   * snapshot, or may have started again at 0 because the topic has a new id.
+   */
+  public static BatchId ofContent(ByteBuffer batch) {
+    int pos = batch.position();
+    int from = pos + BatchHeader.PRODUCER_ID_OFFSET; // The broker rewrites earlier fields.
+    return new BatchId(
+        BatchHeader.producerId(batch, pos),
+        RESTORED_EPOCH,
+        Crc32c.of(batch, from, batch.limit() - from),
+        Long.hashCode(batch.getLong(pos + BatchHeader.BASE_TIMESTAMP_OFFSET)));
+  }
 
   /**
    * Reads the id from the batch header at {@code pos}, or returns null if it has no producer id.

@@ -23,6 +23,10 @@ final class CommittedProducers {
     private Producer(short epoch) {
       this.epoch = epoch;
     }
+
+    boolean isRestored() {
+      return epoch == BatchId.RESTORED_EPOCH;
+    }
   }
 
   /** Ordered by each producer's last batch, and therefore by log time. */

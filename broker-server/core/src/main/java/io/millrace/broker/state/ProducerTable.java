@@ -3,6 +3,7 @@ package io.millrace.broker.state;
 import io.millrace.broker.limit.LimitExceededException;
 import io.millrace.broker.state.message.ProducerImage;
 import io.millrace.common.ErrorCode;
+import java.nio.ByteBuffer;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -59,6 +60,19 @@ public final class ProducerTable<H> {
   }
 
   /**
+   * Like the other {@code decide}, but also recognizes the retry of a batch that a restore has
+   * brought back. In every other respect, a restored producer counts as unknown.
+   */
+  public Decision<H> decide(BatchId id, ByteBuffer batch, boolean resume, long maybeStoredSince) {
+    CommittedProducers.Producer producer = committed.get(id.producerId());
+    Decision<H> restored =
+        producer != null && producer.isRestored()
+            ? duplicate(BatchId.ofContent(batch), producer.window, null)
+            : null;
+    return restored != null ? restored : decide(id, resume, maybeStoredSince);
+  }
+
+  /**
    * Checks a batch without changing state. The caller then records its acceptance or rejection.
    *
    * @param maybeStoredSince the earliest time at which an earlier attempt may have stored the
@@ -94,7 +108,7 @@ public final class ProducerTable<H> {
           id + ": the producer may have expired since the first attempt; the outcome is unknown");
     }
     return last == Sequences.NONE
-        ? decideUnknown(id, resume, producer != null)
+        ? decideUnknown(id, resume, producer != null && !producer.isRestored())
         : decideKnown(id, resume, Sequences.next(last));
   }
 

@@ -1,5 +1,7 @@
 package io.millrace.cluster.backup;
 
+import static org.awaitility.Awaitility.await;
+import java.util.function.BooleanSupplier;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -17,7 +19,9 @@ import io.millrace.common.TopicPartition;
 import io.millrace.embedded.ClusterFixture;
 import io.millrace.tools.TestTerminal;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -92,6 +96,8 @@ class LiveRestoreIT {
         .containsIgnoringWhitespaces("\"records\": 2", "\"createdAgain\": [\"" + topic);
     assertThat(backups.fail("restore", cluster)).contains("--snapshot 1, which has 2 records");
 
+    assertThat(backups.run("restore", cluster, "--snapshot=1", "--dry-run").err())
+        .contains("are replaced: " + topic);
     backups.restore(cluster, "--snapshot=1");
     send(topic, "c");
     assertThat(values(topic)).containsExactly("a", "b", "c");
@@ -106,7 +112,9 @@ class LiveRestoreIT {
     send(topic, "new");
 
     assertThat(backups.fail("restore", cluster)).contains("--as NAME");
-    assertThat(backups.fail("restore", cluster, "--partial")).contains("incomplete", topic);
+    assertThat(backups.fail("restore", cluster, "--partial"))
+        .contains("--as NAME")
+        .doesNotContain("incomplete");
     backups.restore(cluster, "--topic", topic, "--as=old");
 
     assertThat(values(topic)).containsExactly("new");
@@ -114,6 +122,12 @@ class LiveRestoreIT {
     try (var worker = client.queueConsumer(QueueConsumerConfig.builder(topic + "@old").build())) {
       assertThat(worker.poll(Duration.ofMinutes(1))).isNotEmpty();
     }
+
+    backUpAndDelete();
+    backups.restore(cluster, "--snapshot=1");
+    assertThat(backups.run("backup", cluster, "--topic", topic, "--keep=1").err())
+        .contains("snapshot 2 has the last copy")
+        .doesNotContain("snapshot 1");
   }
 
   @Test
@@ -151,7 +165,8 @@ class LiveRestoreIT {
   }
 
   @Test
-  void restoreLeavesRoomForProducers() {
+  void restoreLeavesRoomForProducers() throws IOException {
+    backups.backUp(cluster, "--topic", topic);
     send(topic, "x".repeat(500_000));
     backUpAndDelete();
 
@@ -160,17 +175,22 @@ class LiveRestoreIT {
     assertThat(status()).doesNotContain("unfinished");
 
     Path uploads = DataLayout.topics(cluster.dataDirectory(1)).resolve(DataLayout.RESTORE);
-    freeBytes =
-        () ->
-            uploads.toFile().exists() && uploads.toFile().list().length > 0
-                ? 2 * LOW_BYTES
-                : PLENTY.getAsLong();
-    assertThat(backups.fail("restore", cluster)).contains("which producers need");
+    BooleanSupplier uploading = () -> Files.exists(uploads) && uploads.toFile().list().length > 0;
+    await().until(() -> !uploading.getAsBoolean());
+    freeBytes = () -> uploading.getAsBoolean() ? 2 * LOW_BYTES : PLENTY.getAsLong();
+    Path file = backups.files(".records").get(1);
+    Path aside = Files.move(file, file.resolveSibling("aside"));
+    Files.createDirectory(file); // Cannot be read.
+    assertThat(backups.fail("restore", cluster, "--partial")).contains("which producers need");
+    Files.move(aside, file, StandardCopyOption.REPLACE_EXISTING);
     assertThat(backups.restore(cluster, "--cancel", "--dry-run").toString()).contains(topic);
     assertThat(status()).contains("the restore of " + topic + " is unfinished");
 
     freeBytes = PLENTY;
-    backups.restore(cluster);
+    assertThat(backups.run("restore", cluster).err())
+        .as("the partial upload")
+        .contains("whose upload is deleted");
+    assertThat(values(topic)).hasSize(3);
     assertThat(status()).doesNotContain("unfinished");
   }
 

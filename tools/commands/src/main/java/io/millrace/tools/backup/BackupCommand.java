@@ -151,12 +151,14 @@ public final class BackupCommand extends ClientCommand {
       intact.add(snapshots.lastKey() + 1); // The snapshot that the run would add.
     }
     failIfIncomplete(intact.isEmpty() ? catalog.damaged() : List.of());
-    int count = keep;
+    // The run that is the first to warn about a last copy does not also delete it.
+    boolean firstWarning =
+        !pruneOnly
+            && catalog.deletedTopics().stream()
+                .anyMatch(topic -> intact.indexOf(topic.snapshot()) == intact.size() - 2);
+    int count = firstWarning ? Math.max(keep, 2) : keep;
     for (Catalog.Topic topic : catalog.deletedTopics()) {
       int newer = intact.size() - 1 - intact.indexOf(topic.snapshot());
-      if (newer == 1 && !pruneOnly) {
-        count = Math.max(count, 2); // The first warning must come before the deletion.
-      }
       warn(
           "snapshot %s has the last copy of the deleted topic %s, with %s; --keep deletes it %s"
               .formatted(
@@ -376,9 +378,7 @@ public final class BackupCommand extends ClientCommand {
       SnapshotPartition before = earlier.get(each.toString());
       // A topic that was created again starts at offset 0, but a restored one continues.
       boolean continues =
-          before != null
-              && (before.raftGroup().equals(each.raftGroup())
-                  || each.topic().getRestoredMillis() > 0);
+          before != null && Catalog.haveSameOrigin(before.topic().getId(), each.topic().getId());
       if (before != null && !continues && each.replica().getPartition() == 0) {
         warn(
             "topic %s was deleted and created again; only earlier snapshots have its old records"

@@ -17,6 +17,7 @@ import java.io.Closeable;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
+import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
@@ -69,12 +70,12 @@ final class BackupDirectory {
     }
   }
 
-  /** A file does not match the checksum in its name. */
+  /** A file cannot be read, or does not match the checksum in its name. */
   static final class DamagedFileException extends CommandException {
     private static final long serialVersionUID = 1L;
 
-    DamagedFileException(Path file, String checksum) {
-      super("%s is damaged: its checksum is %s", file, checksum);
+    DamagedFileException(Path file, String problem) {
+      super("%s is damaged: %s", file, problem);
     }
   }
 
@@ -364,10 +365,17 @@ final class BackupDirectory {
   byte[] verify(Path file) throws IOException {
     String name = file.getFileName().toString();
     Path stem = file.resolveSibling(name.substring(0, name.lastIndexOf('-')));
-    byte[] content = Files.size(file) > MAX_FILE_BYTES ? new byte[0] : Files.readAllBytes(file);
+    byte[] content;
+    try {
+      content = Files.size(file) > MAX_FILE_BYTES ? new byte[0] : Files.readAllBytes(file);
+    } catch (AccessDeniedException e) {
+      throw e; // The file may well be intact.
+    } catch (IOException e) {
+      throw new DamagedFileException(file, e.getMessage());
+    }
     String actual = checksum(stem, content);
     if (!actual.equals(checksumInName(file))) {
-      throw new DamagedFileException(file, actual);
+      throw new DamagedFileException(file, "its checksum is " + actual);
     }
     return content;
   }

@@ -26,10 +26,19 @@ import java.util.stream.Collectors;
 final class Catalog {
 
   /**
-   * A topic in one snapshot. It is {@code createdAgain} if an earlier snapshot has another of its
-   * name.
+   * A topic in one snapshot.
+   *
+   * @param endOffsets the sum over its partitions
+   * @param createdAgain whether an earlier snapshot has another topic of this name, which this one
+   *     does not continue
    */
-  record Topic(int snapshot, String name, long records, boolean createdAgain, boolean outdated) {}
+  record Topic(
+      int snapshot,
+      String name,
+      long records,
+      long endOffsets,
+      boolean createdAgain,
+      boolean outdated) {}
 
   /** A snapshot whose file is intact. */
   record Entry(int number, String time, String clusterId, List<Topic> topics) {}
@@ -37,7 +46,7 @@ final class Catalog {
   private final List<Entry> entries = new ArrayList<>();
   private final List<String> damaged = new ArrayList<>();
 
-  /** The newest copy of each topic, by name and id. A restored topic succeeds those of its name. */
+  /** The newest copy of each topic, by name and id. */
   private final Map<String, Map<ByteString, Topic>> lastCopies = new TreeMap<>();
 
   Catalog(BackupDirectory directory, NavigableMap<Integer, Path> snapshots) throws IOException {
@@ -57,18 +66,31 @@ final class Catalog {
     List<Topic> topics = new ArrayList<>();
     for (TopicImage image : cut.getMetadata().getImage().getTopicsList()) {
       var copies = lastCopies.computeIfAbsent(image.getName(), name -> new LinkedHashMap<>());
-      if (image.getRestoredMillis() > 0) {
-        copies.clear();
-      }
-      copies.remove(image.getId());
+
       List<SnapshotPartition> partitions = byTopic.get(image.getId());
       long records = partitions.stream().mapToLong(SnapshotPartition::records).sum();
       boolean outdated = partitions.stream().anyMatch(each -> each.replica().getOutdated());
-      var topic = new Topic(number, image.getName(), records, !copies.isEmpty(), outdated);
+      long endOffsets = partitions.stream().mapToLong(SnapshotPartition::endOffset).sum();
+      if (copies.remove(image.getId()) == null) {
+        // A restored topic continues its original, unless it was restored from an earlier snapshot.
+        copies
+            .entrySet()
+            .removeIf(
+                copy ->
+                    haveSameOrigin(copy.getKey(), image.getId())
+                        && copy.getValue().endOffsets <= endOffsets);
+      }
+      var topic =
+          new Topic(number, image.getName(), records, endOffsets, !copies.isEmpty(), outdated);
       copies.put(image.getId(), topic);
       topics.add(topic);
     }
     entries.add(new Entry(number, timeOf(cut), cut.getMetadata().getClusterId(), topics));
+  }
+
+  /** A restore keeps the lower half of a topic's id. */
+  static boolean haveSameOrigin(ByteString id, ByteString other) {
+    return id.substring(Long.BYTES).equals(other.substring(Long.BYTES));
   }
 
   static String timeOf(Cut cut) {

@@ -1,11 +1,14 @@
 package io.millrace.tools.backup;
 
+import com.google.protobuf.ByteString;
 import io.millrace.backup.message.Cut;
 import io.millrace.backup.message.RestorePlan;
 import io.millrace.backup.message.RestoreProgress;
 import io.millrace.backup.message.RestoreSpec;
 import io.millrace.broker.cluster.message.TopicImage;
+import io.millrace.broker.cluster.metadata.TopicSettingsRules;
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.RestoreRequest.Step;
@@ -27,6 +30,7 @@ import java.util.TreeSet;
 import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -152,9 +156,11 @@ public final class RestoreCommand extends ClientCommand {
   }
 
   private void checkOptions() {
-    if (newName != null && (newName.isEmpty() || selected.size() != 1)) {
-      throw new UsageException(
-          "--as needs a name and exactly one --topic, but has %d", selected.size());
+    if (newName != null) {
+      TopicSettingsRules.checkName(newName);
+    }
+    if (newName != null && selected.size() != 1) {
+      throw new UsageException("--as needs exactly one --topic, but has %d", selected.size());
     }
     if (replicas != null && !Set.of(1, 3, 5).contains(replicas)) {
       throw new UsageException("--replicas must be 1, 3 or 5, but is %d", replicas);
@@ -189,7 +195,13 @@ public final class RestoreCommand extends ClientCommand {
           namesOf(topics, Catalog.Topic::outdated));
     }
     output().rows(rows);
-    failIfIncomplete(catalog.damaged());
+    Set<String> unknown = new TreeSet<>(selected);
+    catalog
+        .entries()
+        .forEach(entry -> entry.topics().forEach(topic -> unknown.remove(topic.name())));
+    unknown.forEach(topic -> failures.add("no snapshot has topic " + topic));
+    failures.addAll(catalog.damaged());
+    failIfIncomplete(failures);
   }
 
   private static List<String> namesOf(List<Catalog.Topic> topics, Predicate<Catalog.Topic> filter) {
@@ -229,7 +241,7 @@ public final class RestoreCommand extends ClientCommand {
   /** Restores the last of the given snapshots. */
   private void verifyAndRestore(NavigableMap<Integer, Path> snapshots)
       throws IOException, InterruptedException {
-    Cut whole = directory.readSnapshot(snapshots.lastEntry().getValue());
+    Cut whole = readSnapshot(snapshots.lastEntry().getValue());
     if (number == null) {
       checkUnambiguous(snapshots, ClusterCut.topicNames(whole));
     }
@@ -247,9 +259,9 @@ public final class RestoreCommand extends ClientCommand {
     partitions.forEach(each -> failures.addAll(each.damage()));
     if (!failures.isEmpty() && !partial) {
       throw new CommandException(
-          "%.4000s. Copy the backup again, choose another --snapshot, or add --partial to"
+          "%.4000s%nCopy the backup again, choose another --snapshot, or add --partial to"
               + " restore the rest",
-          String.join("; ", failures));
+          String.join("\n", failures));
     }
 
     Map<String, Object> fields = new LinkedHashMap<>();
@@ -257,7 +269,9 @@ public final class RestoreCommand extends ClientCommand {
     fields.put("time", Catalog.timeOf(cut));
     fields.put("topics", ClusterCut.topicNames(cut).size());
     fields.put("verifiedBytes", verified.bytes());
-    if (!dryRun) {
+    if (dryRun) {
+      preview(specOf(cut, partitions), partitions);
+    } else {
       var transfer = new Transfer("uploaded", progress());
       restore(specOf(cut, partitions), partitions, transfer);
       transfer.report(fields);
@@ -265,6 +279,39 @@ public final class RestoreCommand extends ClientCommand {
     output().fields(fields);
     partitions.forEach(each -> each.omitted().ifPresent(failures::add));
     failIfIncomplete(failures);
+  }
+
+  private Cut readSnapshot(Path file) throws IOException {
+    try {
+      return directory.readSnapshot(file);
+    } catch (BackupDirectory.DamagedFileException e) {
+      throw new CommandException(
+          e.getMessage() + "; copy it again, or choose another --snapshot", e);
+    }
+  }
+
+  /**
+   * Says what the restore would replace, or why it would fail. Only the files decide the exit code.
+   */
+  private void preview(RestoreSpec spec, List<StoredPartition> partitions)
+      throws IOException, InterruptedException {
+    try {
+      checkCluster(new Brokers(admin(), requestTimeout()), spec, partitions)
+          .getNoticesList()
+          .forEach(this::warn);
+    } catch (CommandException | MillraceException e) {
+      warn("the restore could not run now: " + e.getMessage());
+    }
+  }
+
+  private static RestoreProgress checkCluster(
+      Brokers brokers, RestoreSpec spec, List<StoredPartition> partitions)
+      throws IOException, InterruptedException {
+    RestoreProgress preview = plan(brokers, Step.PREVIEW, spec);
+    if (!preview.getPlan().getPublished()) {
+      SpaceCheck.run(brokers, preview.getPlan(), partitions);
+    }
+    return preview;
   }
 
   private String newNameOf(String topic) {
@@ -279,9 +326,10 @@ public final class RestoreCommand extends ClientCommand {
     var preview =
         new Brokers(admin(), requestTimeout()).askLeader(Step.PREVIEW, 0, specOf(cut, List.of()));
     List<String> occupied = preview.getOccupiedNamesList();
-    if (!occupied.isEmpty()) {
-      failures.add(describeOccupied(occupied));
+    if (occupied.isEmpty() || occupied.size() == ClusterCut.topicNames(cut).size()) {
+      return cut; // If no topic would be left, the plan reports the conflict.
     }
+    failures.add(describeOccupied(occupied));
     return ClusterCut.select(cut, name -> !occupied.contains(newNameOf(name)));
   }
 
@@ -305,11 +353,14 @@ public final class RestoreCommand extends ClientCommand {
       List<StoredPartition> partitions, NavigableMap<Integer, Path> snapshots) throws IOException {
     Map<String, StoredPartition> byName = new HashMap<>();
     partitions.forEach(each -> byName.put(each.snapshot.toString(), each));
-    for (var snapshot : snapshots.descendingMap().entrySet()) {
+    var catalog = new Catalog(directory, snapshots);
+    failures.addAll(catalog.damaged());
+    for (int i = catalog.entries().size() - 1; i >= 0; i--) {
+      int snapshot = catalog.entries().get(i).number();
       for (SnapshotPartition older :
-          SnapshotPartition.allOf(directory.readSnapshot(snapshot.getValue()))) {
+          SnapshotPartition.allOf(directory.readSnapshot(snapshots.get(snapshot)))) {
         if (byName.containsKey(older.toString())) {
-          byName.get(older.toString()).includeDeleted(older, snapshot.getKey());
+          byName.get(older.toString()).includeDeleted(older, snapshot);
         }
       }
     }
@@ -339,14 +390,13 @@ public final class RestoreCommand extends ClientCommand {
                 + " gets no size limit, so that the deleted records fit; set one with `topic alter`");
       }
     }
-    // The metadata has the time of the cut. Pruning can change which deleted entries there are.
-    long entries = partitions.stream().mapToLong(StoredPartition::entryCount).sum();
-    return spec.setFingerprint(
-            UUID.nameUUIDFromBytes(spec.build().toByteArray())
-                + "/"
-                + entries
-                + "/"
-                + includeDeleted)
+    // The metadata has the time of the cut. Pruning and damage can change what is uploaded.
+    String uploads =
+        partitions.stream()
+            .map(each -> each.entryCount() + "/" + each.damage())
+            .collect(Collectors.joining(",", includeDeleted + ":", ""));
+    ByteString content = spec.build().toByteString().concat(ByteString.copyFromUtf8(uploads));
+    return spec.setFingerprint(UUID.nameUUIDFromBytes(content.toByteArray()).toString())
         .setReplaceUsers(users || onlyUsers)
         .build();
   }
@@ -354,10 +404,7 @@ public final class RestoreCommand extends ClientCommand {
   private void restore(RestoreSpec spec, List<StoredPartition> partitions, Transfer transfer)
       throws IOException, InterruptedException {
     var brokers = new Brokers(admin(), requestTimeout());
-    RestorePlan preview = plan(brokers, Step.PREVIEW, spec).getPlan();
-    if (!preview.getPublished()) {
-      SpaceCheck.run(brokers, preview, partitions);
-    }
+    checkCluster(brokers, spec, partitions);
     RestoreProgress planned = plan(brokers, Step.PLAN, spec);
     planned.getNoticesList().forEach(this::warn);
     RestorePlan plan = planned.getPlan();
