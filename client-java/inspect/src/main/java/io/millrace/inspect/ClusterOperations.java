@@ -52,6 +52,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
@@ -113,6 +114,11 @@ public final class ClusterOperations {
   /** Returns a consumer group's members, their notes and the state of its partitions. */
   public CompletableFuture<GroupDetails> describeGroup(String group) {
     return context.callbacks().deliver(admin.groups().details(group));
+  }
+
+  CompletableFuture<Map<TopicPartition, OffsetFetchResult>> groupOffsets(
+      String group, List<TopicPartition> partitions) {
+    return admin.groups().offsets(Checks.anyGroupName(group), partitions, context.newDeadline());
   }
 
   /**

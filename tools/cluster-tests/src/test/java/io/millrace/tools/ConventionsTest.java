@@ -3,6 +3,7 @@ package io.millrace.tools;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Terminal;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -19,6 +20,38 @@ import picocli.CommandLine.Model.OptionSpec;
 /** Holds every command to the conventions in docs/reference/command-line.md. */
 class ConventionsTest {
   private static final List<CommandSpec> COMMANDS = withDescendants(root()).toList();
+
+  /** The commands that can destroy or skip data. */
+  private static final String DESTRUCTIVE =
+      """
+      topic alter, topic delete, topic delete-records, topic expire-producers, group reset,
+      group delete, queue alter, queue skip, queue purge, queue delete, dlq redrive, dlq purge,
+      transaction abort, user delete, acl revoke, partition reassign, partition recover,
+      partition salvage, replica rebuild, cluster wipe, backup, restore""";
+
+  /** The commands that only read, add, process or move data, or delete what they have created. */
+  private static final String HARMLESS =
+      """
+      topic create, topic list, topic describe, topic sizes, topic route, produce, consume, where,
+      group list, group describe, group why, queue create, queue list, queue describe, queue peek,
+      queue retry, dlq list, dlq show, transaction list, user create, user set-password, user list,
+      acl grant, acl list, partition verify, log dump, broker format, broker start,
+      broker reset-admin, broker decommission, cluster up, cluster down, cluster status,
+      cluster logs, cluster configure, cluster start, cluster stop, cluster restart, cluster kill,
+      cluster pause, cluster resume, cluster add, cluster remove, cluster isolate, cluster split,
+      cluster one-way, cluster slow, cluster heal, bench compare, bench consume, bench failover,
+      bench partitions, bench produce, bench queue, bench replay, load, torture, quickstart,
+      simulate, example, completion""";
+
+  private static String[] names(String list) {
+    return list.split(",\\s+");
+  }
+
+  private static Stream<String> commands(Predicate<CommandSpec> filter) {
+    return COMMANDS.stream()
+        .filter(filter)
+        .map(command -> command.qualifiedName().replace("bin/millrace ", ""));
+  }
 
   private static CommandLine root(String... args) {
     return MillraceCommand.commandLine(new CommandContext(Terminal.system()), args);
@@ -63,6 +96,20 @@ class ConventionsTest {
   private static boolean isNumber(OptionSpec option) {
     return Set.of(int.class, long.class, Integer.class, Long.class).contains(option.type())
         && option.paramLabel().equals("N");
+  }
+
+  @Test
+  void everyCommandIsClassified() {
+    assertThat(commands(command -> command.subcommands().isEmpty()))
+        .as("each command must be in DESTRUCTIVE or in HARMLESS")
+        .containsExactlyInAnyOrder(names(DESTRUCTIVE + ", " + HARMLESS));
+  }
+
+  @Test
+  void aDestructiveCommandHasADryRun() {
+    Predicate<CommandSpec> isDryRun = mixin -> mixin.userObject() instanceof DryRun;
+    assertThat(commands(command -> command.mixins().values().stream().anyMatch(isDryRun)))
+        .containsExactlyInAnyOrder(names(DESTRUCTIVE));
   }
 
   @Test

@@ -55,6 +55,8 @@ class DryRunIT {
     CLUSTER.awaitHealthy();
     run("cluster kill 2");
     run("cluster kill 3");
+    assertThat(run("cluster wipe 3 --dry-run")).containsPattern("files\t[1-9]");
+    assertThat(new ClusterHome(CLUSTER.home()).dataDirectory(3)).isNotEmptyDirectory();
     String recover = "partition recover --metadata --broker 1 --lost 2,3";
     String id = ClusterFile.read(new ClusterHome(CLUSTER.home()).clusterFile()).clusterId();
     await().untilAsserted(() -> run(recover));

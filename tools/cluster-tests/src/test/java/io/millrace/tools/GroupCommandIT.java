@@ -62,6 +62,11 @@ class GroupCommandIT {
 
         assertThat(cluster.fail("group", "reset", "billing", "--topic", "orders", "--to-earliest"))
             .contains("GROUP_ACTIVE", "has members (1)");
+        assertThat(
+                cluster
+                    .succeed("group reset billing --topic orders --to-latest --dry-run".split(" "))
+                    .err())
+            .contains("has members (1)");
         assertThat(cluster.fail("group", "delete", "billing")).contains("GROUP_ACTIVE");
         cluster.succeed(
             "group", "reset", "billing", "--topic", "orders", "--to-earliest", "--force");
@@ -87,7 +92,7 @@ class GroupCommandIT {
                 "--output",
                 "plain")
             .out();
-    assertThat(reset).isEqualTo("billing\torders\t1\t2\n");
+    assertThat(reset).isEqualTo("billing\torders\t1\t4\t2\t0\t2\n");
     TestTerminal.Finished byDate =
         cluster.succeed("group", "reset", "new", "--topic", "orders", "--to-time", "2026-01-31");
     assertThat(byDate.err()).contains("created group new");

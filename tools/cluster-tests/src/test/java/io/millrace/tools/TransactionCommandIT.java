@@ -54,6 +54,8 @@ class TransactionCommandIT {
         () -> {
           cluster.succeedWith("b\n", "produce", "orders");
           assertThat(run("consume orders")).isEqualTo("a\n");
+          assertThat(run("transaction abort stuck --dry-run"))
+              .containsPattern("orders/0 +open +aborted");
           assertThat(run("transaction list --output plain"))
               .startsWith("stuck\topen\t")
               .endsWith("\torders/0\n");

@@ -35,6 +35,7 @@ import io.millrace.protocol.message.GroupEraseResult;
 import io.millrace.protocol.message.GroupResetRequest;
 import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.protocol.message.RequestContext;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -225,9 +226,10 @@ public record GroupAdministration(
   }
 
   /** Returns the requested offsets, once their partitions have confirmed that they have them. */
-  private CompletableFuture<Map<PartitionKey, Long>> checkedTargets(GroupResetRequest request) {
-    Map<PartitionKey, Long> targets = new HashMap<>();
-    request.getOffsetsList().forEach(each -> targets.put(resolve(each), each.getOffset()));
+  private CompletableFuture<Map<PartitionKey, GroupResetRequest.Offset>> checkedTargets(
+      GroupResetRequest request) {
+    Map<PartitionKey, GroupResetRequest.Offset> targets = new HashMap<>();
+    request.getOffsetsList().forEach(each -> targets.put(resolve(each), each));
     var read =
         local
             .offsetCalls()
@@ -236,8 +238,8 @@ public record GroupAdministration(
         .thenApply(
             current -> {
               targets.forEach(
-                  (partition, offset) ->
-                      checkOffset(offset, requireNonNull(current.get(partition))));
+                  (partition, target) ->
+                      checkOffset(target.getOffset(), requireNonNull(current.get(partition))));
               return targets;
             });
   }
@@ -265,19 +267,31 @@ public record GroupAdministration(
     }
   }
 
-  private CompletableFuture<?> overwrite(String name, Map<PartitionKey, Long> targets, long epoch) {
+  private CompletableFuture<?> overwrite(
+      String name, Map<PartitionKey, GroupResetRequest.Offset> targets, long epoch) {
     events.add(EventLog.Kind.ADMIN, "Resetting the offsets of group %s", name);
     Map<PartitionKey, CommitPartition> commits = new HashMap<>();
     var commit = CommitPartition.newBuilder().setRewind(true).setFenceEpoch(epoch);
+    List<PartitionKey> erased = new ArrayList<>();
     targets.forEach(
-        (partition, offset) -> commits.put(partition, commit.setOffset(offset).build()));
+        (partition, target) -> {
+          if (target.getErase()) {
+            erased.add(partition);
+          } else {
+            commit.setOffset(target.getOffset()).clearProcessed();
+            commits.put(partition, commit.addAllProcessed(target.getProcessedList()).build());
+          }
+        });
+    var erase = GroupEraseRequest.newBuilder().setGroup(name).setFenceEpoch(epoch).build();
     return local
         .coordinator()
         .registerWhileHeld(name, scope.user(), targets.keySet())
         .thenApply(
             registered ->
                 local.offsetCalls().commit(name, scope.user(), commits, Policy.IDEMPOTENT))
-        .thenCompose(results -> requireAll(results, CommitResult::getError));
+        .thenCompose(results -> requireAll(results, CommitResult::getError))
+        .thenApply(committed -> local.offsetCalls().erase(erase, erased, Policy.IDEMPOTENT))
+        .thenCompose(results -> requireAll(results, GroupEraseResult::getError));
   }
 
   /** Runs steps 2 to 5. The work gets the fence epoch. */

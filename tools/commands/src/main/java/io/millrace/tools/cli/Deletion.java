@@ -1,7 +1,5 @@
 package io.millrace.tools.cli;
 
-import io.millrace.client.MillraceClient;
-import io.millrace.client.admin.Admin;
 import io.millrace.common.MillraceException;
 import io.millrace.inspect.Calls;
 import io.millrace.tools.cli.Output.Rows;
@@ -10,8 +8,8 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
 import java.util.concurrent.Future;
-import java.util.function.BiFunction;
 import java.util.function.Function;
+import java.util.stream.Stream;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -33,17 +31,12 @@ public final class Deletion {
       description = "Instead of one name, delete all that start with this text.")
   private String prefix;
 
-  @Option(names = "--dry-run", description = "Without a NAME: only list what would be deleted.")
-  private boolean dryRun;
-
   /** Returns whether a prefix was given, or throws {@link UsageException}. */
   public boolean isByPrefix() {
     if ((name == null) == (prefix == null)) {
       throw new UsageException("give either a NAME or --prefix");
     }
-    if (prefix == null && dryRun) {
-      throw new UsageException("--dry-run lists a selection such as --prefix, so it takes no NAME");
-    }
+
     if (prefix != null && prefix.isEmpty()) {
       throw new UsageException("--prefix is empty, which would delete everything");
     }
@@ -64,46 +57,40 @@ public final class Deletion {
     return name;
   }
 
+  /** Returns those of the existing names that have the prefix. */
+  public List<String> matching(Stream<String> names) {
+    return names.filter(each -> prefix == null || each.startsWith(prefix)).toList();
+  }
+
   /**
-   * Deletes every name with the prefix, and prints a row for each. It continues after a failure,
-   * and then fails the command.
-   *
-   * @param list returns all names of this kind
+   * Deletes the names, and prints a row for each. It continues after a failure, and then fails the
+   * command.
    */
-  public void deleteMatching(
+  public static void deleteAll(
       CommandContext context,
-      ConnectOptions connect,
-      Function<Admin, Future<List<String>>> list,
-      BiFunction<Admin, String, Future<?>> delete)
+      Duration timeout,
+      List<String> names,
+      Function<String, Future<?>> delete)
       throws InterruptedException {
-    Duration timeout = connect.requestTimeout();
     var rows = Rows.of("name", "deleted", "error");
     int failures = 0;
-    try (MillraceClient client = connect.connect(context)) {
-      List<String> names =
-          Calls.await(list.apply(client.admin()), timeout).stream()
-              .filter(each -> prefix == null || each.startsWith(prefix))
-              .toList();
-      Deque<Future<?>> inFlight = new ArrayDeque<>();
-      for (int done = 0; done < names.size() && !dryRun; done++) {
-        while (inFlight.size() < Math.min(IN_FLIGHT, names.size() - done)) {
-          inFlight.add(delete.apply(client.admin(), names.get(done + inFlight.size())));
-        }
-        try {
-          Calls.await(inFlight.remove(), timeout);
-          rows.add(names.get(done), true, null);
-        } catch (MillraceException e) {
-          rows.add(names.get(done), false, e.getMessage());
-          failures++;
-        }
-        if (context.progress().due()) {
-          context.progress().show("deleted %d of %d", done + 1 - failures, names.size());
-        }
+    Deque<Future<?>> inFlight = new ArrayDeque<>();
+    for (int done = 0; done < names.size(); done++) {
+      while (inFlight.size() < Math.min(IN_FLIGHT, names.size() - done)) {
+        inFlight.add(delete.apply(names.get(done + inFlight.size())));
       }
-      if (dryRun) {
-        names.forEach(each -> rows.add(each, false, null));
+      try {
+        Calls.await(inFlight.remove(), timeout);
+        rows.add(names.get(done), true, null);
+      } catch (MillraceException e) {
+        rows.add(names.get(done), false, e.getMessage());
+        failures++;
+      }
+      if (context.progress().due()) {
+        context.progress().show("deleted %d of %d", done + 1 - failures, names.size());
       }
     }
+
     context.progress().clear();
     context.output().rows(rows);
     if (failures > 0) {

@@ -21,4 +21,18 @@ public final class DryRun {
     }
     return set;
   }
+
+  /**
+   * Shows a plan, and returns whether the command must leave out its change. The plan is the result
+   * of a dry run. In a real run it is a progress message, so that a script gets only one result.
+   */
+  public boolean stops(CommandContext context, Plan plan) throws InterruptedException {
+    Output.Rows rows = plan.rows(set);
+    if (set) {
+      context.output().rows(rows);
+    } else {
+      context.progress().table(rows);
+    }
+    return stops(context.progress());
+  }
 }

@@ -64,6 +64,13 @@ public final class Progress {
     lastNanos = System.nanoTime();
   }
 
+  /** Prints a permanent table, unless it is empty. */
+  void table(Output.Rows rows) {
+    if (!quiet && !rows.lines().isEmpty()) {
+      new Output(Output.Format.table, err).rows(rows);
+    }
+  }
+
   /** Erases the progress line. */
   public void clear() {
     if (overwrite && width > 0) {

@@ -3,11 +3,12 @@ package io.millrace.tools.dlq;
 import io.millrace.common.TopicPartition;
 import io.millrace.inspect.DeadLetters;
 import io.millrace.tools.cli.ClientCommand;
+import io.millrace.tools.cli.DryRun;
+import io.millrace.tools.cli.Plan;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
-import picocli.CommandLine.Option;
 
 /** {@code millrace dlq purge}. */
 @Command(
@@ -18,12 +19,10 @@ import picocli.CommandLine.Option;
           + " as processed."
     })
 final class DlqPurgeCommand extends ClientCommand {
-  private static final int MARK_EVERY = 500;
 
   @Mixin private DeadLetterOptions options;
 
-  @Option(names = "--dry-run", description = "Count the records without changing anything.")
-  private boolean dryRun;
+  @Mixin private DryRun dryRun;
 
   @Override
   protected void run() throws InterruptedException {
@@ -31,21 +30,34 @@ final class DlqPurgeCommand extends ClientCommand {
     String topic = options.topic();
     DeadLetters letters = options.open(client(), requestTimeout());
     boolean all = selection.isAll();
-    long purged = all ? letters.open() : mark(letters, selection);
-    if (all && !dryRun) {
+    long open = letters.open();
+    long purged = all ? open : select(letters, selection);
+    var plan = new Plan().add(topic, "open dead letters", open, open - purged);
+    if (all) {
+
+      plan.add(topic, "records", letters.stored(), 0);
+    }
+    if (dryRun.stops(context, plan)) {
+      return;
+    }
+
+    if (all) {
       for (TopicPartition tp : letters.partitions()) {
         // Use the snapshot's end offset, so that newer dead letters survive.
         await(admin().deleteRecords(tp, letters.end(tp)));
       }
+    } else {
+      letters.marker().store();
     }
     Map<String, Object> fields = new LinkedHashMap<>();
     fields.put("topic", topic);
-    fields.put(dryRun ? "wouldPurge" : "purged", purged);
+    fields.put("purged", purged);
     fields.put("open", new DeadLetters(client(), topic, requestTimeout()).open());
     output().fields(fields);
   }
 
-  private long mark(DeadLetters letters, DeadLetters.Selection selection)
+  /** Adds the selected records to the marker without storing it, and returns their number. */
+  private static long select(DeadLetters letters, DeadLetters.Selection selection)
       throws InterruptedException {
     DeadLetters.Marker marker = letters.marker();
     long[] count = {0};
@@ -54,14 +66,10 @@ final class DlqPurgeCommand extends ClientCommand {
         letter -> {
           marker.checkCanMark(letter);
           marker.add(letter);
-          if (++count[0] % MARK_EVERY == 0 && !dryRun) {
-            marker.store();
-          }
+          count[0]++;
           return true;
         });
-    if (!dryRun) {
-      marker.store();
-    }
+
     return count[0];
   }
 }

@@ -7,6 +7,7 @@ import io.millrace.inspect.Formats;
 import io.millrace.inspect.Redrive;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Progress;
 import io.millrace.tools.cli.Throttler;
 import io.millrace.tools.cli.UsageException;
@@ -48,10 +49,7 @@ final class DlqRedriveCommand extends ClientCommand {
               + " again. Default: 10")
   private double stopAt;
 
-  @Option(
-      names = "--dry-run",
-      description = "Show the target topics and counts without sending anything.")
-  private boolean dryRun;
+  @Mixin private DryRun dryRun;
 
   @Override
   protected void run() throws InterruptedException {
@@ -68,7 +66,7 @@ final class DlqRedriveCommand extends ClientCommand {
     DeadLetters letters = options.open(client(), requestTimeout());
 
     var redrive = new Redrive(client(), letters, stopAt / 100, requestTimeout());
-    if (dryRun) {
+    if (dryRun.stops(progress())) {
       dryRun(letters, selection, redrive);
       return;
     }

@@ -1,14 +1,14 @@
 package io.millrace.tools.group;
 
 import io.millrace.client.admin.GroupAdmin;
-import io.millrace.client.internal.admin.GroupDetails;
-import io.millrace.inspect.ClusterOperations;
 import io.millrace.inspect.DeadLetterTopics;
 import io.millrace.inspect.Formats;
 import io.millrace.inspect.GroupView;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Deletion;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.Plan;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -115,6 +115,7 @@ public final class GroupCommand {
   static final class Delete extends ClientCommand {
 
     @Mixin private Deletion deletion;
+    @Mixin private DryRun dryRun;
 
     @Option(names = "--force", description = "Remove and fence active members, except with --idle.")
     private boolean force;
@@ -125,15 +126,35 @@ public final class GroupCommand {
         description = "Delete all groups without members or commits for this long, such as 30d.")
     private Duration idle;
 
-    private List<String> names(GroupAdmin.Listing listing) {
+    private void deleteSelected() throws InterruptedException {
       // The listing omits unavailable partitions, so each deletion checks the idle time again.
-      return listing.groups().stream()
-          .filter(
-              group ->
-                  idle == null || (group.members() == 0 && group.idleTime().compareTo(idle) >= 0))
-          .map(GroupAdmin.Group::name)
-          .filter(name -> !name.equals(DeadLetterTopics.PROGRESS_GROUP))
-          .toList();
+      Map<String, GroupAdmin.Group> groups = new LinkedHashMap<>();
+      for (GroupAdmin.Group group : await(admin().groups().list()).groups()) {
+        if (idle == null || (group.members() == 0 && group.idleTime().compareTo(idle) >= 0)) {
+          groups.put(group.name(), group);
+        }
+      }
+      groups.remove(DeadLetterTopics.PROGRESS_GROUP);
+      List<String> names = deletion.matching(groups.keySet().stream());
+      var plan = new Plan();
+      for (String name : names) {
+        planMembers(plan, name, groups.get(name).members());
+        plan.add(name, "partitions with an offset", groups.get(name).partitions(), null);
+      }
+      if (!dryRun.stops(context, plan)) {
+        Deletion.deleteAll(
+            context,
+            requestTimeout(),
+            names,
+            name ->
+                idle == null
+                    ? admin().groups().delete(name, force)
+                    : operations().deleteGroupIfIdle(name, idle));
+      }
+    }
+
+    private void planMembers(Plan plan, String group, int members) {
+      plan.add(group, "members", members, members == 0 || force ? null : "needs --force");
     }
 
     @Override
@@ -142,22 +163,29 @@ public final class GroupCommand {
         deletion.checkSelectedBy("--idle");
       }
       if (idle != null || deletion.isByPrefix()) {
-        deletion.deleteMatching(
-            context,
-            connect,
-            admin -> admin.groups().list().thenApply(this::names),
-            (admin, group) ->
-                idle == null
-                    ? admin.groups().delete(group, force)
-                    : ClusterOperations.of(admin).deleteGroupIfIdle(group, idle));
+        deleteSelected();
         return;
       }
       String group = deletion.name();
       GroupAdmin groups = admin().groups();
       // Describing the group first rejects a misspelled name.
-      GroupDetails description = await(operations().describeGroup(group));
-      int members =
-          description.membership() == null ? 0 : description.membership().getMembersCount();
+      GroupAdmin.Description description = await(groups.describe(group));
+      int members = description.members().size();
+      var plan = new Plan();
+      planMembers(plan, group, members);
+      description
+          .partitions()
+          .forEach(
+              (each, lag) ->
+                  plan.add(
+                      group,
+                      "offset in " + Formats.partition(each),
+                      lag.committed().offset(),
+                      null));
+      description.errors().forEach(progress()::step);
+      if (dryRun.stops(context, plan)) {
+        return;
+      }
       int partitions = await(groups.delete(group, force));
       Map<String, Object> fields = new LinkedHashMap<>();
       fields.put("deleted", group);

@@ -3,8 +3,13 @@ package io.millrace.tools.group;
 import io.millrace.client.admin.GroupAdmin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
+import io.millrace.inspect.GroupReset;
+import io.millrace.inspect.Offsets;
 import io.millrace.tools.cli.ClientCommand;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.PartitionSelection;
 import io.millrace.tools.cli.UsageException;
@@ -12,21 +17,23 @@ import io.millrace.tools.records.StartPoint;
 import io.millrace.tools.topic.Topics;
 import java.time.DateTimeException;
 import java.time.ZoneId;
-import java.util.Comparator;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.TreeMap;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Model.CommandSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
+import picocli.CommandLine.Spec;
 
 /** {@code millrace group reset}. */
 @Command(
     name = "reset",
     description = {
       "Reset the committed offsets of a consumer group.",
-      "Fails if the group has members, unless --force is given."
+      "Fails if the group has members, unless --force is given. Prints how to go back."
     })
 final class ResetCommand extends ClientCommand {
 
@@ -60,13 +67,23 @@ final class ResetCommand extends ClientCommand {
         paramLabel = "TIME",
         description =
             "Reset to the first record at or after this time: 2026-01-31T08:00:00Z,"
-                + " 2026-01-31, an age such as 15m, or @epoch-millis. The default time zone is the"
-                + " local one.")
+                + " 2026-01-31, an age such as 15m, or @ and epoch seconds or milliseconds."
+                + " The default time zone is the local one.")
     private String time;
+
+    @Option(
+        names = "--to-position",
+        paramLabel = "POSITION",
+        description = "Go back to the position that an earlier reset has printed.")
+    private String position;
   }
 
   @ArgGroup(multiplicity = "1")
   private Target target;
+
+  @Mixin private DryRun dryRun;
+
+  @Spec private CommandSpec command;
 
   private String topic;
   private Integer partition;
@@ -86,21 +103,50 @@ final class ResetCommand extends ClientCommand {
                   + topic
                   + "/0: each has its own offsets");
     }
-    OffsetSpec spec = spec();
-    Map<TopicPartition, Long> targetOffsets = targetOffsets(spec);
-    GroupAdmin groups = admin().groups();
-    GroupAdmin.Listing before = await(groups.list());
-    Map<TopicPartition, Long> done = await(groups.reset(group, targetOffsets, force));
-    var rows = Rows.of("group", "topic", "partition", "committed");
-    targetOffsets
-        .keySet()
-        .forEach(each -> rows.add(group, topic, each.partition(), done.get(each)));
-    output().rows(rows);
-    if (before.brokerErrors().isEmpty()
-        && before.groups().stream().noneMatch(each -> each.name().equals(group))) {
+    if (target.position != null && partition != null) {
+      throw new UsageException("--to-position names its own partitions; use --topic " + topic);
+    }
+    String position =
+        target.position != null ? target.position : GroupReset.position(targetOffsets(spec()));
+    GroupReset reset = GroupReset.plan(admin(), group, topic, position, requestTimeout());
+    GroupAdmin.Listing before = await(admin().groups().list());
+    var existing = before.groups().stream().filter(each -> each.name().equals(group)).findAny();
+    checkMembers(existing.map(GroupAdmin.Group::members).orElse(0));
+    output().rows(Rows.of(GroupReset.Change.class, reset.changes()));
+    if (dryRun.stops(progress())) {
+      return;
+    }
+    // This comes first and ignores --quiet, because a reset that fails may have changed something.
+    context.terminal().err().println("to go back: " + reset.undoCommand(optionsToRepeat()));
+    await(reset.apply(admin(), force));
+    if (before.brokerErrors().isEmpty() && existing.isEmpty()) {
       progress()
           .step("created group " + group + "; its first consumer will start at these offsets");
     }
+  }
+
+  /** A dry run only warns, so that a reset can be planned while the group is still running. */
+  private void checkMembers(int members) {
+    if (members > 0 && !force) {
+      String problem =
+          "group %s has members (%s); stop them, or use --force".formatted(group, members);
+      if (!dryRun.isSet()) {
+        throw new MillraceException(ErrorCode.GROUP_ACTIVE, problem);
+      }
+      progress().step(problem);
+    }
+  }
+
+  /** Without these options, the way back could lead to another cluster. */
+  private List<String> optionsToRepeat() {
+    List<String> options = new ArrayList<>(force ? List.of("--force") : List.of());
+    for (String name : List.of("--bootstrap", "--home", "--credentials")) {
+      Object value = command.findOption(name).getValue();
+      if (value != null) {
+        options.add(name + "=" + value);
+      }
+    }
+    return options;
   }
 
   private OffsetSpec spec() {
@@ -113,7 +159,7 @@ final class ResetCommand extends ClientCommand {
       throw new UsageException(
           "--to-time '"
               + target.time
-              + "' is not a valid time; use 2026-01-31T08:00:00Z, 2026-01-31 or @epoch-millis");
+              + "' is not a valid time; use 2026-01-31T08:00:00Z, 2026-01-31 or @epoch-seconds");
     }
   }
 
@@ -122,19 +168,12 @@ final class ResetCommand extends ClientCommand {
     if (partition != null) {
       Topics.requirePartition(topic, partition, described.partitions().size());
     }
-    Map<TopicPartition, Long> targetOffsets =
-        new TreeMap<>(Comparator.comparingInt(TopicPartition::partition));
-    if (target.offset != null) {
-      targetOffsets.put(new TopicPartition(topic, partition), target.offset);
-      return targetOffsets;
-    }
     List<TopicPartition> partitions =
-        described.partitions().stream()
-            .map(each -> new TopicPartition(topic, each.partition()))
-            .filter(each -> partition == null || each.partition() == partition)
-            .toList();
-    await(admin().listOffsets(partitions, spec))
-        .forEach((each, found) -> targetOffsets.put(each, found.offset()));
-    return targetOffsets;
+        partition == null
+            ? Offsets.partitions(described)
+            : List.of(new TopicPartition(topic, partition));
+    return target.offset != null
+        ? Map.of(partitions.get(0), target.offset)
+        : Offsets.list(client(), partitions, spec);
   }
 }

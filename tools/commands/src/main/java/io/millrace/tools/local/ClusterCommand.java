@@ -10,6 +10,9 @@ import io.millrace.protocol.message.DecommissionAction;
 import io.millrace.tools.cli.BaseCommand;
 import io.millrace.tools.cli.ClusterFile.Member;
 import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.DryRun;
+import io.millrace.tools.cli.Plan;
+import java.io.File;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -17,6 +20,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -124,9 +128,22 @@ public final class ClusterCommand extends BaseCommand {
         "Delete a stopped broker's data to simulate the loss of its disk.",
         "At its next start, it resyncs every partition that still has a majority."
       })
-  void wipe(@Mixin BrokerId broker) throws IOException {
-    cluster().wipe(broker.id);
-    report(broker.id, "wiped", "start");
+  void wipe(@Mixin BrokerId broker, @Mixin DryRun dryRun) throws IOException, InterruptedException {
+    cluster().checkWipe(broker.id);
+    Path data = context.home().dataDirectory(broker.id);
+    String before = Formats.bytes(sizeOf(data.toFile()));
+    if (!dryRun.stops(context, new Plan().add(data.toString(), "files", before, null))) {
+      cluster().wipe(broker.id);
+      report(broker.id, "wiped", "start");
+    }
+  }
+
+  /** Unlike {@code Files.walk}, this passes over an unreadable directory such as lost+found. */
+  private static long sizeOf(File file) {
+    File[] children = file.listFiles();
+    return children == null
+        ? file.length()
+        : Stream.of(children).mapToLong(ClusterCommand::sizeOf).sum();
   }
 
   @Command(

@@ -530,14 +530,7 @@ public final class LocalCluster {
     FileChannel lock = lockAndReload();
     try (lock) {
       Member member = file.member(id);
-      if (file.brokers().size() == 1) {
-        throw new CommandException(
-            "cannot wipe the only broker; to start over, stop it and delete " + home.directory());
-      }
-      if (!broker(id).isDown()) {
-        throw new CommandException(
-            "broker %d is running; stop it first with: bin/millrace cluster stop %d", id, id);
-      }
+      checkWipe(id);
       Path data = Files.createDirectories(home.dataDirectory(id));
       releaseReserveIfFull(data);
       // Record the wipe first, so that an empty directory is never formatted as an initial voter.
@@ -545,6 +538,17 @@ public final class LocalCluster {
       // The marker lets the next start finish the wipe after a crash.
       disk.createDirectory(wipeMarker(id));
       finishWipe(id);
+    }
+  }
+
+  void checkWipe(int id) throws IOException {
+    if (file.brokers().size() == 1) {
+      throw new CommandException(
+          "cannot wipe the only broker; to start over, stop it and delete " + home.directory());
+    }
+    if (!broker(id).isDown()) {
+      throw new CommandException(
+          "broker %d is running; stop it first with: bin/millrace cluster stop %d", id, id);
     }
   }
 

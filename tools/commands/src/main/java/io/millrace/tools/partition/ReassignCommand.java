@@ -8,6 +8,7 @@ import io.millrace.protocol.message.MetadataResponse;
 import io.millrace.protocol.message.PartitionMove;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.PartitionSelection;
 import io.millrace.tools.cli.ReassignmentWait;
@@ -71,8 +72,7 @@ final class ReassignCommand extends ClientCommand {
   @Option(names = "--apply", description = "Execute the plan and wait for completion.")
   private boolean apply;
 
-  @Option(names = "--dry-run", description = "Change nothing, even with --apply or --cancel.")
-  private boolean dryRun;
+  @Mixin private DryRun dryRun;
 
   @Override
   protected void run() throws InterruptedException {
@@ -108,7 +108,7 @@ final class ReassignCommand extends ClientCommand {
             ? await(operations().planReassignment(topics))
             : explicit(selected.name(), partition);
     print(plan);
-    if (apply && !dryRun && !plan.isEmpty()) {
+    if (apply && !dryRun.isSet() && !plan.isEmpty()) {
       await(operations().reassign(plan));
       if (wait.await(() -> remaining(plan), progress())) {
         requireDone(plan, Reassignments.metadata(admin(), requestTimeout()));
@@ -175,13 +175,13 @@ final class ReassignCommand extends ClientCommand {
     output().rows(rows);
     if (plan.isEmpty()) {
       progress().step("no replicas need to move");
-    } else if (!apply || dryRun) {
+    } else if (!apply || dryRun.isSet()) {
       progress()
           .step(
               "the plan moves "
                   + Formats.count(plan.size(), "partition")
                   + "; execute it with --apply"
-                  + (dryRun ? " and without --dry-run" : ""));
+                  + (dryRun.isSet() ? " and without --dry-run" : ""));
     }
   }
 
@@ -231,7 +231,7 @@ final class ReassignCommand extends ClientCommand {
       progress().step("no reassignments in progress");
       return;
     }
-    if (dryRun) {
+    if (dryRun.isSet()) {
       output().rows(Reassignments.rows(admin(), changing, requestTimeout()));
       progress().step("nothing was changed; omit --dry-run to cancel these reassignments");
       return;

@@ -12,6 +12,7 @@ import io.millrace.protocol.message.SurvivingReplica;
 import io.millrace.protocol.message.TopicInfo;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.PartitionName;
 import io.millrace.tools.cli.UsageException;
@@ -27,6 +28,7 @@ import java.util.Set;
 import java.util.stream.Collectors;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -78,8 +80,7 @@ final class RecoverCommand extends ClientCommand {
       description = "Perform the recovery, which can lose records; prompts for the cluster id.")
   private boolean apply;
 
-  @Option(names = "--dry-run", description = "Change nothing, even with --apply or --seen.")
-  private boolean dryRun;
+  @Mixin private DryRun dryRun;
 
   @Option(names = "--seen", description = "Dismiss the data loss notice of an earlier recovery.")
   private boolean seen;
@@ -130,11 +131,11 @@ final class RecoverCommand extends ClientCommand {
     }
     print(reports);
     skipped.forEach(progress()::step);
-    if (!apply || dryRun) {
+    if (!apply || dryRun.isSet()) {
       progress()
           .step(
               "nothing was changed; use --apply%s to recover from the chosen replicas",
-              dryRun ? " without --dry-run" : "");
+              dryRun.isSet() ? " without --dry-run" : "");
       failIf(reports.isEmpty());
       return;
     }
@@ -155,7 +156,7 @@ final class RecoverCommand extends ClientCommand {
     } else {
       groups.addAll(groups(brokerId));
     }
-    if (dryRun) {
+    if (dryRun.isSet()) {
       progress().step("nothing was changed; omit --dry-run to dismiss the notices of %s", groups);
       return;
     }

@@ -1,9 +1,16 @@
 package io.millrace.tools.partition;
 
 import io.millrace.common.TopicPartition;
+import io.millrace.inspect.Formats;
+import io.millrace.protocol.message.BrokerStatusResponse;
+import io.millrace.protocol.message.ReplicaStatus;
 import io.millrace.tools.cli.ClientCommand;
+import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.PartitionName;
+import io.millrace.tools.cli.Plan;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -32,9 +39,16 @@ public final class ReplicaCommand {
         description = "Broker that hosts the replica.")
     private int broker;
 
+    @Mixin private DryRun dryRun;
+
     @Override
     protected void run() throws InterruptedException {
       TopicPartition named = PartitionName.parse(partition);
+      var stored = operations().brokerStatus(broker).thenApply(status -> size(status, named));
+      var plan = new Plan().add(partition, "replica on broker " + broker, stored, "a new copy");
+      if (dryRun.stops(context, plan)) {
+        return;
+      }
       await(operations().rebuildReplica(named, broker));
       progress()
           .step(
@@ -43,6 +57,15 @@ public final class ReplicaCommand {
                   + " on broker "
                   + broker
                   + " is resyncing; see: bin/millrace cluster status");
+    }
+
+    private String size(BrokerStatusResponse status, TopicPartition named) {
+      for (ReplicaStatus each : status.getReplicasList()) {
+        if (each.getTopic().equals(named.topic()) && each.getPartition() == named.partition()) {
+          return Formats.bytes(each.getBytes());
+        }
+      }
+      throw new CommandException("broker %d has no replica of %s", broker, partition);
     }
   }
 }

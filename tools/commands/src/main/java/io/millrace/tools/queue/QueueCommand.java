@@ -2,13 +2,17 @@ package io.millrace.tools.queue;
 
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.QueueAdmin;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.ClientCommand;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Deletion;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.PartitionSelection;
+import io.millrace.tools.cli.Plan;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -37,6 +41,7 @@ import picocli.CommandLine.Parameters;
       QueueCommand.Delete.class
     })
 public final class QueueCommand {
+  private static final String UNFINISHED = "unfinished records of the queue";
 
   @Command(name = "list", description = "List queues with their record counts.")
   static final class ListQueues extends ClientCommand {
@@ -123,13 +128,29 @@ public final class QueueCommand {
       })
   static final class Skip extends ClientCommand {
     @Mixin private Target target;
+    @Mixin private DryRun dryRun;
 
     @Override
     protected void run() throws InterruptedException {
       PartitionSelection queue = PartitionSelection.parse(target.argument);
       int partition = queue.partition();
-      await(admin().queues().skip(queue.name(), partition, target.offset));
-      output().fields(Map.of("skippedOffset", target.offset));
+      var state =
+          admin().queues().where(queue.name(), partition, target.offset).thenApply(Skip::failed);
+      String record = target.argument + "/" + target.offset;
+      if (!dryRun.stops(context, new Plan().add(record, "state", state, "finished"))) {
+        await(admin().queues().skip(queue.name(), partition, target.offset));
+        output().fields(Map.of("skippedOffset", target.offset));
+      }
+    }
+
+    private static String failed(QueueAdmin.RecordStatus record) {
+      String state = Formats.of(record.state());
+      return switch (record.state()) {
+        case ABSENT, IN_FLIGHT, FINISHED ->
+            throw new CommandException(
+                "offset %d is %s, so it cannot be skipped", record.offset(), state);
+        default -> state + " after " + Formats.count(record.attempts(), "attempt");
+      };
     }
   }
 
@@ -138,31 +159,37 @@ public final class QueueCommand {
     @Parameters(index = "0", paramLabel = "NAME", description = "Queue name.")
     private String name;
 
+    @Mixin private DryRun dryRun;
+
     @Override
     protected void run() throws InterruptedException {
-      output().fields(Map.of("purged", await(admin().queues().purge(name))));
+      if (!dryRun.stops(context, new Plan().add(name, UNFINISHED, unfinished(admin(), name), 0))) {
+        output().fields(Map.of("purged", await(admin().queues().purge(name))));
+      }
     }
   }
 
   @Command(name = "delete", description = "Delete a queue. Its topic and dead letters are kept.")
   static final class Delete extends ClientCommand {
     @Mixin private Deletion deletion;
+    @Mixin private DryRun dryRun;
 
     @Option(names = "--force", description = "Also if the queue has unfinished records.")
     private boolean force;
 
     @Override
     protected void run() throws InterruptedException {
+      List<String> queues =
+          deletion.isByPrefix()
+              ? deletion.matching(await(admin().queues().list()).stream().map(QueueSpec::name))
+              : List.of(deletion.name());
+      var plan = new Plan();
+      queues.forEach(queue -> planDeletion(plan, admin(), queue, force));
+      if (dryRun.stops(context, plan)) {
+        return;
+      }
       if (deletion.isByPrefix()) {
-        deletion.deleteMatching(
-            context,
-            connect,
-            admin ->
-                admin
-                    .queues()
-                    .list()
-                    .thenApply(queues -> queues.stream().map(queue -> queue.name()).toList()),
-            this::delete);
+        Deletion.deleteAll(context, requestTimeout(), queues, queue -> delete(admin(), queue));
       } else {
         await(delete(admin(), deletion.name()));
         output().fields(Map.of("deleted", deletion.name()));
@@ -173,6 +200,27 @@ public final class QueueCommand {
       return requireFinished(admin, force ? List.of() : List.of(queue))
           .thenCompose(finished -> admin.queues().delete(queue));
     }
+  }
+
+  /** Adds the records that would be discarded with a queue. */
+  public static void planDeletion(Plan plan, Admin admin, String queue, boolean force) {
+    var before = unfinished(admin, queue);
+    plan.add(
+        queue,
+        UNFINISHED,
+        before,
+        force ? null : before.thenApply(count -> count.equals(0L) ? null : "needs --force"));
+  }
+
+  private static CompletableFuture<Object> unfinished(Admin admin, String queue) {
+    return admin
+        .queues()
+        .describe(queue)
+        .thenApply(
+            found ->
+                found.errors().isEmpty()
+                    ? found.counts().unfinished()
+                    : "at least " + found.counts().unfinished());
   }
 
   /** Returns a future that fails if deleting the queues might discard unfinished records. */

@@ -54,8 +54,8 @@ public final class ConsumeCommand extends ClientCommand {
       paramLabel = "START",
       description =
           "earliest, latest, an offset, an age (15m), a time (2026-01-31T08:00:00Z), a date"
-              + " (2026-01-31) or @EPOCH_MILLIS. Times without a zone are local. A group uses it only where"
-              + " it has no committed offset. Default: earliest")
+              + " (2026-01-31) or @ and epoch seconds or milliseconds. Times without a zone are"
+              + " local. A group uses it only where it has no committed offset. Default: earliest")
   private String from;
 
   @Option(

@@ -31,16 +31,16 @@ public record StartPoint(OffsetSpec lookup, Long offset) {
   }
 
   /**
-   * Converts {@code @MILLIS}, an age such as {@code 15m} or {@code -15m}, an ISO 8601 date or an
-   * ISO 8601 date and time to epoch milliseconds.
+   * Converts {@code @SECONDS}, {@code @MILLIS}, an age such as {@code 15m} or {@code -15m}, an ISO
+   * 8601 date or an ISO 8601 date and time to epoch milliseconds.
    *
    * @param zone applies if the text has no UTC offset
    * @throws DateTimeException if the text is malformed
    * @throws ArithmeticException if the result overflows
    */
   public static long time(String text, ZoneId zone) {
-    if (text.matches("@\\d{1,18}")) {
-      return Long.parseLong(text.substring(1));
+    if (text.matches("@\\d+")) {
+      return epochMillis(text.substring(1));
     }
     if (text.matches("-?\\d{1,12}(ms|[smhd])")) {
       return Math.max(0, System.currentTimeMillis() - age(text).toMillis());
@@ -50,6 +50,21 @@ public record StartPoint(OffsetSpec lookup, Long offset) {
         .withZone(zone)
         .parse(dateTime, Instant::from)
         .toEpochMilli();
+  }
+
+  /**
+   * Tells the unit by the number of digits, which is right from 1973 to 2286. Other numbers are
+   * rejected: as milliseconds, 20260131 would rewind a group to its start, and a time in
+   * microseconds would skip all its records.
+   */
+  private static long epochMillis(String digits) {
+    if (!digits.matches("0|\\d{9,10}|\\d{12,13}")) {
+      throw new UsageException(
+          "@%s is neither epoch seconds (10 digits) nor milliseconds (13); use one of those, or"
+              + " a time such as 2026-01-31T08:00:00Z",
+          digits);
+    }
+    return Long.parseLong(digits) * (digits.length() <= 10 ? 1000 : 1);
   }
 
   private static Duration age(String text) {

@@ -1,14 +1,22 @@
 package io.millrace.tools.topic;
 
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.MillraceException;
 import io.millrace.inspect.Formats;
+import io.millrace.protocol.message.TopicInfo;
+import io.millrace.protocol.message.TopicSettings;
+import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.DryRun;
+import io.millrace.tools.cli.Plan;
 import io.millrace.tools.cli.ReassignmentWait;
 import io.millrace.tools.cli.UsageException;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -49,6 +57,8 @@ final class AlterCommand extends ClientCommand {
 
   @Mixin private SettingOptions settings;
 
+  @Mixin private DryRun dryRun;
+
   @Override
   protected void run() throws InterruptedException {
     if (partitions == null && replicas == null && reset.isEmpty() && settings.values().isEmpty()) {
@@ -61,10 +71,12 @@ final class AlterCommand extends ClientCommand {
     reset.forEach(change::reset);
     if (partitions != null) {
       change.partitions(partitions);
-      progress().step("Changing " + topic + " to " + partitions + " partitions");
     }
     if (replicas != null) {
       change.replicas(replicas);
+    }
+    if (dryRun.stops(context, plan(change.build()))) {
+      return;
     }
     try {
       TopicDescription changed = await(admin().alterTopic(topic, change.build()));
@@ -75,6 +87,62 @@ final class AlterCommand extends ClientCommand {
     } catch (MillraceException e) {
       throw Topics.explained(e, admin(), topic, requestTimeout());
     }
+  }
+
+  private Plan plan(TopicChange change) throws InterruptedException {
+    TopicDescription old = Topics.existing(admin(), topic, requestTimeout());
+    var plan = new Plan();
+    change.partitions().ifPresent(n -> plan.add(topic, "partitions", old.partitions().size(), n));
+    change.replicas().ifPresent(n -> plan.add(topic, "replicas", old.replicas(), n));
+    TopicSettings.Builder overrides = overrides();
+    TopicSettings before = TopicSetting.effective(overrides.build());
+    change.reset().forEach(key -> TopicSetting.of(key).clear(overrides));
+    change.settings().forEach((key, value) -> TopicSetting.of(key).set(overrides, value));
+    TopicSettings after = TopicSetting.effective(overrides.build());
+    for (TopicSetting setting : TopicSetting.values()) {
+      if (!Objects.equals(text(setting, before), text(setting, after))) {
+        plan.add(topic, setting.key(), text(setting, before), text(setting, after));
+      }
+    }
+    List<Object> kept = new ArrayList<>();
+    if (shrinks(before.getRetentionMillis(), after.getRetentionMillis())) {
+      long cutoff = Math.max(0, System.currentTimeMillis() - after.getRetentionMillis());
+      kept.add(
+          Topics.countFrom(admin(), old, OffsetSpec.atTime(cutoff)).thenApply(n -> "about " + n));
+    }
+    if (shrinks(before.getRetentionBytes(), after.getRetentionBytes())) {
+      kept.add("the newest " + Formats.bytes(after.getRetentionBytes()) + " of each partition");
+    }
+    if (TopicSetting.isCompacted(after) && !TopicSetting.isCompacted(before)) {
+      kept.add("the latest of each key");
+    }
+    for (Object rest : kept) {
+      plan.add(topic, "records", Topics.countFrom(admin(), old, OffsetSpec.earliest()), rest);
+    }
+    return plan;
+  }
+
+  /**
+   * Returns the settings that were set. A description omits those without effect, such as the
+   * retention time of a compacted topic, which deletes records once the policy changes.
+   */
+  private TopicSettings.Builder overrides() throws InterruptedException {
+    int broker = await(admin().describeCluster()).respondingBroker();
+    return await(operations().brokerMetadata(broker)).getTopicsList().stream()
+        .filter(each -> each.getName().equals(topic))
+        .findAny()
+        .orElse(TopicInfo.getDefaultInstance())
+        .getOverrides()
+        .toBuilder();
+  }
+
+  private static String text(TopicSetting setting, TopicSettings all) {
+    return setting.isSet(all) ? SettingOptions.format(setting.range(), setting.get(all)) : null;
+  }
+
+  /** Compares two limits, of which 0 is unlimited. */
+  private static boolean shrinks(long before, long after) {
+    return after != 0 && (before == 0 || after < before);
   }
 
   /** Checks the result too, because a cancellation or another change also ends a reassignment. */

@@ -4,9 +4,13 @@ import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.TopicPartition;
+import io.millrace.inspect.Formats;
+import io.millrace.inspect.Offsets;
 import io.millrace.tools.cli.ClientCommand;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.PartitionSelection;
+import io.millrace.tools.cli.Plan;
 import io.millrace.tools.cli.UsageException;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -14,6 +18,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -45,6 +50,8 @@ final class DeleteRecordsCommand extends ClientCommand {
   @ArgGroup(multiplicity = "1")
   private Bound bound;
 
+  @Mixin private DryRun dryRun;
+
   private String topic;
   private Integer partition;
 
@@ -55,13 +62,35 @@ final class DeleteRecordsCommand extends ClientCommand {
     partition = selected.partitionOrNull();
     checkUsage();
     TopicDescription described = Topics.existing(admin(), topic, requestTimeout());
+    Map<TopicPartition, Long> ends = ends(described);
+    if (dryRun.stops(context, plan(ends))) {
+      return;
+    }
     Map<TopicPartition, CompletableFuture<Long>> deletions = new LinkedHashMap<>();
-    ends(described).forEach((each, end) -> deletions.put(each, admin().deleteRecords(each, end)));
+    ends.forEach((each, end) -> deletions.put(each, admin().deleteRecords(each, end)));
     var rows = Rows.of("topic", "partition", "logStartOffset");
     for (var deletion : deletions.entrySet()) {
       rows.add(topic, deletion.getKey().partition(), await(deletion.getValue()));
     }
     output().rows(rows);
+  }
+
+  private Plan plan(Map<TopicPartition, Long> ends) {
+    List<TopicPartition> partitions = List.copyOf(ends.keySet());
+    var starts = Offsets.list(client(), partitions, OffsetSpec.earliest());
+    var latest = Offsets.list(client(), partitions, OffsetSpec.latest());
+    var plan = new Plan();
+    for (TopicPartition each : partitions) {
+      long start = starts.get(each);
+      long next = Math.max(start, ends.get(each));
+      long end = latest.get(each);
+      if (dryRun.isSet()) {
+        Offsets.checkAtMost(each, next, end);
+      }
+      plan.add(Formats.partition(each), "log start offset", start, next);
+      plan.add(Formats.partition(each), "records", end - start, Math.max(0, end - next));
+    }
+    return plan;
   }
 
   private void checkUsage() {

@@ -1,10 +1,14 @@
 package io.millrace.tools.topic;
 
 import io.millrace.client.admin.TopicDescription;
+import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.ClientCommand;
+import io.millrace.tools.cli.DryRun;
+import io.millrace.tools.cli.Plan;
 import java.time.Duration;
 import java.util.Map;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -28,10 +32,16 @@ final class ExpireProducersCommand extends ClientCommand {
       description = "Keep the producers that wrote within this time. Default: 5m")
   private Duration idle;
 
+  @Mixin private DryRun dryRun;
+
   @Override
   protected void run() throws InterruptedException {
     Duration timeout = requestTimeout();
     TopicDescription described = Topics.existing(admin(), topic, timeout);
+    String producers = "producers idle for " + Formats.duration(idle);
+    if (dryRun.stops(context, new Plan().add(topic, producers, "remembered", "forgotten"))) {
+      return;
+    }
     await(operations().expireProducers(described, idle));
     output().fields(Map.of("partitions", described.partitions().size()));
   }

@@ -1,6 +1,7 @@
 package io.millrace.tools.topic;
 
 import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
@@ -9,7 +10,9 @@ import io.millrace.inspect.Formats;
 import io.millrace.protocol.topic.TopicSetting;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.Deletion;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.Plan;
 import io.millrace.tools.queue.QueueCommand;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -86,6 +89,7 @@ public final class TopicCommand {
   @Command(name = "delete", description = "Permanently delete a topic, its records and its queues.")
   static final class Delete extends ClientCommand {
     @Mixin private Deletion deletion;
+    @Mixin private DryRun dryRun;
 
     @Option(names = "--force", description = "Also if a queue of the topic has unfinished records.")
     private boolean force;
@@ -93,11 +97,17 @@ public final class TopicCommand {
     @Override
     protected void run() throws InterruptedException {
       if (deletion.isByPrefix()) {
-        deletion.deleteMatching(context, connect, Admin::listTopics, this::delete);
+        List<String> topics = deletion.matching(await(admin().listTopics()).stream());
+        if (!dryRun.stops(context, plan(topics))) {
+          Deletion.deleteAll(context, requestTimeout(), topics, topic -> delete(admin(), topic));
+        }
         return;
       }
       String topic = deletion.name();
       try {
+        if (dryRun.stops(context, plan(List.of(topic)))) {
+          return;
+        }
         await(delete(admin(), topic));
       } catch (MillraceException e) {
         throw Topics.explained(e, admin(), topic, requestTimeout());
@@ -110,6 +120,24 @@ public final class TopicCommand {
       if (!left.isEmpty()) {
         progress().step("Its dead-letter topics were kept: " + String.join(", ", left));
       }
+    }
+
+    private Plan plan(List<String> topics) throws InterruptedException {
+      Admin admin = admin();
+      var plan = new Plan();
+      for (String topic : topics) {
+        var records =
+            admin
+                .describeTopic(topic)
+                .thenCompose(found -> Topics.countFrom(admin, found, OffsetSpec.earliest()));
+        plan.add(topic, "records", records, null);
+      }
+      for (QueueSpec queue : await(admin.queues().list())) {
+        if (topics.contains(queue.topic())) {
+          QueueCommand.planDeletion(plan, admin, queue.name(), force);
+        }
+      }
+      return plan;
     }
 
     /** Deletes a topic, and names the queues that are removed with it. */

@@ -2,14 +2,17 @@ package io.millrace.tools.topic;
 
 import io.millrace.broker.config.EditDistance;
 import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.common.Outcome;
+import io.millrace.common.TopicPartition;
 import io.millrace.inspect.Calls;
 import io.millrace.inspect.Formats;
+import io.millrace.inspect.Offsets;
 import io.millrace.tools.cli.CommandException;
 import java.time.Duration;
 import java.util.List;
@@ -51,6 +54,20 @@ public final class Topics {
     } catch (MillraceException e) {
       throw explained(e, admin, topic, requestTimeout);
     }
+  }
+
+  /** Counts the offsets from a starting point to the end of a topic. */
+  static CompletableFuture<Long> countFrom(Admin admin, TopicDescription topic, OffsetSpec from) {
+    List<TopicPartition> all = Offsets.partitions(topic);
+    return admin
+        .listOffsets(all, from)
+        .thenCombine(
+            admin.listOffsets(all, OffsetSpec.latest()),
+            (starts, ends) ->
+                all.stream()
+                    .mapToLong(
+                        each -> Math.max(0, ends.get(each).offset() - starts.get(each).offset()))
+                    .sum());
   }
 
   /** Fails the command if the partition does not exist. */

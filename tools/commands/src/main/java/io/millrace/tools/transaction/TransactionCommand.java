@@ -3,8 +3,12 @@ package io.millrace.tools.transaction;
 import io.millrace.client.admin.TransactionAdmin;
 import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.BaseCommand;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.Plan;
+import java.util.List;
 import java.util.Map;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -54,9 +58,23 @@ public final class TransactionCommand extends BaseCommand {
       description = "Abort an open transaction, as its timeout would. Its producer's commit fails.")
   void abort(
       @Parameters(paramLabel = "ID", description = "Transactional id.") String id,
+      @Mixin DryRun dryRun,
       @Mixin ConnectOptions connect)
       throws InterruptedException {
-    connect.call(context, admin -> admin.transactions().abort(id));
-    output().fields(Map.of("aborted", id));
+    var open =
+        connect.call(context, admin -> admin.transactions().list()).stream()
+            .filter(each -> each.id().equals(id) && each.state() == TransactionAdmin.State.OPEN)
+            .findAny();
+    if (open.isEmpty() && dryRun.isSet()) {
+      throw new CommandException("%s has no open transaction; see `transaction list`", id);
+    }
+    var plan = new Plan();
+    for (var partition : open.map(TransactionAdmin.Description::partitions).orElse(List.of())) {
+      plan.add(id, "transaction in " + Formats.partition(partition), "open", "aborted");
+    }
+    if (!dryRun.stops(context, plan)) {
+      connect.call(context, admin -> admin.transactions().abort(id));
+      output().fields(Map.of("aborted", id));
+    }
   }
 }

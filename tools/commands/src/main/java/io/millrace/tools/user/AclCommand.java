@@ -3,11 +3,17 @@ package io.millrace.tools.user;
 import io.millrace.client.admin.Acl;
 import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.BaseCommand;
+import io.millrace.tools.cli.CommandContext;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.Plan;
 import io.millrace.tools.cli.UsageException;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -85,17 +91,41 @@ public final class AclCommand extends BaseCommand {
   }
 
   @Command(name = "revoke", description = "Remove ACLs from a user, on open connections too.")
-  void revoke(@Mixin AclOptions options, @Mixin ConnectOptions connect)
+  void revoke(@Mixin AclOptions options, @Mixin DryRun dryRun, @Mixin ConnectOptions connect)
       throws InterruptedException {
     Acl[] acls = options.toAcls();
-    connect.call(context, admin -> admin.security().revoke(acls));
-    print(Stream.of(acls));
+    if (dryRun.isSet()
+        && !byUser(context, connect)
+            .getOrDefault(options.user, List.of())
+            .containsAll(List.of(acls))) {
+      throw new CommandException("user %s has no such ACL; see `acl list`", options.user);
+    }
+    var plan = new Plan();
+    Stream.of(acls).forEach(acl -> planRemoval(plan, acl));
+    if (!dryRun.stops(context, plan)) {
+      connect.call(context, admin -> admin.security().revoke(acls));
+      print(Stream.of(acls));
+    }
+  }
+
+  static void planRemoval(Plan plan, Acl acl) {
+    String right =
+        String.join(" ", Formats.of(acl.operation()), Formats.of(acl.resource()), acl.name());
+    plan.add(acl.user(), right.strip(), "granted", null);
+  }
+
+  static Map<String, List<Acl>> byUser(CommandContext context, ConnectOptions connect)
+      throws InterruptedException {
+    Map<String, List<Acl>> acls = new LinkedHashMap<>();
+    for (var user : connect.call(context, admin -> admin.security().listUsers())) {
+      acls.put(user.name(), user.acls());
+    }
+    return acls;
   }
 
   @Command(name = "list", description = "List ACLs. Only an administrator sees those of others.")
   void list(@Mixin ConnectOptions connect) throws InterruptedException {
-    var users = connect.call(context, admin -> admin.security().listUsers());
-    print(users.stream().flatMap(user -> user.acls().stream()));
+    print(byUser(context, connect).values().stream().flatMap(List::stream));
   }
 
   private void print(Stream<Acl> acls) {

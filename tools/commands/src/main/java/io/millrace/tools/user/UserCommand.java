@@ -1,10 +1,16 @@
 package io.millrace.tools.user;
 
+import io.millrace.client.MillraceClient;
+import io.millrace.client.admin.Acl;
 import io.millrace.tools.cli.BaseCommand;
+import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.ConnectOptions;
 import io.millrace.tools.cli.Deletion;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Output.Rows;
+import io.millrace.tools.cli.Plan;
 import java.io.IOException;
+import java.util.List;
 import java.util.Map;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -53,17 +59,29 @@ public final class UserCommand extends BaseCommand {
   @Command(
       name = "delete",
       description = "Delete and disconnect a user, and remove the user's ACLs.")
-  void delete(@Mixin Deletion deletion, @Mixin ConnectOptions connect) throws InterruptedException {
-    if (deletion.isByPrefix()) {
-      deletion.deleteMatching(
-          context,
-          connect,
-          admin ->
-              admin
-                  .security()
-                  .listUsers()
-                  .thenApply(users -> users.stream().map(user -> user.name()).toList()),
-          (admin, name) -> admin.security().deleteUser(name));
+  void delete(@Mixin Deletion deletion, @Mixin DryRun dryRun, @Mixin ConnectOptions connect)
+      throws InterruptedException {
+    boolean byPrefix = deletion.isByPrefix();
+    Map<String, List<Acl>> acls = AclCommand.byUser(context, connect);
+    List<String> users =
+        byPrefix ? deletion.matching(acls.keySet().stream()) : List.of(deletion.name());
+    var plan = new Plan();
+    for (String user : users) {
+      if (acls.containsKey(user)) {
+        plan.add(user, "user", "exists", null);
+        acls.get(user).forEach(acl -> AclCommand.planRemoval(plan, acl));
+      } else if (dryRun.isSet()) {
+        throw new CommandException("user %s is unknown; see `user list`", user);
+      }
+    }
+    if (dryRun.stops(context, plan)) {
+      return;
+    }
+    if (byPrefix) {
+      try (MillraceClient client = connect.connect(context)) {
+        Deletion.deleteAll(
+            context, connect.requestTimeout(), users, client.admin().security()::deleteUser);
+      }
     } else {
       connect.call(context, admin -> admin.security().deleteUser(deletion.name()));
       output().fields(Map.of("deleted", deletion.name()));

@@ -35,6 +35,19 @@ class StartPointTest {
         .isEqualTo(new StartPoint(OffsetSpec.atTime(1_769_814_000_000L), null));
   }
 
+  @Test
+  void readsTenDigitsAsSeconds() {
+    assertThat(parse("@1769846400")).isEqualTo(parse("2026-01-31T08:00:00Z"));
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"@20260131", "@17698464000", "@1769846400000000", "@1769846400000000000"})
+  void rejectsAnEpochTimeInAnotherUnit(String text) {
+    assertThatThrownBy(() -> parse(text))
+        .isInstanceOf(UsageException.class)
+        .hasMessageContaining("neither epoch seconds");
+  }
+
   @ParameterizedTest
   @ValueSource(
       strings = {

@@ -168,7 +168,12 @@ public final class GroupAdminImpl implements GroupAdmin {
                 .setTopic(Checks.topicName(partition.topic()))
                 .setPartition(partition.partition())
                 .setOffset(offset));
-    return untilFinished(Api.GROUP_RESET, ctx -> request.setContext(ctx).build(), done -> targets);
+    return reset(request, targets);
+  }
+
+  /** Sends a prepared reset, and completes with {@code result}. */
+  public <T> CompletableFuture<T> reset(GroupResetRequest.Builder request, T result) {
+    return untilFinished(Api.GROUP_RESET, ctx -> request.setContext(ctx).build(), done -> result);
   }
 
   @Override
@@ -228,7 +233,8 @@ public final class GroupAdminImpl implements GroupAdmin {
         .thenApply(results -> null);
   }
 
-  CompletableFuture<Map<TopicPartition, CommittedOffset>> committed(
+  /** Reads a group's state, also where it has no offset. Completes on the event loop. */
+  public CompletableFuture<Map<TopicPartition, OffsetFetchResult>> offsets(
       String group, Collection<TopicPartition> partitions, Deadline deadline) {
     var request = OffsetFetchRequest.newBuilder().setGroup(group);
     PartitionCall.Format<OffsetFetchPartition, ?, OffsetFetchResult> format =
@@ -237,7 +243,12 @@ public final class GroupAdminImpl implements GroupAdmin {
             (ctx, entries) -> request.clone().setContext(ctx).addAllPartitions(entries).build(),
             OffsetFetchResponse::getResultsList,
             OffsetFetchResult::getError);
-    return Futures.all(requests.toLeaders(format, partitions, deadline, GroupAdminImpl::entry))
+    return Futures.all(requests.toLeaders(format, partitions, deadline, GroupAdminImpl::entry));
+  }
+
+  CompletableFuture<Map<TopicPartition, CommittedOffset>> committed(
+      String group, Collection<TopicPartition> partitions, Deadline deadline) {
+    return offsets(group, partitions, deadline)
         .thenApply(
             results -> {
               Map<TopicPartition, CommittedOffset> offsets = new LinkedHashMap<>();
