@@ -30,6 +30,8 @@ public final class EventLog {
     BROKER,
     /** An administrative action was requested or took effect. Written to the audit log. */
     ADMIN,
+    /** A user changed something in this broker's console. Written to the audit log. */
+    CONSOLE,
     /** A login or a request was denied. Written to the audit log. */
     DENIAL,
     /**
@@ -55,7 +57,7 @@ public final class EventLog {
   /** Adds an event. The message is built with {@link String#format}. */
   public void add(Kind kind, String format, Object... arguments) {
     String message = sanitize(format.formatted(arguments));
-    if (kind == Kind.ADMIN || kind == Kind.GROUP || kind == Kind.DENIAL) {
+    if (kind != Kind.ELECTION && kind != Kind.BROKER) {
       AUDIT.info(message);
     }
     synchronized (this) {

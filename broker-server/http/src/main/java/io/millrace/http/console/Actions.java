@@ -12,12 +12,14 @@ import io.millrace.common.Header;
 import io.millrace.http.server.HttpException;
 import io.millrace.http.server.Request;
 import io.millrace.inspect.DeadLetters;
+import io.millrace.inspect.GroupReset;
 import io.millrace.inspect.Offsets;
 import io.millrace.inspect.Redrive;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Semaphore;
+import java.util.function.Consumer;
 
 /**
  * The console's changes. They use the user's client, so the brokers check its ACLs. Thread-safe.
@@ -38,11 +40,15 @@ final class Actions {
 
   record Sent(int partition, long offset) {}
 
+  record ResetDone(List<GroupReset.Change> changes, String undoCommand) {}
+
   private final MillraceClient client;
   private final Semaphore redriving;
+  private final Consumer<String> events;
 
   /** The instances of all users share the single permit of {@code redriving}. */
-  Actions(MillraceClient client, Semaphore redriving) {
+  Actions(MillraceClient client, Semaphore redriving, Consumer<String> events) {
+    this.events = events;
     this.client = client;
     this.redriving = redriving;
   }
@@ -67,6 +73,9 @@ final class Actions {
             .build();
     try (var producer = client.producer(config, Serdes.string(), Serdes.string())) {
       var ack = Calls.await(producer.send(record));
+      events.accept(
+          "sent a record to %s-%s at offset %s"
+              .formatted(record.topic(), ack.partition(), ack.offset()));
       return new Sent(ack.partition(), ack.offset());
     }
   }
@@ -89,6 +98,10 @@ final class Actions {
     }
     try {
       var letters = new DeadLetters(client, request.text("topic"), SEND_TIMEOUT);
+      // The event comes first, because a redrive that fails may have sent some records.
+      events.accept(
+          "requested a redrive of %s of the %s open dead letters in %s"
+              .formatted(Math.min(count, letters.open()), letters.open(), letters.topic()));
       Deadline deadline = Deadline.after(REDRIVE_MILLIS);
       var throttler = RateThrottler.ofSystem(REDRIVE_RECORDS_PER_SECOND);
       return new Redrive(client, letters, STOP_RATIO, SEND_TIMEOUT)
@@ -103,8 +116,27 @@ final class Actions {
     }
   }
 
-  /** Fails while the group has members. Returns the number of partitions that were reset. */
-  int reset(Request request) throws InterruptedException {
+  /** Fails while the group has members. */
+  ResetDone reset(Request request) throws InterruptedException {
+    GroupReset reset = planReset(request);
+    Calls.await(reset.apply(client.admin(), false));
+    String undo = reset.undoCommand(List.of());
+    events.accept(
+        "reset group %s in %s. To go back: %s".formatted(reset.group(), reset.topic(), undo));
+    return new ResetDone(reset.changes(), undo);
+  }
+
+  /**
+   * Changes nothing. The page confirms with the {@code position} of its preview, so that a reset to
+   * the end does not skip records that arrived after the user had looked.
+   */
+  GroupReset planReset(Request request) throws InterruptedException {
+    String to = request.has("position") ? request.text("position") : findPosition(request);
+    return GroupReset.plan(
+        client.admin(), request.text("group"), request.text("topic"), to, Calls.TIMEOUT);
+  }
+
+  private String findPosition(Request request) throws InterruptedException {
     OffsetSpec target =
         switch (request.text("to")) {
           case "earliest" -> OffsetSpec.earliest();
@@ -114,11 +146,6 @@ final class Actions {
         };
     var partitions =
         Offsets.partitions(Calls.await(client.admin().describeTopic(request.text("topic"))));
-    return Calls.await(
-            client
-                .admin()
-                .groups()
-                .reset(request.text("group"), Offsets.list(client, partitions, target), false))
-        .size();
+    return GroupReset.position(Offsets.list(client, partitions, target));
   }
 }

@@ -1,9 +1,12 @@
 package io.millrace.http.console;
 
+import io.millrace.broker.cluster.metadata.MetadataState;
+import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
 import io.millrace.client.admin.OffsetSpec;
 import io.millrace.client.admin.QueueAdmin;
+import io.millrace.client.admin.TopicDescription;
 import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.client.consumer.DataLossPolicy;
 import io.millrace.client.consumer.FailureHeaders;
@@ -26,6 +29,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
@@ -33,13 +37,16 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import java.util.zip.CRC32;
 
 /**
  * Reads pages of records, searches them and counts dead letters. Batches are fetched to the
- * broker's heap, so only one request reads at a time and keeps only a {@link Preview} of each
- * record. Thread-safe.
+ * broker's heap, so only one request reads at a time and keeps only a {@link Preview} or a {@link
+ * Chunk} of each record. Thread-safe.
  */
 final class RecordApi {
 
@@ -50,6 +57,9 @@ final class RecordApi {
   private static final int SEARCH_RECORDS = 100_000;
 
   private static final long SEARCH_MILLIS = 500;
+
+  /** A response stays on the heap until the browser has read it, so a record comes in parts. */
+  private static final int CHUNK_BYTES = 512 << 10;
 
   private static final int PAGE_RECORDS = 10;
   private static final int MAX_VALUE_BYTES = 4096;
@@ -69,12 +79,11 @@ final class RecordApi {
   record Page(
       List<Row> records, String start, String end, boolean heldBack, String older, String newer) {}
 
-  /**
-   * One step of a search, which continues at {@code to} unless that is {@code end}.
-   *
-   * @param keyPartition the partition that producers choose for the key, or null without a key
-   */
-  record Search(List<Row> records, long from, long to, long end, Integer keyPartition) {}
+  /** One step of a search, which continues at {@code to} unless that is {@code end}. */
+  record Search(List<Row> records, long from, long to, long end) {}
+
+  /** A part of a record's encoded key, value and headers, which have {@code size} bytes in all. */
+  record Chunk(String base64, int size) {}
 
   record Job(Row record, QueueAdmin.RecordState state, int attempts, Long untilMillis) {}
 
@@ -226,6 +235,47 @@ final class RecordApi {
     }
   }
 
+  /** Returns the record at {@code offset}, from its byte {@code from} on. */
+  Chunk content(TopicPartition partition, Request request) throws InterruptedException {
+    long offset = request.number("offset", 18);
+    int from = (int) request.number("from", 9);
+    long end = Offsets.list(client, List.of(partition), OffsetSpec.latest()).get(partition);
+    List<Chunk> found =
+        read(partition, offset, Math.min(offset + 1, end), record -> chunk(record.content(), from));
+    if (found.isEmpty()) {
+      throw new HttpException(
+          404,
+          "%s has no record at offset %s. It may have been deleted".formatted(partition, offset));
+    }
+    return found.get(0);
+  }
+
+  private static Chunk chunk(ByteBuffer content, int from) {
+    byte[] part = new byte[Math.min(content.position(from).remaining(), CHUNK_BYTES)];
+    content.get(part);
+    return new Chunk(Base64.getEncoder().encodeToString(part), content.limit());
+  }
+
+  /**
+   * Returns the partitions that producers choose for a key by default, starting with the current
+   * choice of Java clients. The key had others before the topic grew, and librdkafka uses CRC-32.
+   */
+  List<Integer> keyPartitions(Request request, MetadataState metadata) throws InterruptedException {
+    byte[] key = RecordFilter.key(request.text("key"), request.has("hex")).array();
+    // The user's client describes the topic first, which checks the permission.
+    TopicDescription topic = Calls.await(admin.describeTopic(request.text("topic")));
+    TopicEntry entry = metadata.topic(topic.id());
+    List<Integer> counts = new ArrayList<>(entry == null ? List.of() : entry.previousCounts());
+    counts.add(0, topic.partitions().size());
+    var crc = new CRC32();
+    crc.update(key);
+    return Stream.concat(
+            counts.stream().map(count -> Murmur2.partition(key, count)),
+            counts.stream().map(count -> (int) (crc.getValue() % count)))
+        .distinct()
+        .toList();
+  }
+
   /** Searches from {@code offset}, {@code time} or the log start; see {@link RecordFilter#of}. */
   Search search(TopicPartition partition, Request request) throws InterruptedException {
     RecordFilter filter = RecordFilter.of(request);
@@ -233,11 +283,7 @@ final class RecordApi {
     var starts = Offsets.list(client, one, OffsetSpec.earliest());
     var ends = Offsets.list(client, one, OffsetSpec.latest());
     long from = requestedStart(request, one, starts, ends).get(partition);
-    Integer keyPartition = null;
-    if (filter.key() != null) {
-      int partitions = Calls.await(admin.describeTopic(partition.topic())).partitions().size();
-      keyPartition = Murmur2.partition(filter.key().array(), partitions);
-    }
+
     // Readers take turns, so a user with one search at a time delays the others by one search.
     if (!searching.tryAcquire(Calls.TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)) {
       throw new HttpException(503, "You can run one search at a time. Retry when it has ended");
@@ -245,7 +291,7 @@ final class RecordApi {
     try {
       List<Row> rows = new ArrayList<>();
       long to = scan(partition, filter, from, ends.get(partition), rows);
-      return new Search(rows, from, to, ends.get(partition), keyPartition);
+      return new Search(rows, from, to, ends.get(partition));
     } finally {
       searching.release();
     }
@@ -306,6 +352,12 @@ final class RecordApi {
 
   private List<Row> read(TopicPartition partition, long from, long end)
       throws InterruptedException {
+    return read(partition, from, end, record -> row(partition.partition(), record));
+  }
+
+  private <T> List<T> read(
+      TopicPartition partition, long from, long end, Function<RecordCursor, T> view)
+      throws InterruptedException {
     if (from >= end) {
       return List.of();
     }
@@ -313,9 +365,10 @@ final class RecordApi {
     try (var scanner =
         new RecordScanner(
             newReader(PAGE_RECORDS), Map.of(partition, from), Map.of(partition, end))) {
-      List<Row> rows = new ArrayList<>();
+      List<T> rows = new ArrayList<>();
       for (var batch = scanner.next(Calls.TIMEOUT); batch != null; ) {
-        addRows(batch, end, record -> true, rows);
+        Batches.forEach(
+            batch, end, record -> rows.add(view.apply(record)) && rows.size() < PAGE_RECORDS);
         batch = rows.size() < PAGE_RECORDS ? scanner.next(Calls.TIMEOUT) : null;
       }
       return rows;

@@ -33,7 +33,7 @@ record RecordFilter(ByteBuffer key, ByteBuffer value, ByteBuffer headerName, Byt
         header != null ? utf8(header[header.length - 1]) : null);
   }
 
-  private static ByteBuffer key(String text, boolean hex) {
+  static ByteBuffer key(String text, boolean hex) {
     String digits = text.replace(" ", "");
     if (hex && (digits.length() % 2 != 0 || !digits.matches("\\p{XDigit}*"))) {
       throw new HttpException(

@@ -3,6 +3,7 @@ package io.millrace.http.console;
 import io.millrace.auth.Authorizer;
 import io.millrace.auth.Principal;
 import io.millrace.broker.BrokerServices;
+import io.millrace.broker.common.EventLog;
 import io.millrace.broker.config.BrokerConfig;
 import io.millrace.client.ClientConfig;
 import io.millrace.client.MillraceClient;
@@ -48,7 +49,7 @@ final class Sessions implements AutoCloseable {
     if (closed) {
       throw new HttpException(503, "The broker is shutting down");
     }
-    Session session = sessions.computeIfAbsent(user, absent -> connect(credentials));
+    Session session = sessions.computeIfAbsent(user, absent -> connect(user, credentials));
     for (Principal other : new ArrayList<>(sessions.keySet())) {
       if (sessions.size() > MAX_SESSIONS || !authorizer.isValid(other)) {
         sessions.remove(other).client.close(Duration.ZERO);
@@ -57,7 +58,7 @@ final class Sessions implements AutoCloseable {
     return session;
   }
 
-  private Session connect(Credentials credentials) {
+  private Session connect(Principal user, Credentials credentials) {
     var config =
         ClientConfig.builder(broker.address().getHostString() + ":" + broker.address().getPort())
             .clientId("millrace-console")
@@ -70,12 +71,16 @@ final class Sessions implements AutoCloseable {
       config = trust == null ? config.tls() : config.tls(trust);
     }
     MillraceClient client = MillraceClient.connect(config.build());
+    String who = user == null ? "A console user" : "User " + user;
     return new Session(
         client,
         new ClusterApi(client.admin(), broker.identity().id(), broker.clock()),
         new ConsumerApi(client),
         new RecordApi(client, reading),
-        new Actions(client, redriving));
+        new Actions(
+            client,
+            redriving,
+            action -> broker.events().add(EventLog.Kind.CONSOLE, "%s %s", who, action)));
   }
 
   @Override

@@ -89,6 +89,10 @@ public final class WebConsole implements Route, AutoCloseable {
       case "/api/dead-letters" -> session.records().deadLetters();
       case "/api/records" -> session.records().page(request);
       case "/api/search" -> session.records().search(partition(request), request);
+      case "/api/record" -> session.records().content(partition(request), request);
+      case "/api/key-partitions" ->
+          session.records().keyPartitions(request, broker.metadata().state());
+      case "/api/reset-plan" -> session.actions().planReset(request);
       case "/api/waiting" -> session.records().waiting(request.text("name"));
       case "/api/actions" -> Map.of("allowed", allowsActions);
       case "/api/history" ->
@@ -105,7 +109,7 @@ public final class WebConsole implements Route, AutoCloseable {
       case NOT_AUTHORIZED -> 403;
       case UNKNOWN_TOPIC, UNKNOWN_PARTITION, UNKNOWN_GROUP, UNKNOWN_QUEUE -> 404;
       case GROUP_ACTIVE -> 409;
-      case REJECTED, INVALID_BATCH, RECORD_TOO_LARGE, UNREADABLE_BATCH -> 422;
+      case REJECTED, INVALID_BATCH, RECORD_TOO_LARGE, UNREADABLE_BATCH, OFFSET_OUT_OF_RANGE -> 422;
       default -> 503;
     };
   }

@@ -205,7 +205,7 @@ export function GroupPage({ params: { name }, cluster, backlog }) {
     <//>`;
 }
 
-function WaitingJobs({ name }) {
+function WaitingJobs({ name, topic }) {
   const until = job => job.untilMillis && ` until ${time(job.untilMillis)}`;
   const columns = [
     column('State', job => html`${job.state.toLowerCase()}${until(job)}`, 'narrow'),
@@ -215,7 +215,7 @@ function WaitingJobs({ name }) {
     <${Card} title="Waiting jobs" aside="the oldest ten">
       <${Feed} feed=${useApi('waiting', { name }, 2000)}>${jobs => html`
         <${Rows} records=${jobs.map(job => ({ ...job, ...job.record }))} extraColumns=${columns}
-          empty="No job is waiting." />`}
+          topic=${topic} empty="No job is waiting." />`}
       <//>
     <//>`;
 }
@@ -288,7 +288,7 @@ function Queue({ queue, backlog }) {
         <${Table} columns=${WORKER_COLUMNS} rows=${Object.entries(consumers)} empty="No workers." />
       <//>
     </div>
-    <${WaitingJobs} name=${name} />
+    <${WaitingJobs} name=${name} topic=${spec.topic} />
     <${Card} title="Partitions"><${Table} columns=${partitionColumns} rows=${partitions} /><//>
     ${dead.length > 0 && html`
       <${Card} title="Failed records" aside=${html`<code>millrace queue retry|skip</code>`}>

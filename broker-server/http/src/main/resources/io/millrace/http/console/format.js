@@ -35,7 +35,7 @@ export const sum = (items, value) => items.reduce((total, item) => total + value
 const JSON_TOKEN = /"(?:\\.|[^"\\])*"?|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g;
 const MAX_INDENT = 40;
 
-function isJson(text) {
+export function isJson(text) {
   try {
     return typeof JSON.parse(text) === 'object';
   } catch {

@@ -3,6 +3,7 @@
 import { html, useEffect, useState } from './preact.js';
 import { get, ONCE, useApi } from './api.js';
 import { bytes, count, indentJson, plural, time } from './format.js';
+import { WholeRecord } from './record.js';
 import { Badge, Card, column, Feed, recordLink, Table, Warnings } from './widgets.js';
 
 /** The value of `partition` that stands for the whole topic. */
@@ -19,12 +20,13 @@ function preview(content) {
     ${content.truncated && html`<small>… ${bytes(content.size)} in total</small>`}`;
 }
 
-function details({ key, value, headers, headerCount, failure }) {
+function details({ key, value, headers, headerCount, failure }, showWhole) {
   const indented = value && { ...value, text: indentJson(value.text, value.truncated) };
   const shown = headers.filter(each => !failure || each.name.text !== 'failure-stack');
   return html`
     <details>
       <summary>${preview(value)}</summary>
+      <button onClick=${showWhole}>Show whole record</button>
       <p class="block">${preview(indented)}</p>
       <p><small>key </small>${preview(key)}</p>
       ${shown.map(each => html`
@@ -45,19 +47,23 @@ function failure({ failure: { topic, partition, offset, attempts, reason, stack 
       </details>`}`;
 }
 
-export function Rows({ records, empty, extraColumns = [] }) {
+export function Rows({ topic, records, empty, extraColumns = [] }) {
+  const [whole, setWhole] = useState(null);
   const columns = [
     column('Partition', record => record.partition, 'narrow number'),
     column('Offset', record => count(record.offset), 'narrow number'),
     column('Time', record => time(record.timestampMillis), 'narrow muted'),
     ...extraColumns,
     column('Key', record => html`<div class="key">${preview(record.key)}</div>`, 'narrow'),
-    column('Value and headers', details, 'content'),
+    column('Value and headers', record => details(record, () => setWhole(record)), 'content'),
   ];
   if (records.some(record => record.failure)) {
     columns.push(column('Failure', record => record.failure && failure(record), 'content failure'));
   }
-  return html`<${Table} columns=${columns} rows=${records} empty=${empty} />`;
+  return html`
+    <${Table} columns=${columns} rows=${records} empty=${empty} />
+    ${whole && html`
+      <${WholeRecord} topic=${topic} row=${whole} onClose=${() => setWhole(null)} />`}`;
 }
 
 /** Says why a page does not show what was asked for, if that is so. */
@@ -101,20 +107,31 @@ function Page({ query, partitions, skip, load }) {
         </div>
         <${Warnings} messages=${[remark(query, page)].filter(Boolean)} />
         <div onClick=${event => event.target.closest('summary') && pause()}>
-          <${Rows} records=${records} empty="No records here." />
+          <${Rows} topic=${query.topic} records=${records} empty="No records here." />
         </div>`;
     }}<//>`;
 }
 
+/** Starts with the key's partitions. The others follow, because a producer can choose any. */
+function KeySearch(props) {
+  const { topic, key, hex } = props.query;
+  return html`
+    <${Feed} feed=${useApi('key-partitions', { topic, key, hex }, ONCE)}>
+      ${first => html`<${Search} ...${props} first=${first} />`}
+    <//>`;
+}
+
 /** Searches one partition after the other, in steps whose size the broker limits. */
-function Search({ query, partitions, skip, load }) {
+function Search({ query, partitions, skip, load, first = [] }) {
+  const wanted = partitions.map(each => each.partition).filter(number => !skip.includes(number));
+  const [keyPartition] = first;
   const [state, setState] = useState({
-    left: partitions.map(each => each.partition).filter(number => !skip.includes(number)),
+    left: [...new Set([...first.filter(number => wanted.includes(number)), ...wanted])],
     position: {},
     records: [],
     searched: 0,
   });
-  const { left, position, records, searched, keyPartition, error, stopped } = state;
+  const { left, position, records, searched, error, stopped } = state;
   const running = left.length > 0 && records.length < MATCHES && !error && !stopped;
   useEffect(() => {
     let active = running;
@@ -125,7 +142,6 @@ function Search({ query, partitions, skip, load }) {
           position: step.to < step.end ? { offset: step.to, time: '' } : {},
           records: [...records, ...step.records],
           searched: searched + step.to - step.from,
-          keyPartition: step.keyPartition,
         }),
         failed => active && setState({ ...state, error: failed.message }));
     }
@@ -153,7 +169,7 @@ function Search({ query, partitions, skip, load }) {
           Search there
         </button>
       </p>`}
-    ${records.length > 0 && html`<${Rows} records=${records} />`}`;
+    ${records.length > 0 && html`<${Rows} topic=${query.topic} records=${records} />`}`;
 }
 
 /** Starts at the given offset, or at one for each partition. Without any, it follows the log. */
@@ -189,7 +205,7 @@ export function Records({ topic, partition = ALL, offset = '' }) {
     query.partition === ALL ? topic.partitions : [topic.partitions[query.partition]];
   const skip = partitions.filter(each => query.partition === ALL && !each.leader)
     .map(each => each.partition);
-  const View = query.key || query.value || query.header ? Search : Page;
+  const View = query.key ? KeySearch : query.value || query.header ? Search : Page;
   return html`
     <${Card} title="Records" aside=${controls}>
       <div class="stack records">

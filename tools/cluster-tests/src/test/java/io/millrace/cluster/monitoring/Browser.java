@@ -34,6 +34,7 @@ final class Browser implements AutoCloseable {
   private Process driver;
   private String session;
 
+  /** The directory also receives the downloads. */
   void start(Path directory) throws IOException, InterruptedException {
     Path log = directory.resolve("chromedriver.log");
     driver =
@@ -47,8 +48,14 @@ final class Browser implements AutoCloseable {
     if (System.getProperty("user.name").equals("root")) {
       flags.add("--no-sandbox"); // Chromium does not start as root otherwise.
     }
+    var prefs = Map.of("download.default_directory", directory.toString());
     // A secured test cluster has its own certificate authority.
-    var chrome = Map.of("goog:chromeOptions", Map.of("args", flags), "acceptInsecureCerts", true);
+    var chrome =
+        Map.of(
+            "goog:chromeOptions",
+            Map.of("args", flags, "prefs", prefs),
+            "acceptInsecureCerts",
+            true);
     var options = Map.of("alwaysMatch", chrome);
     session = "http://127.0.0.1:" + started.group(1) + "/session";
     session += "/" + send("POST", "", Map.of("capabilities", options)).get("sessionId").asText();
@@ -79,12 +86,12 @@ final class Browser implements AutoCloseable {
             });
   }
 
-  /** Clicks the first link, button or record with the given text, once it exists. */
+  /** Clicks the first link, button or record with the given text, once it is enabled. */
   void click(String text) {
     String script =
         """
         const all = [...document.querySelectorAll('a, button, summary')];
-        const target = all.find(e => e.textContent === arguments[0]);
+        const target = all.find(e => e.textContent === arguments[0] && !e.disabled);
         target?.click();
         return Boolean(target);
         """;
@@ -107,6 +114,17 @@ final class Browser implements AutoCloseable {
         });
         """;
     run(script, fields);
+  }
+
+  /** Selects an option of a named list. */
+  void select(String name, String value) throws IOException, InterruptedException {
+    String script =
+        """
+        const list = document.querySelector(`select[name=${arguments[0].name}]`);
+        list.value = arguments[0].value;
+        list.dispatchEvent(new Event('change'));
+        """;
+    run(script, Map.of("name", name, "value", value));
   }
 
   /** Saves the window in {@code target/screenshots}, for reviews and for the guide. */

@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import io.millrace.broker.common.EventLog;
 import io.millrace.client.admin.Acl;
 import io.millrace.client.admin.ProcessedRange;
 import io.millrace.client.admin.QueueSpec;
@@ -44,10 +45,11 @@ class ConsoleBrowserIT {
       "<img id=injected src=x onerror=alert(1)><script>alert(2)</script>";
 
   private final Browser browser = new Browser();
+  @TempDir private Path downloads;
 
   @BeforeEach
-  void startBrowser(@TempDir Path directory) throws Exception {
-    browser.start(directory);
+  void startBrowser() throws Exception {
+    browser.start(downloads);
   }
 
   @AfterEach
@@ -382,6 +384,26 @@ class ConsoleBrowserIT {
       confirm("Send a record…", Map.of("value", "v"));
       browser.awaitText("dialog .bad", "NOT_AUTHORIZED.*ann");
       browser.screenshot("denied");
+      browser.click("Close");
+
+      secure.client().producer().send(ProducerRecord.of("orders", "secret".getBytes(UTF_8))).join();
+      admin.markProcessed("jobs-report", new TopicPartition("orders", 0), 1, List.of()).join();
+      browser.open(url + "#group?name=jobs-report");
+      confirm("Reset offsets…", Map.of());
+      browser.awaitText("dialog .bad", "NOT_AUTHORIZED.*ann");
+      browser.screenshot("reset-denied");
+      browser.open(url + "#events");
+      browser.awaitText(".empty", "ann");
+      assertThat(secure.broker(1).events())
+          .noneMatch(event -> event.kind() == EventLog.Kind.CONSOLE);
+
+      browser.open(url + "#topic?name=orders");
+      browser.click("secret");
+      admin.security().grant(Acl.cluster("ann", READ)).join();
+      admin.security().revoke(Acl.topic("ann", READ, "orders*")).join();
+      browser.click("Show whole record");
+      browser.awaitText(".whole .bad", "NOT_AUTHORIZED.*ann");
+      browser.screenshot("whole-denied");
     }
   }
 
@@ -433,9 +455,15 @@ class ConsoleBrowserIT {
       var first = new TopicPartition("orders", 0);
       cluster.client().admin().groups().reset("billing", Map.of(first, 5L), false).join();
       browser.open(cluster.httpUrl(1) + "#group?name=billing");
-      confirm("Reset offsets…", Map.of());
+      browser.click("Reset offsets…");
+      browser.select("to", "latest");
+      browser.awaitText("dialog td", "^0\n5\n[56]\n");
+      browser.select("to", "earliest");
+      browser.awaitText("dialog td", "^0\n5\n0\n0\n5\n1\n–\n");
+      browser.screenshot("reset-preview");
+      browser.click("Confirm");
+      browser.awaitText("dialog .notice", "Reset 3 partitions. To go back.*--to-position");
       browser.screenshot("reset");
-      browser.awaitText("dialog .notice", "Reset 3 partitions");
       assertThat(
               cluster
                   .client()
@@ -445,6 +473,53 @@ class ConsoleBrowserIT {
                   .get(first)
                   .offset())
           .isZero();
+      browser.open(cluster.httpUrl(1) + "#events");
+      browser.awaitText(
+          "td", "(?s)reset group billing in orders. To go back.*sent a record to orders");
+      browser.screenshot("events");
+    }
+  }
+
+  @Test
+  void showsAndDownloadsAWholeRecordThatItFindsByKey() throws Exception {
+    try (var cluster = ClusterFixture.builder().brokers(1).http().start()) {
+      cluster
+          .client()
+          .admin()
+          .createTopic(TopicSpec.builder("hooks").partitions(5).maxRecordBytes(2 << 20).build())
+          .join();
+      var producer = cluster.client().producer(Serdes.string(), Serdes.string());
+      String json =
+          "{\"id\":9007199254740993,\"html\":\"%s\",\"lines\":[%s\"the end\"]}"
+              .formatted(MARKUP, ("\"" + "Köln ".repeat(200) + "\",").repeat(1000));
+      var headers = List.of(new Header("none", null), new Header("sum", new byte[] {0, -1, 'A'}));
+      producer.send(ProducerRecord.of("hooks", 0, "a", "misplaced")).join();
+      int home =
+          producer
+              .send(ProducerRecord.of("hooks", "a", json).withHeaders(headers))
+              .join()
+              .partition();
+
+      browser.open(cluster.httpUrl(1) + "#topic?name=hooks");
+      browser.awaitText("summary", "misplaced");
+      browser.fill(Map.of("key", "a"));
+      browser.click("Find");
+      browser.awaitText(".records", "found 2 records. That is the end");
+      assertThat(browser.texts("summary")).endsWith("misplaced");
+
+      browser.click("Show whole record");
+      browser.awaitText("pre", "^\\{\n  \"id\": 9007199254740993,");
+      assertShowsMarkupIn("pre");
+      browser.screenshot("whole-json");
+      browser.click("Download");
+      Path file = downloads.resolve("hooks-" + home + "-0-value.json");
+      await().untilAsserted(() -> assertThat(file).hasBinaryContent(json.getBytes(UTF_8)));
+      browser.click("Text");
+      browser.click("Show more");
+      await().until(() -> browser.texts("pre").equals(List.of(json)));
+      browser.select("field", "3");
+      browser.awaitText("pre", "^00000000  00 ff 41 +\\.\\.A$");
+      browser.screenshot("whole-hex");
     }
   }
 
@@ -473,6 +548,9 @@ class ConsoleBrowserIT {
           });
       browser.open(cluster.httpUrl(1) + "#queue?name=mailer");
       browser.awaitText("summary", "^mail 1\nmail 2\nmail 3$");
+      browser.click("Show whole record");
+      browser.awaitText("pre", "^mail 1$");
+      browser.click("Close");
       browser.awaitText(".card", "(?m)Leased jobs.+1$");
       permits.release(2);
       browser.awaitText(".card", "Incoming0/sAcked0\\.\\d+/s");
@@ -486,6 +564,8 @@ class ConsoleBrowserIT {
       confirm("Redrive…", Map.of());
       browser.awaitText("dialog .notice", "Redrove 1 of 1; 0 failed again");
       browser.awaitText(".heading", "0 open");
+      browser.open(cluster.httpUrl(1) + "#events");
+      browser.awaitText("td", "redrive of 1 of the 1 open dead letters");
       await().until(() -> client.admin().queues().describe("mailer").join().counts().acked() == 4);
     }
   }

@@ -10,6 +10,7 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.CleanupPolicy;
 import io.millrace.client.admin.ProcessedRange;
+import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicSpec;
 import io.millrace.client.producer.ProducerRecord;
 import io.millrace.client.serialization.Serdes;
@@ -129,6 +130,8 @@ class ConsoleIT {
     "400, /api/search?topic=orders&partition=0&hex=on&key=%3Cb%3E0",
     "404, /api/records?topic=orders&partition=1",
     "404, /api/search?topic=orders&partition=1&key=k",
+    "404, /api/record?topic=orders&partition=0&offset=25&from=0",
+    "400, /api/record?topic=orders&partition=0&offset=0&from=99",
     "404, /api/history?topic=orders&partition=1",
     "404, /api/positions?topic=missing&partition=0"
   })
@@ -433,6 +436,38 @@ class ConsoleIT {
 
     JsonNode page = api(cluster, "records?topic=large&partition=0");
     assertThat(page.at("/records/0/value/size").asInt()).isEqualTo(10 << 20);
+    JsonNode chunk = api(cluster, "record?topic=large&partition=0&offset=0&from=0");
+    assertThat(chunk.get("size").asInt()).isGreaterThan(10 << 20);
+    assertThat(chunk.get("base64").binaryValue().length).isEqualTo(512 << 10);
+  }
+
+  @Test
+  void keyPartitionsIncludeThoseFromBeforeTheTopicGrew() throws IOException {
+    createTopic("grown", 0);
+    client.admin().alterTopic("grown", TopicChange.builder().partitions(5).build()).join();
+    // Modulo 5, the key's Murmur2 hash is 4, and its CRC-32 is 2.
+    assertThat(api(cluster, "key-partitions?topic=grown&key=a"))
+        .map(JsonNode::asInt)
+        .containsExactly(4, 0, 2);
+  }
+
+  @Test
+  void resetAppliesItsPreviewAndActionsAreEvents() throws IOException {
+    var partition = createTopic("audited", 3);
+    String form = "group=auditors&topic=audited&to=latest";
+    String position = api(cluster, "reset-plan?" + form).get("to").asText();
+    assertThat(client.admin().committedOffsets("auditors", List.of(partition)).join()).isEmpty();
+
+    post(cluster, "send", "topic=audited&value=later");
+    post(cluster, "reset", form + "&position=" + position);
+
+    var offsets = client.admin().committedOffsets("auditors", List.of(partition)).join();
+    client.admin().groups().delete("auditors", false).join();
+    assertThat(offsets.get(partition).offset()).isEqualTo(3);
+    assertThat(api(cluster, "events").toString())
+        .contains(
+            "sent a record to audited-0 at offset 3",
+            "reset group auditors in audited. To go back: bin/millrace group reset");
   }
 
   @Test

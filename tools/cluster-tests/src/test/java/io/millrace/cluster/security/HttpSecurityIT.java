@@ -109,6 +109,17 @@ class HttpSecurityIT {
         assertThat(expect(200, path + "?name=payroll-jobs&", "owner")).contains("payroll data");
         expect(403, path + "?name=payroll-jobs&", "monitor");
       }
+      case "/api/record" -> {
+        assertNeedsLogin(path);
+        expect(200, path + "?offset=0&from=0&", "owner");
+        expect(403, path + "?offset=0&from=0&", "monitor");
+      }
+      case "/api/key-partitions" -> {
+        expect(200, path + "?key=k&", "owner");
+        expect(403, path + "?key=k&", "stranger");
+      }
+      case "/api/reset-plan" ->
+          assertDenied(path + "?group=payroll&to=latest&", "stranger", "owner");
       case "/api/records", "/api/search" -> assertDenied(path, "monitor", "owner");
       case "/api/group", "/api/positions" -> assertDenied(path, "stranger", "owner");
       case "/api/cluster", "/api/groups", "/api/queues", "/api/dead-letters" ->
