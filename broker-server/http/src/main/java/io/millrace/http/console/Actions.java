@@ -4,6 +4,7 @@ import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.RateThrottler;
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.OffsetSpec;
+import io.millrace.client.internal.network.BrokerAddress;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.client.producer.ProducerRecord;
@@ -20,6 +21,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Semaphore;
 import java.util.function.Consumer;
+import java.util.stream.Collectors;
 
 /**
  * The console's changes. They use the user's client, so the brokers check its ACLs. Thread-safe.
@@ -119,8 +121,13 @@ final class Actions {
   /** Fails while the group has members. */
   ResetDone reset(Request request) throws InterruptedException {
     GroupReset reset = planReset(request);
+    // Without an address, the command would go to the local cluster of whoever runs it.
+    String brokers =
+        Calls.await(client.admin().describeCluster()).brokers().stream()
+            .map(broker -> new BrokerAddress(broker.host(), broker.port()).toString())
+            .collect(Collectors.joining(","));
+    String undo = reset.undoCommand(List.of("--bootstrap=" + brokers));
     Calls.await(reset.apply(client.admin(), false));
-    String undo = reset.undoCommand(List.of());
     events.accept(
         "reset group %s in %s. To go back: %s".formatted(reset.group(), reset.topic(), undo));
     return new ResetDone(reset.changes(), undo);

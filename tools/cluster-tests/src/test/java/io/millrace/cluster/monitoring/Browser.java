@@ -116,13 +116,13 @@ final class Browser implements AutoCloseable {
     run(script, fields);
   }
 
-  /** Selects an option of a named list. */
+  /** Picks a value in a named list or time field. */
   void select(String name, String value) throws IOException, InterruptedException {
     String script =
         """
-        const list = document.querySelector(`select[name=${arguments[0].name}]`);
-        list.value = arguments[0].value;
-        list.dispatchEvent(new Event('change'));
+        const field = document.querySelector(`[name=${arguments[0].name}]`);
+        field.value = arguments[0].value;
+        field.dispatchEvent(new Event('change'));
         """;
     run(script, Map.of("name", name, "value", value));
   }

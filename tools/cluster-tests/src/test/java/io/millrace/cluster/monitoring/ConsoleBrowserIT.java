@@ -456,7 +456,8 @@ class ConsoleBrowserIT {
       cluster.client().admin().groups().reset("billing", Map.of(first, 5L), false).join();
       browser.open(cluster.httpUrl(1) + "#group?name=billing");
       browser.click("Reset offsets…");
-      browser.select("to", "latest");
+      browser.select("to", "time");
+      browser.select("time", "2200-01-01T00:00");
       browser.awaitText("dialog td", "^0\n5\n[56]\n");
       browser.select("to", "earliest");
       browser.awaitText("dialog td", "^0\n5\n0\n0\n5\n1\n–\n");

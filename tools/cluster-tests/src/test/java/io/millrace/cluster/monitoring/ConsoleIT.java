@@ -467,7 +467,8 @@ class ConsoleIT {
     assertThat(api(cluster, "events").toString())
         .contains(
             "sent a record to audited-0 at offset 3",
-            "reset group auditors in audited. To go back: bin/millrace group reset");
+            "reset group auditors in audited. To go back: bin/millrace group reset",
+            "--bootstrap=" + cluster.bootstrapServers());
   }
 
   @Test
