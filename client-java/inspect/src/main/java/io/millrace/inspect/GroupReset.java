@@ -84,8 +84,9 @@ public record GroupReset(String group, String topic, List<Change> changes, Strin
           from.addOffsetsBuilder()
               .setPartition(target.getPartition())
               .setErase(!old.getCommitted() || old.getOffset() < 0)
-              .setOffset(Math.max(0, Math.min(old.getOffset(), old.getHighWatermark())))
-              .addAllProcessed(old.getProcessedList());
+              .setOffset(Math.max(0, Math.min(old.getOffset(), old.getHighWatermark())));
+      old.getProcessedList()
+          .forEach(each -> back.addRanges(each.getFirst()).addRanges(each.getEnd()));
       long start = old.getLogStartOffset();
       long forward = Math.max(start, target.getOffset()) - Math.max(start, back.getOffset());
       changes.add(

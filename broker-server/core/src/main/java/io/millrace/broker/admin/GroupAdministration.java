@@ -279,7 +279,13 @@ public record GroupAdministration(
             erased.add(partition);
           } else {
             commit.setOffset(target.getOffset()).clearProcessed();
-            commits.put(partition, commit.addAllProcessed(target.getProcessedList()).build());
+            for (int i = 1; i < target.getRangesCount(); i += 2) {
+              commit
+                  .addProcessedBuilder()
+                  .setFirst(target.getRanges(i - 1))
+                  .setEnd(target.getRanges(i));
+            }
+            commits.put(partition, commit.build());
           }
         });
     var erase = GroupEraseRequest.newBuilder().setGroup(name).setFenceEpoch(epoch).build();

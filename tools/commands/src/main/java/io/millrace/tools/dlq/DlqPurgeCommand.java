@@ -34,7 +34,6 @@ final class DlqPurgeCommand extends ClientCommand {
     long purged = all ? open : select(letters, selection);
     var plan = new Plan().add(topic, "open dead letters", open, open - purged);
     if (all) {
-
       plan.add(topic, "records", letters.stored(), 0);
     }
     if (dryRun.stops(context, plan)) {
