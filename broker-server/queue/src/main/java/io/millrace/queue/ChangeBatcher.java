@@ -60,8 +60,9 @@ final class ChangeBatcher {
   }
 
   /** Creates the queue's state if needed. Once this commits, no earlier change is in doubt. */
-  void open(long startOffset) {
-    append(QueueEntry.newBuilder().setOpenAt(startOffset));
+  void open(long startOffset, Change selection) {
+    added++;
+    append(QueueEntry.newBuilder().setOpenAt(startOffset).addChanges(selection));
   }
 
   void add(Change change) {

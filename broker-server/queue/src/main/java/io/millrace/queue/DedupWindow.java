@@ -14,7 +14,7 @@ import java.util.List;
  *
  * <pre>
  * key                     value
- * (empty)                 startOffset, from, end, newest, fingerprint
+ * (empty)                 startOffset, from, end, newest, fingerprint, window
  * generation, id's hash   the offset and log time of the accepted record
  * </pre>
  *
@@ -31,6 +31,9 @@ import java.util.List;
  * 70 s   a replica with an empty table reads the log from 10 s on
  * 80 s   A is accepted, unless the replica took the record at 50 s for a job
  * </pre>
+ *
+ * <p>A change of the window rebuilds the table. A record from before the change is checked with the
+ * shorter of the two windows, so that no waiting job becomes a duplicate.
  *
  * <p>Call {@link #lead} or {@link #follow} first. Not thread-safe.
  */
@@ -78,7 +81,7 @@ final class DedupWindow {
     this.log = log;
     enabled = isUsedBy(queue);
     table = enabled ? store.persistentTable(tableName(queue, partition)) : store.newTable();
-    filter = new RecordFilter(queue);
+    filter = new RecordFilter(queue, state);
     millis = logTimeSpan(queue.getSettings());
     restoredEnd = partition < queue.getBacklogCount() ? queue.getBacklog(partition).getEnd() : 0;
     load();
@@ -180,6 +183,7 @@ final class DedupWindow {
     // Log time stands still while it is ahead of the cluster, so no window would end.
     return record.logTime() - now.elapsed() <= MAX_LOG_TIME_LEAD_MILLIS
         && !record.aborted()
+        && filter.selectionOf(record).getDedupWindowMillis() > 0
         && !state.isDuplicate(record.offset())
         && filter.redriveTarget(record) == null
         && filter.matches(record);
@@ -203,8 +207,10 @@ final class DedupWindow {
    * because retention had deleted the original.
    */
   private boolean suppresses(long[] row, QueueRecord record) {
+    long window = filter.selectionOf(record).getDedupWindowMillis();
     return row != null
         && row[0] < record.offset()
+        && record.logTime() - row[1] < window + QueueRecord.LOG_TIME_RESOLUTION_MILLIS
         && record.logTime() - row[1] < millis
         && !state.isDuplicate(row[0]);
   }
@@ -232,6 +238,10 @@ final class DedupWindow {
 
   private void load() {
     long[] row = table.get(PROGRESS_KEY);
+    if (row != null && row[row.length - 1] != millis) {
+      table.clear(); // Its generations are those of another window.
+      row = null;
+    }
     if (row == null) {
       row = new long[] {state.startOffset(), 0, 0, NONE, 0};
     }
@@ -243,6 +253,6 @@ final class DedupWindow {
   }
 
   private void save() {
-    table.put(PROGRESS_KEY, startOffset, from, end, newest, fingerprint);
+    table.put(PROGRESS_KEY, startOffset, from, end, newest, fingerprint, millis);
   }
 }

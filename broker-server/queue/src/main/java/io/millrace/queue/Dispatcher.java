@@ -26,10 +26,12 @@ import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.protocol.message.QueueRecordInfo;
 import io.millrace.protocol.message.QueueRecordState;
 import io.millrace.protocol.message.QueueResolveResponse;
+import io.millrace.protocol.message.QueueSettings;
 import io.millrace.protocol.message.SettleAction;
 import io.millrace.protocol.message.Settlement;
 import io.millrace.protocol.queue.PriorityTurns.Turn;
 import io.millrace.queue.QueueIndex.Span;
+import io.millrace.queue.message.Change;
 import io.millrace.queue.message.Disposition;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
@@ -151,7 +153,11 @@ final class Dispatcher implements PartitionChooser.Candidate {
         queue.getSettings().getStartAtLatest()
             && queue.getBacklogCount() == 0
             && partition.id().partition() < queue.getInitialPartitions();
-    batcher.open(nearestOffset(latest ? Long.MAX_VALUE : backlog().getFirst()));
+    batcher.open(nearestOffset(latest ? Long.MAX_VALUE : backlog().getFirst()), selection());
+  }
+
+  private Change selection() {
+    return Change.newBuilder().setSelection(QueueDefinitions.selection(queue)).build();
   }
 
   /** Returns 0 to 0, except in an older data directory that was restored by producing again. */
@@ -183,13 +189,13 @@ final class Dispatcher implements PartitionChooser.Candidate {
       return;
     }
     state = owner.copyOfState(queue.getId());
-    dedup = owner.openDedupWindow(queue, state);
     engine = newEngine();
     engine.renewLeases(service.clock.elapsedMillis());
     tick();
   }
 
   private QueueEngine newEngine() {
+    dedup = owner.openDedupWindow(queue, state);
     return new QueueEngine(
         queue,
         state,
@@ -200,13 +206,32 @@ final class Dispatcher implements PartitionChooser.Candidate {
   }
 
   /**
-   * Follows a change of the settings. The index holds the time at which each record expires, so a
-   * new TTL rebuilds it, as a failover does.
+   * Follows the definition that a request has seen, if its selection is newer. A response thus
+   * confirms that the selection is committed in this partition.
+   */
+  void catchUpWith(QueueInfo seen) {
+    if (seen.getSelectionVersion() > queue.getSelectionVersion()) {
+      setDefinition(seen);
+    }
+  }
+
+  /**
+   * Follows a change of the settings. The index holds expiry times, key lists and message ids, so a
+   * change that concerns those rebuilds it, as a failover does.
    */
   void setDefinition(QueueInfo changed) {
-    boolean sameTtl = changed.getSettings().getTtlMillis() == queue.getSettings().getTtlMillis();
+    QueueSettings old = queue.getSettings();
+    boolean sameIndex =
+        changed.getSettings().getTtlMillis() == old.getTtlMillis()
+            && changed.getSettings().getOrdered() == old.getOrdered()
+            && changed.getSettings().getDedupWindowMillis() == old.getDedupWindowMillis();
+    boolean newSelection = changed.getSelectionVersion() > queue.getSelectionVersion();
     queue = changed;
-    if (engine != null && sameTtl) {
+    if (newSelection) {
+      batcher.add(selection());
+      wake.run();
+    }
+    if (engine != null && sameIndex) {
       engine.setSettings(changed.getSettings());
     } else if (engine != null) {
       guarded(this::restartEngine);
@@ -217,6 +242,7 @@ final class Dispatcher implements PartitionChooser.Candidate {
     QueueEngine previous = engine;
     engine = newEngine();
     previous.close();
+    forgetOldIds(); // Keeps a new window from reading the whole log.
     step();
   }
 
@@ -294,7 +320,9 @@ final class Dispatcher implements PartitionChooser.Candidate {
 
   /** Indexes the next records. */
   private void scan() {
-    for (Span span : engine.unindexed(log.stableEnd())) {
+    long end = log.stableEnd();
+    owner.copySelections(queue.getId(), state); // Second, so that none below the end is missing.
+    for (Span span : engine.unindexed(end)) {
       long from = Math.max(span.from(), log.start());
       if (from < span.end() && !indexFull) {
         engine.index(log.scan(queue.getSettings(), from, span.end(), engine::nextToIndex));

@@ -13,6 +13,7 @@ import io.millrace.broker.partition.Status;
 import io.millrace.common.ErrorCode;
 import io.millrace.protocol.batch.ControlType;
 import io.millrace.protocol.message.QueueInfo;
+import io.millrace.queue.message.Change;
 import io.millrace.queue.message.QueueEntry;
 import io.millrace.queue.message.QueuesImage;
 import java.util.Map;
@@ -81,7 +82,7 @@ final class PartitionQueues implements PartitionExtension {
     }
     QueueState state = states.get(id);
     if (state != null) { // A salvaged log can lack the entry that opened the queue.
-      entry.getChangesList().forEach(state::apply);
+      entry.getChangesList().forEach(change -> state.apply(withFirstOffset(change)));
     }
     if (entry.getDeletedAsOf() != 0) {
       states.remove(id);
@@ -90,6 +91,22 @@ final class PartitionQueues implements PartitionExtension {
     boolean drained =
         !states.containsKey(id) || state.firstUnfinished() == partition.highWatermark();
     measure(drained || ++appliedEntries % ENTRIES_PER_MEASUREMENT == 0);
+  }
+
+  /** Starts a selection at the record after its entry, which the leader could not know yet. */
+  private Change withFirstOffset(Change change) {
+    if (!change.hasSelection()) {
+      return change;
+    }
+    var selection = change.getSelection().toBuilder().setFirstOffset(partition.highWatermark());
+    return Change.newBuilder().setSelection(selection).build();
+  }
+
+  /** Adds the committed selections to a dispatcher's copy of the state. */
+  synchronized void copySelections(long queueId, QueueState copy) {
+    if (states.containsKey(queueId)) {
+      states.get(queueId).selections().forEach(copy::select);
+    }
   }
 
   /** Charges the states to the broker's budget. The bitmaps are measured only on request. */
@@ -275,6 +292,7 @@ final class PartitionQueues implements PartitionExtension {
       throw new RejectedException(
           ErrorCode.NOT_READY, "queue %s on %s is starting", queue.getName(), partition.id());
     }
+    dispatcher.catchUpWith(queue);
     dispatcher.checkOpen();
     return dispatcher;
   }

@@ -169,8 +169,7 @@ public record QueueApis(
   /** Changes a queue's settings. Errors are reported as by {@link #create(QueueCreateRequest)}. */
   public CompletableFuture<BareResponse> alter(QueueAlterRequest header) {
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
-    QueueDefinitions.checkSettings(
-        QueueDefinitions.changed(queue.getSettings(), header.getChanges()));
+    QueueDefinitions.preview(queue, header.getChanges());
     return service
         .metadata
         .submit(
@@ -206,10 +205,13 @@ public record QueueApis(
         QueueListResponse.newBuilder()
             .setContext(ResponseContext.newBuilder().setMetadataIndex(state.index()))
             .addAllQueues(
-                name.isEmpty()
-                    ? Queues.of(state).byName().values()
-                    : List.of(Queues.require(state, name)))
+                name.isEmpty() ? Queues.of(state).byName().values() : List.of(named(state, header)))
             .build());
+  }
+
+  private static QueueInfo named(MetadataState state, QueueListRequest request) {
+    QueueInfo queue = Queues.require(state, request.getQueue());
+    return request.hasPreview() ? QueueDefinitions.preview(queue, request.getPreview()) : queue;
   }
 
   private void receive(RequestContext request, Responder responder) {

@@ -12,6 +12,7 @@ import io.millrace.protocol.message.QueueFilter;
 import io.millrace.protocol.message.QueueInfo;
 import io.millrace.protocol.message.QueueSettings;
 import io.millrace.protocol.topic.TopicSetting;
+import io.millrace.queue.message.Selection;
 import java.util.Arrays;
 import java.util.concurrent.TimeUnit;
 
@@ -70,10 +71,30 @@ final class QueueDefinitions {
         given.hasMaxBackoffMillis());
   }
 
+  /** Returns what a leader writes into its partition's log; see {@link RecordFilter}. */
+  static Selection selection(QueueInfo queue) {
+    return Selection.newBuilder()
+        .setVersion(queue.getSelectionVersion())
+        .addAllFilters(queue.getSettings().getFiltersList())
+        .setDedupWindowMillis(queue.getSettings().getDedupWindowMillis())
+        .build();
+  }
+
+  /** Validates changes, and returns the queue with the settings that they would give it. */
+  static QueueInfo preview(QueueInfo queue, QueueChanges changes) {
+    QueueSettings settings = changed(queue.getSettings(), changes);
+    checkSettings(settings);
+    return queue.toBuilder().setSettings(settings).build();
+  }
+
   /** Applies changes without checking them. The metadata log uses this, so it must never change. */
   static QueueSettings changed(QueueSettings current, QueueChanges changes) {
     var settings = current.toBuilder();
-    changes
+    if (changes.hasFiltersOf()) {
+      settings.clearFilters().addAllFilters(changes.getFiltersOf().getFiltersList());
+    }
+    changes.toBuilder()
+        .clearFiltersOf()
         .getAllFields()
         .forEach(
             (field, value) ->

@@ -342,7 +342,10 @@ final class QueueEngine implements AutoCloseable {
     if (index.hasOverdueExpiries(now)) {
       return List.of();
     }
-    int maxFresh = isFull() ? 0 : roomFor(maxCount);
+    // Deliveries that are all blocked free no memory until a fresh record has run.
+    boolean allBlocked =
+        !index.overtakers().isEmpty() && index.overtakers().size() == state.deliveries().size();
+    int maxFresh = isFull() && !allBlocked ? 0 : roomFor(maxCount);
     List<Long> next = index.ready().peek(priority, maxCount, maxFresh, endOffset);
     for (int i = 0; i < next.size() && !due.isEmpty(); i++) {
       if (isSuspect(next.get(i)) || hasOneAttemptLeft(next.get(i))) {
@@ -705,10 +708,14 @@ final class QueueEngine implements AutoCloseable {
     QueueRecordState current =
         switch (delivery.getPhase()) {
           case LEASED -> QueueRecordState.RECORD_IN_FLIGHT;
-          case WAITING ->
-              due.contains(offset)
-                  ? QueueRecordState.RECORD_READY
-                  : QueueRecordState.RECORD_DELAYED;
+          case WAITING -> {
+            if (index.overtakers().contains(offset)) {
+              yield QueueRecordState.RECORD_BLOCKED;
+            }
+            yield due.contains(offset)
+                ? QueueRecordState.RECORD_READY
+                : QueueRecordState.RECORD_DELAYED;
+          }
           default -> QueueRecordState.RECORD_DEAD;
         };
     return info.setState(current)
@@ -725,14 +732,19 @@ final class QueueEngine implements AutoCloseable {
       unindexed -= countUntouched(span.end(), highWatermark);
     }
     long ready = index.ready().freshCount() + due.size();
+    long blocked = index.blockedCount();
+    for (long offset : index.overtakers().first(index.overtakers().size())) {
+      ready -= due.contains(offset) ? 1 : 0;
+      blocked += state.delivery(offset).getPhase() == Phase.WAITING ? 1 : 0;
+    }
     long inFlight = leases.values().stream().mapToLong(OffsetSet::size).sum();
     long failed = dead.size() + oversized.size() + blocking.size() + index.undeliverable().size();
-    long others = unindexed + ready + inFlight + failed + index.blockedCount();
+    long others = unindexed + ready + inFlight + failed + blocked;
     return QueuePartitionStats.newBuilder()
         .setReady(ready)
         .setInFlight(inFlight)
         .setDelayed(state.countUnfinished(0, highWatermark) - others)
-        .setBlocked(index.blockedCount())
+        .setBlocked(blocked)
         .setDead(failed)
         .setUnindexed(unindexed)
         .setFirstUnfinishedOffset(state.firstUnfinished())

@@ -51,6 +51,9 @@ final class QueueIndex implements AutoCloseable {
   /** The expired or invalid records that are neither blocked, leased nor dead. */
   private final OffsetSet undeliverable = new OffsetSet();
 
+  /** The blocked records that have a delivery, from before the queue became ordered. */
+  private final OffsetSet overtakers = new OffsetSet();
+
   private final KeyChains chains;
   private final DedupWindow dedup;
 
@@ -82,10 +85,11 @@ final class QueueIndex implements AutoCloseable {
     this.state = state;
     dedup.lead();
     skippedFrom = nextToAdd(0);
+    long resumeAt = queue.getSettings().getOrdered() ? 0 : resumeOffset;
     // Message ids are added in the order of the log, so only the newer scan may reach missing ones.
-    skippedEnd = Math.max(skippedFrom, Math.min(resumeOffset, dedup.end()));
+    skippedEnd = Math.max(skippedFrom, Math.min(resumeAt, dedup.end()));
     endOffset = skippedEnd;
-    filter = new RecordFilter(queue);
+    filter = new RecordFilter(queue, state);
     chains = new KeyChains(store);
     delayEnds = new TimerTable(store);
     ttlEnds = new Expiries(store);
@@ -166,6 +170,9 @@ final class QueueIndex implements AutoCloseable {
         && key != null
         && chains.append(IndexStore.hash(key), offset)) {
       blocked.add(offset);
+      if (state.delivery(offset) != null) {
+        overtakers.add(offset);
+      }
     }
     if (record.isValid(now)) {
       ready.setPriority(offset, record.priority());
@@ -273,9 +280,17 @@ final class QueueIndex implements AutoCloseable {
     undeliverable.remove(offset);
     ttlEnds.remove(offset);
     expiryTimes.remove(offset);
+    if (overtakers.remove(offset)) {
+      blocked.remove(offset);
+      return; // It stays in its key's list until the earlier records have finished.
+    }
     long next = chains.removeHead(offset);
+    while (next != KeyChains.NONE && state.isFinished(next)) {
+      next = chains.removeHead(next);
+    }
     if (next != KeyChains.NONE) {
       blocked.remove(next);
+      overtakers.remove(next);
       classify(next);
     }
   }
@@ -304,8 +319,13 @@ final class QueueIndex implements AutoCloseable {
     return invalid.contains(offset);
   }
 
+  /** Counts the blocked records that have no delivery. */
   long blockedCount() {
-    return blocked.size();
+    return blocked.size() - overtakers.size();
+  }
+
+  OffsetSet overtakers() {
+    return overtakers;
   }
 
   /** Returns the state of an unfinished record without a delivery. */

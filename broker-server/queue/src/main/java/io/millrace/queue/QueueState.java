@@ -5,6 +5,7 @@ import io.millrace.queue.message.Change;
 import io.millrace.queue.message.Delivery;
 import io.millrace.queue.message.Disposition;
 import io.millrace.queue.message.QueueImage;
+import io.millrace.queue.message.Selection;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -27,6 +28,9 @@ final class QueueState {
   /** The approximate heap usage of a delivery and its map entry, without strings. */
   static final int DELIVERY_BYTES = 160;
 
+  /** Fits about 25 selections with short filters. The last two are kept whatever their size. */
+  private static final int MAX_SELECTION_BYTES = 1024;
+
   private final long id;
   private final NavigableMap<Long, Delivery> deliveries = new TreeMap<>();
   private final QueueTotals.Builder totals;
@@ -36,6 +40,9 @@ final class QueueState {
 
   /** The records from {@link #dedupStart} on that were finished as duplicates. */
   private final OffsetSet duplicates;
+
+  /** Oldest first; see {@link RecordFilter}. */
+  private final List<Selection> selections;
 
   private long dedupStart;
   private long startOffset;
@@ -60,6 +67,7 @@ final class QueueState {
     finished = OffsetSet.of(image.getFinishedList());
     duplicates = OffsetSet.of(image.getDuplicatesList());
     dedupStart = image.getDedupStart();
+    selections = new ArrayList<>(image.getSelectionsList());
     totals = image.getTotals().toBuilder();
     image.getDeliveriesList().forEach(this::apply);
   }
@@ -85,6 +93,7 @@ final class QueueState {
       case TRUNCATED -> truncate(change.getOffsets(0), change.getTruncated());
       case RESUME_OFFSET -> resumeOffset = change.getResumeOffset();
       case RESET_OFFSET -> reset(change.getResetOffset());
+      case SELECTION -> select(change.getSelection());
       case DEDUP_START -> {
         dedupStart = change.getDedupStart();
         duplicates.removeBelow(dedupStart);
@@ -95,6 +104,26 @@ final class QueueState {
       firstUnfinished = finished.nextAbsent(firstUnfinished);
       finished.removeBelow(firstUnfinished);
     }
+  }
+
+  /** Adds a selection, unless it is a repetition or comes from a leader with old metadata. */
+  void select(Selection next) {
+    if (selections.isEmpty()) {
+      selections.add(next.toBuilder().clearFirstOffset().build());
+    } else if (next.getVersion() > selections.get(selections.size() - 1).getVersion()) {
+      selections.removeIf(unused -> unused.getFirstOffset() >= next.getFirstOffset());
+      selections.add(next);
+      while (selections.size() > 2
+          && selections.stream().mapToInt(Selection::getSerializedSize).sum()
+              > MAX_SELECTION_BYTES) {
+        selections.remove(0);
+      }
+    }
+  }
+
+  /** Returns a view, which is empty in an older data directory until a leader opens the queue. */
+  List<Selection> selections() {
+    return Collections.unmodifiableList(selections);
   }
 
   private static void forEachOffset(Change change, LongConsumer action) {
@@ -130,6 +159,11 @@ final class QueueState {
   }
 
   private void reset(long offset) {
+    if (!selections.isEmpty()) {
+      Selection current = selections.get(selections.size() - 1);
+      selections.clear();
+      select(current);
+    }
     finished.removeBelow(Long.MAX_VALUE);
     duplicates.removeBelow(Long.MAX_VALUE);
     dedupStart = 0;
@@ -244,6 +278,7 @@ final class QueueState {
             .setStartOffset(startOffset)
             .setDedupStart(dedupStart)
             .addAllDuplicates(duplicates.toImage())
+            .addAllSelections(selections)
             .build());
   }
 
@@ -257,6 +292,7 @@ final class QueueState {
             .addAllFinished(finished.toImage())
             .addAllDuplicates(duplicates.toImage())
             .setDedupStart(dedupStart)
+            .addAllSelections(selections)
             .setTotals(totals);
     groupByDelivery(deliveries.keySet())
         .forEach((delivery, offsets) -> image.addDeliveries(change(offsets).setDelivery(delivery)));

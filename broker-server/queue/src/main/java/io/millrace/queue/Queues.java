@@ -19,6 +19,7 @@ import io.millrace.common.ErrorCode;
 import io.millrace.common.QueueNames;
 import io.millrace.protocol.message.QueueChanges;
 import io.millrace.protocol.message.QueueInfo;
+import io.millrace.protocol.message.QueueSettings;
 import io.millrace.queue.message.AlterQueue;
 import io.millrace.queue.message.DefinitionsImage;
 import io.millrace.queue.message.QueueCommand;
@@ -166,8 +167,15 @@ record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPart {
     if (queue == null || queue.getId() != alter.getId()) {
       throw new RejectedException(ErrorCode.UNKNOWN_QUEUE, "queue %s was deleted", alter.getName());
     }
-    var settings = QueueDefinitions.changed(queue.getSettings(), alter.getChanges());
-    return with(queue.toBuilder().setSettings(settings).build());
+    QueueSettings old = queue.getSettings();
+    QueueSettings settings = QueueDefinitions.changed(old, alter.getChanges());
+    boolean sameSelection =
+        settings.getFiltersList().equals(old.getFiltersList())
+            && settings.getDedupWindowMillis() == old.getDedupWindowMillis()
+            && settings.getOrdered() == old.getOrdered()
+            && settings.getBlockKeyOnFailure() == old.getBlockKeyOnFailure();
+    long version = queue.getSelectionVersion() + (sameSelection ? 0 : 1);
+    return with(queue.toBuilder().setSettings(settings).setSelectionVersion(version).build());
   }
 
   private Queues with(QueueInfo queue) {
@@ -247,7 +255,8 @@ record Queues(SortedMap<String, QueueInfo> byName) implements MetadataPart {
 
   @Override
   public boolean isLimited(MetadataCommand command) {
-    return MetadataCommands.toPart(command, QueueCommand.parser()).hasCreateQueue();
+    QueueCommand own = MetadataCommands.toPart(command, QueueCommand.parser());
+    return own.hasCreateQueue() || own.getAlterQueue().getChanges().hasFiltersOf();
   }
 
   @Override

@@ -98,13 +98,15 @@ class QueueEngineTest {
       if (stepsClock && random.nextInt(8) == 0) {
         wallError = random.nextLong() >> random.nextInt(22, 54);
       }
-      switch (random.nextInt(16)) {
+      switch (random.nextInt(18)) {
         case 0, 1, 2, 3 -> produce();
         case 4, 5, 6 -> leaseAndCheck();
         case 7, 8, 9, 10 -> settleAny();
         case 11, 12 -> model.now += random.nextInt(8000);
         case 13 -> copyDeadLetters();
         case 14 -> intervene();
+        case 15 -> changeFilterAheadOfTheIndex();
+        case 16 -> toggleOrder();
         default -> failOverAndWorkOnAPartialIndex();
       }
       if (random.nextInt(4) == 0) {
@@ -120,13 +122,111 @@ class QueueEngineTest {
     assertThat(follower.toImage()).isEqualTo(leader.toImage());
   }
 
+  private void changeFilterAheadOfTheIndex() {
+    produce();
+    var settings = queue.getSettings().toBuilder();
+    settings
+        .getFiltersBuilder(0)
+        .setPatterns(0, List.of("order.*", "user.*", "#").get(random.nextInt(3)));
+    alter(settings);
+    produce();
+  }
+
+  private void toggleOrder() {
+    alter(queue.getSettings().toBuilder().setOrdered(!queue.getSettings().getOrdered()));
+    failOverTo(leadingReplica);
+  }
+
+  /** Commits a selection at the end of the log. */
+  private void alter(QueueSettings.Builder settings) {
+    queue =
+        queue.toBuilder()
+            .setSettings(settings)
+            .setSelectionVersion(queue.getSelectionVersion() + 1)
+            .build();
+    model.settings = queue.getSettings();
+    follower.select(
+        QueueDefinitions.selection(queue).toBuilder().setFirstOffset(log.size()).build());
+    follower.selections().forEach(leader::select);
+  }
+
+  private static QueueSettings.Builder keyFilter(String pattern) {
+    return QueueSettings.newBuilder().addFilters(QueueFilter.newBuilder().addPatterns(pattern));
+  }
+
+  @Example
+  void leaderWithOldMetadataKeepsTheNewFilterAndAResetAppliesItToAllRecords() {
+    start(keyFilter("a"));
+    var stale = QueueDefinitions.selection(queue).toBuilder();
+    append("b", Map.of());
+    alter(keyFilter("b"));
+    follower.select(stale.setFirstOffset(1).build());
+    append("b", Map.of());
+    failOver();
+    catchUp();
+    assertThat(peek(9)).containsExactly(1L);
+
+    engine.reset(0);
+    catchUp();
+    assertThat(peek(9)).containsExactly(0L, 1L);
+  }
+
+  @Example
+  void jobOutlivesTheSelectionsThatTheStateKeeps() {
+    start(keyFilter("a"));
+    for (int i = 0; i < 200; i++) {
+      append("a", Map.of());
+      catchUp();
+      alter(keyFilter("b" + i));
+    }
+    failOver();
+    catchUp();
+    assertThat(peek(9)).containsExactly(0L);
+    assertThat(follower.selections()).hasSizeLessThan(100);
+  }
+
+  @Example
+  void newDedupWindowAppliesOnlyToLaterRecords() {
+    start(QueueSettings.newBuilder());
+    appendJob("a");
+    appendJob("a");
+    alter(QueueSettings.newBuilder().setDedupWindowMillis(2000));
+    failOverTo(leadingReplica);
+    appendJob("b");
+    appendJob("b");
+    model.now += 5000;
+    appendJob("b");
+    catchUp();
+    alter(QueueSettings.newBuilder().setDedupWindowMillis(60_000));
+    failOverTo(leadingReplica);
+    model.now += 5000;
+    appendJob("b");
+    catchUp();
+    assertThat(peek(9)).containsExactly(0L, 1L, 2L, 4L);
+  }
+
+  @Example
+  void fullQueueThatBecomesOrderedDeliversTheRecordThatAllOthersWaitFor() {
+    start(QueueSettings.newBuilder().setMaxAttempts(9));
+    append("a", Map.of());
+    append("a", Map.of(QueueHeaders.PRIORITY, "high"));
+    catchUp();
+    engine.settle(settlement(SettleAction.SETTLE_RELEASE, lease(1).get(0)).build());
+    toggleOrder();
+    catchUp();
+    engine.setMaxDeliveryBytes(1);
+    assertThat(peek(9)).containsExactly(0L);
+  }
+
   private void produce() {
     Job job = new Job();
     job.offset = log.size();
     job.appendedAt = model.now;
     job.key = random.nextInt(5) == 0 ? null : "key" + random.nextInt(4);
     job.messageId = "id" + random.nextInt(40);
-    job.matches = random.nextInt(8) > 0;
+    String kind = random.nextInt(4) > 0 ? "order" : "user";
+    job.matches =
+        List.of("#", kind + ".*").contains(queue.getSettings().getFilters(0).getPatterns(0));
     job.until = random.nextInt(4) == 0 ? model.now + random.nextInt(10_000) : 0;
     job.expiresAt = random.nextInt(4) == 0 ? model.now + random.nextInt(20_000) : Long.MAX_VALUE;
     long delay = random.nextInt(4) == 0 ? random.nextInt(10_000) : 0;
@@ -141,7 +241,7 @@ class QueueEngineTest {
         job.key,
         Map.of(
             "type",
-            job.matches ? "order.paid" : "user.paid",
+            kind + ".paid",
             QueueHeaders.MESSAGE_ID,
             job.messageId,
             stepsClock ? QueueHeaders.DELAY : QueueHeaders.DELIVER_AT,
@@ -728,6 +828,7 @@ class QueueEngineTest {
     log.clear();
     wallError = 0;
     follower = new QueueState(1, 0);
+    follower.select(QueueDefinitions.selection(queue));
     failOver();
   }
 

@@ -35,7 +35,7 @@ final class QueueModel {
   final List<Job> jobs = new ArrayList<>();
   long now = 1_000_000;
 
-  private final QueueSettings settings;
+  QueueSettings settings;
   private int start;
 
   QueueModel(QueueSettings settings) {

@@ -40,7 +40,8 @@ class QueueRecordTest {
   }
 
   private static boolean isDelivered(String topic, byte[] key, List<Header> headers) {
-    return new RecordFilter(QueueInfo.newBuilder().setName("q").setTopic(topic).build())
+    return new RecordFilter(
+            QueueInfo.newBuilder().setName("q").setTopic(topic).build(), new QueueState(1, 0))
         .matches(new QueueRecord(TestRecords.at(0, 0, key, headers), 0, false));
   }
 }

@@ -96,6 +96,24 @@ class QueueCommandIT {
   }
 
   @Test
+  void newFilterAppliesOnlyToLaterRecords() {
+    run("topic create shop --partitions 1");
+    run("queue create picker --topic shop --filter created");
+    assertThat(fail("queue alter picker --filter a* --dry-run")).contains("INVALID_FILTER");
+    assertThat(run("queue alter picker --filter paid --dry-run")).containsPattern("created +paid");
+    produce("created=waiting\npaid=early\n", "shop --key-separator =");
+
+    run("queue alter picker --filter paid");
+    produce("created=late\npaid=new\n", "shop --key-separator =");
+    run("queue alter picker --no-filters --ordered --dedup-window 1h"); // Rebuilds the index.
+    produce("other=once\nother=twice\n", "shop --key-separator = --message-id 7");
+
+    awaitField("picker", "duplicates", 1);
+    assertThat(run("consume shop --queue picker --count 3 --timeout 10s --format %v").lines())
+        .containsExactlyInAnyOrder("waiting", "new", "once");
+  }
+
+  @Test
   void redrivesADeadLetterOnlyToItsQueue() {
     run("topic create mail --partitions 1");
     run("queue create sender --topic mail --max-attempts 1 --dedup-window 1h");

@@ -47,9 +47,10 @@ public interface Admin {
    * to describe it.
    *
    * <p>Fails with {@link DeclarationConflictException} if the queue differs in its topic, its
-   * ordering, its filters, or in whether it blocks keys or deduplicates. Any other difference is
-   * logged as a warning; see {@link QueueAdmin#alter}. The other errors are those of {@link
-   * QueueAdmin#create}.
+   * ordering, its filters, or in whether it blocks keys or deduplicates. A queue that was altered
+   * in one of these may do more than is declared, for example with wider filters. Any other
+   * difference is logged as a warning; see {@link QueueAdmin#alter}. The other errors are those of
+   * {@link QueueAdmin#create}.
    */
   CompletableFuture<QueueAdmin.Description> declareQueue(QueueSpec spec);
 

@@ -35,10 +35,18 @@ public interface QueueAdmin {
 
   /**
    * Changes settings while the queue stays in use, and returns all of them. The queue keeps its
-   * records, and its consumers need no restart. Fails with the code INVALID_SETTING for a value
-   * that is out of range, and then changes nothing.
+   * records, and its consumers need no restart. Fails with the code INVALID_SETTING or
+   * INVALID_FILTER for an invalid value, and then changes nothing.
+   *
+   * <p>New filters, key order and deduplication apply to every record that is sent after the future
+   * has completed. For those, it waits for all partitions. If one is unavailable, it fails with
+   * OUTCOME_UNKNOWN, and that partition follows when it has a leader again. Repeating the call is
+   * safe.
    */
   CompletableFuture<QueueSpec> alter(String queue, QueueChange change);
+
+  /** Validates a change as {@link #alter} does and returns its result, but changes nothing. */
+  CompletableFuture<QueueSpec> preview(String queue, QueueChange change);
 
   /** Lists all queues, sorted by name. */
   CompletableFuture<List<QueueSpec>> list();

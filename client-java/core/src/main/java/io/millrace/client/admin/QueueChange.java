@@ -1,6 +1,7 @@
 package io.millrace.client.admin;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 
 /**
@@ -17,7 +18,11 @@ public record QueueChange(
     Optional<Duration> initialBackoff,
     Optional<Duration> maxBackoff,
     Optional<Duration> ttl,
-    Optional<Boolean> deadLetterExpired) {
+    Optional<Boolean> deadLetterExpired,
+    Optional<Boolean> ordered,
+    Optional<Boolean> blockKeyOnFailure,
+    Optional<Duration> dedupWindow,
+    Optional<List<QueueSpec.Filter>> filters) {
 
   public static Builder builder() {
     return new Builder();
@@ -31,6 +36,10 @@ public record QueueChange(
     private Duration maxBackoff;
     private Duration ttl;
     private Boolean deadLetterExpired;
+    private Boolean ordered;
+    private Boolean blockKeyOnFailure;
+    private Duration dedupWindow;
+    private List<QueueSpec.Filter> filters;
 
     private Builder() {}
 
@@ -76,6 +85,33 @@ public record QueueChange(
       return this;
     }
 
+    /** Sets whether keys are ordered, also for waiting records. Running leases continue. */
+    public Builder ordered(boolean ordered) {
+      this.ordered = ordered;
+      return this;
+    }
+
+    /** Sets whether later failures block their keys. Records that already do so are unchanged. */
+    public Builder blockKeyOnFailure(boolean blockKeyOnFailure) {
+      this.blockKeyOnFailure = blockKeyOnFailure;
+      return this;
+    }
+
+    /** Sets the deduplication window for later records, or removes it with zero. */
+    public Builder dedupWindow(Duration dedupWindow) {
+      this.dedupWindow = dedupWindow;
+      return this;
+    }
+
+    /**
+     * Replaces all filters for later records; an empty list selects every record. Unfinished
+     * records stay in the queue, and filtered ones do not return.
+     */
+    public Builder filters(List<QueueSpec.Filter> filters) {
+      this.filters = List.copyOf(filters);
+      return this;
+    }
+
     public QueueChange build() {
       return new QueueChange(
           Optional.ofNullable(lease),
@@ -83,7 +119,11 @@ public record QueueChange(
           Optional.ofNullable(initialBackoff),
           Optional.ofNullable(maxBackoff),
           Optional.ofNullable(ttl),
-          Optional.ofNullable(deadLetterExpired));
+          Optional.ofNullable(deadLetterExpired),
+          Optional.ofNullable(ordered),
+          Optional.ofNullable(blockKeyOnFailure),
+          Optional.ofNullable(dedupWindow),
+          Optional.ofNullable(filters));
     }
   }
 }

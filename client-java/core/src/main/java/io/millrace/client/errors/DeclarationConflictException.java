@@ -26,7 +26,8 @@ public final class DeclarationConflictException extends RequestFailedException {
   private static String message(
       ErrorCode code, String name, String setting, String declared, String actual) {
     boolean topic = code == ErrorCode.TOPIC_EXISTS;
-    String remedy = topic ? "alter the topic" : "use a new queue";
+    String queueRemedy = setting.equals("topic") ? "use a new queue" : "alter the queue";
+    String remedy = topic ? "alter the topic" : queueRemedy;
     return "%s '%s' exists with %s %s, but is declared with %s; change the declaration or %s"
         .formatted(topic ? "topic" : "queue", name, setting, actual, declared, remedy);
   }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.millrace.client.MillraceClient;
 import io.millrace.client.admin.Admin;
+import io.millrace.client.admin.QueueChange;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.client.admin.TopicChange;
 import io.millrace.client.admin.TopicDescription;
@@ -56,6 +57,22 @@ class DeclarationIT extends ConsumerTestBase {
 
     admin.declareQueue(first).join();
     assertThat(admin.declareQueue(second).join().spec()).isEqualTo(first);
+  }
+
+  @Test
+  void alteredQueueMaySelectMoreThanIsDeclaredButNotLess() {
+    Admin admin = client.admin();
+    admin.declareTopic(spec().build()).join();
+    Function<String, QueueSpec> with =
+        key -> QueueSpec.builder(group, topic).filterKey(key).build();
+    admin.declareQueue(with.apply("order.created")).join();
+    var wider = QueueChange.builder().filters(with.apply("order.*").filters()).ordered(true);
+    admin.queues().alter(group, wider.build()).join();
+
+    admin.declareQueue(with.apply("order.created")).join();
+    for (QueueSpec more : List.of(with.apply("order.#"), QueueSpec.of(group, topic))) {
+      assertThatThrownBy(admin.declareQueue(more)::join).hasMessageContaining("alter the queue");
+    }
   }
 
   private static <T> List<T> race(List<Admin> admins, Function<Admin, CompletableFuture<T>> call) {

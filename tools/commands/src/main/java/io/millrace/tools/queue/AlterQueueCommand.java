@@ -2,14 +2,18 @@ package io.millrace.tools.queue;
 
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueChange;
+import io.millrace.client.admin.QueueSpec;
 import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.UsageException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -17,8 +21,9 @@ import picocli.CommandLine.Parameters;
 @Command(
     name = "alter",
     description = {
-      "Change a queue's lease, attempts, backoff or TTL.",
-      "The queue keeps its records, and its consumers keep running."
+      "Change a queue's settings, and show their old and new values.",
+      "The queue keeps its records, and its consumers keep running.",
+      "New patterns replace those for the key, or for the same header. They apply to later records: waiting jobs stay, and filtered records do not return."
     })
 final class AlterQueueCommand extends ClientCommand {
   @Parameters(index = "0", paramLabel = "NAME", description = "Queue name.")
@@ -58,26 +63,65 @@ final class AlterQueueCommand extends ClientCommand {
       description = "Whether to dead-letter expired records.")
   private Boolean deadLetterExpired;
 
+  @Option(
+      names = "--ordered",
+      negatable = true,
+      description = "Whether to deliver the records of each key in order.")
+  private Boolean ordered;
+
+  @Option(
+      names = "--block-key",
+      negatable = true,
+      description = "Whether a failed record of an ordered queue blocks its key.")
+  private Boolean blockKey;
+
+  @Option(
+      names = "--dedup-window",
+      paramLabel = "TIME",
+      description = "Skip later records whose message-id was accepted within this time; 0s: off.")
+  private Duration dedupWindow;
+
+  @Mixin private FilterOptions filters;
+
+  @Option(names = "--no-filters", description = "Remove all existing filters.")
+  private boolean noFilters;
+
+  @Mixin private DryRun dryRun;
+
   @Option(names = "--force", description = "Also if the new TTL may discard unfinished records.")
   private boolean force;
 
   @Override
   protected void run() throws InterruptedException {
-    var change =
-        new QueueChange(
-            Optional.ofNullable(lease),
-            Optional.ofNullable(maxAttempts),
-            Optional.ofNullable(initialBackoff),
-            Optional.ofNullable(maxBackoff),
-            Optional.ofNullable(ttl),
-            Optional.ofNullable(deadLetterExpired));
-    if (change.equals(QueueChange.builder().build())) {
+    if (change(List.of()).equals(QueueChange.builder().build())) {
       throw new UsageException("give a setting to change, such as --max-attempts 10");
     }
+    QueueAdmin queues = admin().queues();
+    QueueSpec old = await(queues.preview(name, QueueChange.builder().build()));
+    QueueChange change = change(noFilters ? List.of() : old.filters());
+    QueueSpec planned = await(queues.preview(name, change));
     if (ttl != null && !ttl.isZero() && !force) {
-      checkTtl(await(admin().queues().describe(name)));
+      checkTtl(await(queues.describe(name)));
     }
-    output().fields(QueueFields.settings(await(admin().queues().alter(name, change))));
+    output().fields(QueueFields.changes(old, planned));
+    if (!dryRun.stops(progress())) {
+      await(queues.alter(name, change));
+    }
+  }
+
+  private QueueChange change(List<QueueSpec.Filter> existing) {
+    boolean setsFilters = noFilters || !filters.appliedTo(List.of()).isEmpty();
+    return new QueueChange(
+        Optional.ofNullable(lease),
+        Optional.ofNullable(maxAttempts),
+        Optional.ofNullable(initialBackoff),
+        Optional.ofNullable(maxBackoff),
+        Optional.ofNullable(ttl),
+        Optional.ofNullable(deadLetterExpired),
+        Optional.ofNullable(ordered),
+        Optional.ofNullable(blockKey),
+        Optional.ofNullable(dedupWindow),
+        setsFilters ? Optional.of(filters.appliedTo(existing)) : Optional.empty());
   }
 
   /** Rejects a shorter TTL that would discard a backlog at once, as 1m typed for 1d would. */

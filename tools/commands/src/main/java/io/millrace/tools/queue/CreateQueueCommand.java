@@ -3,14 +3,11 @@ package io.millrace.tools.queue;
 import io.millrace.client.admin.QueueAdmin;
 import io.millrace.client.admin.QueueSpec;
 import io.millrace.tools.cli.ClientCommand;
-import io.millrace.tools.cli.UsageException;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.Collections;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -95,17 +92,7 @@ final class CreateQueueCommand extends ClientCommand {
       description = "Skip records whose message-id was accepted within this time. Default: off")
   private Duration dedupWindow = Duration.ZERO;
 
-  @Option(
-      names = "--filter",
-      paramLabel = "PATTERN",
-      description = "Deliver only records whose key matches, such as order.*.created (repeatable).")
-  private String[] keyPatterns;
-
-  @Option(
-      names = "--filter-header",
-      paramLabel = "NAME=PATTERN",
-      description = "Deliver only records whose header matches (repeatable).")
-  private List<String> headerFilters = List.of();
+  @Mixin private FilterOptions filters;
 
   @Override
   protected void run() throws InterruptedException {
@@ -123,25 +110,11 @@ final class CreateQueueCommand extends ClientCommand {
             .ttl(ttl)
             .deadLetterExpired(deadLetterExpired)
             .dedupWindow(dedupWindow);
-    if (keyPatterns != null) {
-      spec.filterKey(keyPatterns);
+    for (QueueSpec.Filter filter : filters.appliedTo(List.of())) {
+      spec.filterHeader(filter.header(), filter.patterns().toArray(String[]::new));
     }
-    headerPatterns()
-        .forEach((header, any) -> spec.filterHeader(header, any.toArray(String[]::new)));
     QueueAdmin.Description created = await(admin().queues().create(spec.build()));
     output().fields(QueueFields.settings(created.spec()));
     failIfIncomplete(created.errors());
-  }
-
-  private Map<String, List<String>> headerPatterns() {
-    Map<String, List<String>> patterns = new LinkedHashMap<>();
-    for (String filter : headerFilters) {
-      String[] parts = filter.split("=", 2);
-      if (parts.length < 2 || parts[0].isEmpty()) {
-        throw new UsageException("--filter-header '%s' is not NAME=PATTERN", filter);
-      }
-      patterns.computeIfAbsent(parts[0], header -> new ArrayList<>()).add(parts[1]);
-    }
-    return patterns;
   }
 }

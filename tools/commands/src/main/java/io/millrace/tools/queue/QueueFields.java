@@ -35,6 +35,19 @@ final class QueueFields {
     return fields;
   }
 
+  /** Returns the new settings, and a table of those that differ from the old ones. */
+  static Map<String, Object> changes(QueueSpec old, QueueSpec changed) {
+    Map<String, Object> fields = settings(changed);
+    Rows changes = Rows.of("setting", "old", "new");
+    for (var each : settings(old).entrySet()) {
+      if (!each.getValue().equals(fields.get(each.getKey()))) {
+        changes.add(each.getKey(), each.getValue(), fields.get(each.getKey()));
+      }
+    }
+    fields.put("changes", changes);
+    return fields;
+  }
+
   private static String filter(QueueSpec.Filter filter) {
     return (filter.header().isEmpty() ? "" : filter.header() + "=")
         + String.join("|", filter.patterns());

@@ -14,8 +14,10 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.StringJoiner;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Supplier;
+import java.util.regex.Pattern;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -41,20 +43,24 @@ final class Declarations {
       }
     }
 
-    void expect(String setting, Object declared, Object actual) {
-      expect(setting, declared, actual, "run `millrace %s alter %s`".formatted(kind, name));
+    void requireUnless(boolean tolerated, String setting, Object declared, Object actual) {
+      if (!tolerated) {
+        require(setting, declared, actual);
+      }
+      expect(setting, declared, actual);
     }
 
-    void expect(String setting, Object declared, Object actual, String remedy) {
+    void expect(String setting, Object declared, Object actual) {
       if (!declared.equals(actual)) {
         LOG.warn(
-            "The {} '{}' keeps {} {}, although it is declared with {}. To change it, {}",
+            "The {} '{}' keeps {} {}, although it is declared with {}. To change it, run `millrace {} alter {}`",
             kind,
             name,
             setting,
             actual,
             declared,
-            remedy);
+            kind,
+            name);
       }
     }
   }
@@ -136,24 +142,61 @@ final class Declarations {
     }
   }
 
-  /** Compares all settings but the queue's start, which matters only when it is created. */
-  static void check(QueueSpec declared, QueueSpec queue) {
+  /**
+   * Compares all settings but the queue's start, which matters only when it is created.
+   *
+   * @param altered whether the selection was ever changed. The queue may then do more than is
+   *     declared, so that an application's old version can restart while the new one is rolled out.
+   */
+  static void check(QueueSpec declared, QueueSpec queue, boolean altered) {
     var compare = new Comparison(ErrorCode.QUEUE_EXISTS, "queue", queue.name());
     compare.require("topic", declared.topic(), queue.topic());
-    compare.require("ordered", declared.ordered(), queue.ordered());
-    compare.require("blockKeyOnFailure", declared.blockKeyOnFailure(), queue.blockKeyOnFailure());
-    compare.require("filters", inFixedOrder(declared.filters()), inFixedOrder(queue.filters()));
-    if (declared.dedupWindow().isZero() || queue.dedupWindow().isZero()) {
-      compare.require(
-          "dedupWindow", declared.dedupWindow().toMillis(), queue.dedupWindow().toMillis());
-    }
-    compare.expect("dedupWindow", declared.dedupWindow(), queue.dedupWindow(), "use a new queue");
+    compare.requireUnless(
+        altered && queue.ordered(), "ordered", declared.ordered(), queue.ordered());
+    compare.requireUnless(
+        altered && queue.blockKeyOnFailure(),
+        "blockKeyOnFailure",
+        declared.blockKeyOnFailure(),
+        queue.blockKeyOnFailure());
+    compare.requireUnless(
+        altered && queue.filters().stream().allMatch(filter -> passesAll(filter, declared)),
+        "filters",
+        inFixedOrder(declared.filters()),
+        inFixedOrder(queue.filters()));
+    compare.requireUnless(
+        !queue.dedupWindow().isZero() && (altered || !declared.dedupWindow().isZero()),
+        "dedupWindow",
+        declared.dedupWindow().toMillis(),
+        queue.dedupWindow().toMillis());
     compare.expect("lease", declared.lease(), queue.lease());
     compare.expect("maxAttempts", declared.maxAttempts(), queue.maxAttempts());
     compare.expect("initialBackoff", declared.initialBackoff(), queue.initialBackoff());
     compare.expect("maxBackoff", declared.maxBackoff(), queue.maxBackoff());
     compare.expect("ttl", declared.ttl(), queue.ttl());
     compare.expect("deadLetterExpired", declared.deadLetterExpired(), queue.deadLetterExpired());
+  }
+
+  /** Returns true only if a filter passes every record that the declared filters pass. */
+  private static boolean passesAll(QueueSpec.Filter filter, QueueSpec declared) {
+    var regex = new StringJoiner("|");
+    for (String pattern : filter.patterns()) {
+      var words = new StringBuilder();
+      for (String word : pattern.split("\\.", -1)) {
+        words.append(
+            switch (word) {
+              case "#" -> "(\\..*)?";
+              case "*" -> "\\.[^.#]+";
+              default -> Pattern.quote("." + word);
+            });
+      }
+      regex.add(words);
+    }
+    return declared.filters().stream()
+        .anyMatch(
+            own ->
+                own.header().equals(filter.header())
+                    && own.patterns().stream()
+                        .allMatch(each -> ("." + each).matches(regex.toString())));
   }
 
   /** Neither the order of the filters nor that of their patterns changes what matches. */

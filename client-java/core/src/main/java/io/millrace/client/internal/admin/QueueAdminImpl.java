@@ -11,6 +11,8 @@ import io.millrace.client.internal.network.Api;
 import io.millrace.client.internal.util.Checks;
 import io.millrace.client.internal.util.Deadline;
 import io.millrace.client.internal.util.Futures;
+import io.millrace.common.ErrorCode;
+import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.QueueAlterRequest;
@@ -86,7 +88,8 @@ final class QueueAdminImpl implements QueueAdmin {
     return admin.deliver(
         found.thenCompose(
             queue -> {
-              Declarations.check(spec, QueueConversions.spec(queue));
+              Declarations.check(
+                  spec, QueueConversions.spec(queue), queue.getSelectionVersion() > 0);
               return describe(queue, deadline);
             }));
   }
@@ -102,7 +105,42 @@ final class QueueAdminImpl implements QueueAdmin {
         admin
             .toAnyBroker(Api.QUEUE_ALTER, deadline, ctx -> request.setContext(ctx).build())
             .thenCompose(altered -> find(queue, deadline))
-            .thenApply(queues -> QueueConversions.spec(queues.get(0))));
+            .thenCompose(queues -> awaitSelection(queues.get(0), change, deadline)));
+  }
+
+  /** A leader describes its partition only after it has committed the new selection. */
+  private CompletableFuture<QueueSpec> awaitSelection(
+      QueueInfo queue, QueueChange change, Deadline deadline) {
+    if (change.filters().isEmpty()
+        && change.dedupWindow().isEmpty()
+        && change.ordered().isEmpty()
+        && change.blockKeyOnFailure().isEmpty()) {
+      return CompletableFuture.completedFuture(QueueConversions.spec(queue));
+    }
+    return describe(queue, deadline)
+        .thenApply(
+            described -> {
+              if (!described.errors().isEmpty()) {
+                throw new MillraceException(
+                    ErrorCode.OUTCOME_UNKNOWN,
+                    "the change is stored, but not all partitions follow it yet; repeat it to wait for "
+                        + String.join("; ", described.errors()));
+              }
+              return described.spec();
+            });
+  }
+
+  @Override
+  public CompletableFuture<QueueSpec> preview(String queue, QueueChange change) {
+    var request =
+        QueueListRequest.newBuilder()
+            .setQueue(Checks.queueName(queue))
+            .setPreview(QueueConversions.changes(Checks.notNull("change", change)));
+    return admin.deliver(
+        admin
+            .toAnyBroker(
+                Api.QUEUE_LIST, context.newDeadline(), ctx -> request.setContext(ctx).build())
+            .thenApply(response -> QueueConversions.spec(response.getQueues(0))));
   }
 
   @Override

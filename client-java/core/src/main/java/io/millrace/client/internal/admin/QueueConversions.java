@@ -47,7 +47,12 @@ final class QueueConversions {
             .setDeadLetterExpired(spec.deadLetterExpired())
             .setDedupWindowMillis(Checks.millis("dedupWindow", spec.dedupWindow(), 0))
             .setStartAtLatest(spec.startAtLatest());
-    for (QueueSpec.Filter filter : spec.filters()) {
+    return withFilters(settings, spec.filters());
+  }
+
+  private static QueueSettings withFilters(
+      QueueSettings.Builder settings, List<QueueSpec.Filter> filters) {
+    for (QueueSpec.Filter filter : filters) {
       settings.addFiltersBuilder().setHeader(filter.header()).addAllPatterns(filter.patterns());
     }
     return settings.build();
@@ -61,6 +66,12 @@ final class QueueConversions {
     millis("max backoff", change.maxBackoff()).ifPresent(changes::setMaxBackoffMillis);
     millis("ttl", change.ttl()).ifPresent(changes::setTtlMillis);
     change.deadLetterExpired().ifPresent(changes::setDeadLetterExpired);
+    change.ordered().ifPresent(changes::setOrdered);
+    change.blockKeyOnFailure().ifPresent(changes::setBlockKeyOnFailure);
+    millis("dedupWindow", change.dedupWindow()).ifPresent(changes::setDedupWindowMillis);
+    change
+        .filters()
+        .ifPresent(all -> changes.setFiltersOf(withFilters(QueueSettings.newBuilder(), all)));
     return changes.build();
   }
 
