@@ -13,6 +13,7 @@ import io.millrace.broker.cluster.LeaderCaller;
 import io.millrace.broker.cluster.LeaderDirectory;
 import io.millrace.broker.cluster.controller.LeaderMover;
 import io.millrace.broker.cluster.metadata.MetadataRaftGroup;
+import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.Scheduler;
@@ -53,6 +54,7 @@ import java.util.TreeMap;
 import java.util.concurrent.Executor;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -287,12 +289,20 @@ public final class BrokerServices {
   }
 
   /**
-   * Reports that any partition may have lost acknowledged entries, and durably marks their replicas
-   * for a resync. Call it from {@link Extension#install}.
+   * Reports that replicas may have lost acknowledged entries, and durably marks them for a resync.
+   * Call it from {@link Extension#install}.
+   *
+   * @param replicas tests the name of a replica's directory
+   * @param knownEnds offsets that the logs are known to have reached, by the same names
    */
-  public void reportLostAcks(String reason) throws IOException {
+  public void reportLostAcks(Predicate<String> replicas, Map<String, Long> knownEnds, String reason)
+      throws IOException {
     broker.raft.hardState.saveIncomplete(
-        group -> !group.startsWith(MetadataRaftGroup.NAME), reason);
+        group ->
+            !group.startsWith(MetadataRaftGroup.NAME)
+                && replicas.test(ReplicaId.directoryName(group)),
+        group -> knownEnds.getOrDefault(ReplicaId.directoryName(group), 0L),
+        reason);
   }
 
   /** Returns the quota for the committed offsets on this broker. */

@@ -2,6 +2,7 @@ package io.millrace.journal;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.millrace.protocol.batch.BatchHeader;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -51,6 +52,18 @@ record Append(byte[] name, long position, byte[] bytes) {
 
   Path segmentIn(Path dataDir) {
     return dataDir.resolve(new String(name, UTF_8));
+  }
+
+  /** Returns the offset after the last record in these batches, or 0 if they have no record. */
+  long nextOffset() {
+    ByteBuffer batches = ByteBuffer.wrap(bytes);
+    long next = 0;
+    for (int at = 0;
+        BatchHeader.isIntact(batches, at);
+        at += (int) BatchHeader.sizeInBytes(batches, at)) {
+      next = BatchHeader.isControl(batches, at) ? next : BatchHeader.nextOffset(batches, at);
+    }
+    return next;
   }
 
   long end() {

@@ -10,6 +10,7 @@ import io.millrace.jraft.RaftPools;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -38,7 +39,8 @@ import org.slf4j.LoggerFactory;
  *
  * <p>The journal may refuse an append at any time, and the log then fsyncs by itself. That covers a
  * journal that is full, not created yet or <em>retired</em>. It is retired after an I/O error, at
- * shutdown, and if it is left from a crash. The next flush deletes a retired journal.
+ * shutdown, and if it is left from a crash. The next flush deletes a retired journal, or
+ * quarantines it if it is corrupt.
  *
  * <p>Thread-safe. The locks are taken in the order flush lock, file lock, this object.
  */
@@ -59,7 +61,9 @@ final class Journal {
 
   /** Marks the replicas for repair. The journal is kept until this has returned. */
   interface CorruptionHandler {
-    void corrupt(String reason) throws IOException;
+    /** See {@link io.millrace.broker.BrokerServices#reportLostAcks}. */
+    void corrupt(Predicate<String> replicas, Map<String, Long> knownEnds, String reason)
+        throws IOException;
   }
 
   /** The newest copy of a segment file. */
@@ -86,6 +90,7 @@ final class Journal {
   /** The appends that wait for the same fsync. */
   private static final class Commit {
     final List<Append> appends = new ArrayList<>();
+    final List<String> replicas = new ArrayList<>();
     final CompletableFuture<Boolean> durable = new CompletableFuture<>();
     int bytes;
   }
@@ -108,6 +113,9 @@ final class Journal {
   private JournalFile file;
 
   private volatile boolean accepting;
+
+  /** Whether the file is corrupt, and may have the last copies of some records. */
+  private volatile boolean quarantine;
 
   // Guarded by this.
   private final Map<Path, Copied> segments = new LinkedHashMap<>();
@@ -159,8 +167,10 @@ final class Journal {
           LOG.warn("{}. Nothing is lost, because the page cache still had all records", reason);
         } else {
           LOG.error(
-              "{}. Every partition must resync before it votes; see `cluster status`", reason);
-          handler.corrupt(reason);
+              "{}. The partitions that used it must resync before they vote; see `cluster status`",
+              reason);
+          handler.corrupt(marker.loadReplicas(), knownEnds(found), reason);
+          quarantine = stored.size() > 0;
         }
       }
       file = found;
@@ -170,6 +180,18 @@ final class Journal {
       }
     }
     maintain();
+  }
+
+  /** Returns the offset after the last record that has an intact copy, for each replica. */
+  private Map<String, Long> knownEnds(JournalFile found) throws IOException {
+    Map<String, Long> ends = new HashMap<>();
+    found.forEach(
+        each -> ends.merge(replicaOf(each.segmentIn(dataDir)), each.nextOffset(), Math::max));
+    return ends;
+  }
+
+  static String replicaOf(Path segment) {
+    return segment.getParent().getFileName().toString();
   }
 
   /**
@@ -231,6 +253,7 @@ final class Journal {
       commit = queued;
       first = commit.appends.isEmpty();
       commit.appends.add(append);
+      commit.replicas.add(segment.replica());
       commit.bytes += append.encodedSize();
       segments.put(segment.path(), new Copied(segment, append.end()));
     }
@@ -268,6 +291,7 @@ final class Journal {
     boolean durable = false;
     try {
       if (accepting && !commit.appends.isEmpty()) {
+        marker.list(commit.replicas);
         durable = file.commit(commit.appends);
         if (file.isHalfFull()) {
           scheduleMaintenance();
@@ -440,6 +464,14 @@ final class Journal {
   }
 
   private void deleteFiles() throws IOException {
+    if (quarantine) {
+      Path kept =
+          dataDir.resolve("journal.corrupt"); // Replaces an earlier one, to bound the space.
+      disk.rename(path, kept);
+      quarantine = false;
+      disk.syncDirectory(dataDir);
+      LOG.warn("Quarantined the corrupt journal as {}", kept);
+    }
     for (Path each : List.of(marker.path(), path, pending.path())) {
       disk.deleteIfExists(each);
       disk.syncDirectory(each.getParent());
@@ -484,7 +516,7 @@ final class Journal {
     try {
       JournalFile formatted = JournalFile.format(created, bytes);
       disk.syncDirectory(dataDir);
-      marker.write();
+      marker.create();
       synchronized (fileLock) {
         file = formatted;
         accepting = true;

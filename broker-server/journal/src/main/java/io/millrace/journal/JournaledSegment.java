@@ -9,6 +9,7 @@ import java.nio.ByteBuffer;
 import java.nio.channels.ClosedChannelException;
 import java.nio.file.Path;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -17,9 +18,17 @@ final class JournaledSegment extends ForwardingFile {
 
   private static final Logger LOG = LoggerFactory.getLogger(JournaledSegment.class);
 
+  /**
+   * A file fsyncs this many appends by itself, unless it gets a record first. Every election
+   * appends an entry, so even an idle partition would otherwise depend on the journal.
+   */
+  static final int IDLE_APPENDS = 8;
+
   private final Journal journal;
   private final Path path;
   private final byte[] name;
+  private final String replica;
+  private final AtomicInteger idleAppendsLeft = new AtomicInteger(IDLE_APPENDS);
 
   private volatile boolean hasUnsyncedCopies;
 
@@ -36,11 +45,16 @@ final class JournaledSegment extends ForwardingFile {
     super(file);
     this.journal = journal;
     this.path = path;
+    this.replica = Journal.replicaOf(path);
     this.name = journal.nameOf(path).getBytes(UTF_8);
   }
 
   Path path() {
     return path;
+  }
+
+  String replica() {
+    return replica;
   }
 
   boolean hasFailed() {
@@ -56,11 +70,17 @@ final class JournaledSegment extends ForwardingFile {
     if (!file.readFully(ByteBuffer.wrap(bytes), position) || file.hasBadBlocks()) {
       return null;
     }
+    var append = new Append(name, position, bytes);
+    if (idleAppendsLeft.get() > 0 && append.nextOffset() == 0) {
+      idleAppendsLeft.decrementAndGet();
+      return null;
+    }
+    idleAppendsLeft.set(0);
     if (!hasUnsyncedCopies) {
       unsyncedFrom = position;
     }
     hasUnsyncedCopies = true;
-    return journal.add(this, new Append(name, position, bytes));
+    return journal.add(this, append);
   }
 
   @Override

@@ -1,5 +1,6 @@
 package io.millrace.journal;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
@@ -17,6 +18,9 @@ import io.millrace.broker.log.RecoveryHint;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.log.SharedSync;
 import io.millrace.broker.log.segment.LogIdentity;
+import io.millrace.common.Compression;
+import io.millrace.protocol.batch.BatchHeader;
+import io.millrace.protocol.batch.BatchWriter;
 import io.millrace.protocol.batch.ControlBatch;
 import io.millrace.protocol.batch.ControlType;
 import java.io.IOException;
@@ -26,11 +30,13 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.Queue;
 import java.util.Random;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.Test;
@@ -66,6 +72,8 @@ class JournalTest {
     final List<TreeMap<Long, byte[]>> acked =
         Stream.generate(TreeMap<Long, byte[]>::new).limit(LOGS).toList();
     final Random random = new Random(1);
+    Predicate<String> affected;
+    Map<String, Long> knownEnds;
     Journal journal;
     Disk disk;
 
@@ -91,7 +99,12 @@ class JournalTest {
       device.createDirectory(DataLayout.raft(DATA));
       journal = new Journal(device, DATA, Runnable::run);
       disk = new JournaledDisk(device, DATA, journal);
-      journal.recover(corruptions::add);
+      journal.recover(
+          (replicas, ends, reason) -> {
+            affected = replicas;
+            knownEnds = ends;
+            corruptions.add(reason);
+          });
       journal.start(() -> BLOCKS * JournalFile.BLOCK_BYTES, commits::add, background::add);
     }
 
@@ -116,7 +129,9 @@ class JournalTest {
       random.nextBytes(value);
       List<SharedSync> syncs = new ArrayList<>();
       for (PartitionLog log : logs) {
-        ByteBuffer batch = ControlBatch.encode(ControlType.METADATA.code(), value);
+        var writer = new BatchWriter(Compression.NONE, BatchHeader.SIZE);
+        writer.tryAppend(0, null, value, List.of());
+        ByteBuffer batch = writer.build(-1, (short) -1, -1);
         log.write(List.of(new BatchEntry(log.lastIndex() + 1, 1, batch)));
         syncs.add(log.startSharedSync());
       }
@@ -130,6 +145,25 @@ class JournalTest {
         }
         acked.get(log).put(logs[log].lastIndex(), value);
       }
+    }
+
+    /** Appends an entry without a record, and returns whether the journal has taken it. */
+    boolean appendControl(int log) throws IOException {
+      ByteBuffer batch = ControlBatch.encode(ControlType.METADATA.code(), new byte[1]);
+      logs[log].write(List.of(new BatchEntry(logs[log].lastIndex() + 1, 1, batch)));
+      SharedSync sync = logs[log].startSharedSync();
+      runAll(commits);
+      if (sync == null) {
+        logs[log].sync();
+      } else {
+        sync.finish();
+      }
+      runAll(background);
+      return sync != null;
+    }
+
+    boolean isAffected(int log) {
+      return affected.test(directory(log).getFileName().toString());
     }
 
     void appendDirectly(int log) throws IOException {
@@ -197,7 +231,8 @@ class JournalTest {
         for (var entry : acked.get(log).entrySet()) {
           ByteBuffer batch = logs[log].read(entry.getKey());
           assertThat(batch).as("entry %d of log %d", entry.getKey(), log).isNotNull();
-          assertThat(ControlBatch.decode(batch).value().toByteArray()).isEqualTo(entry.getValue());
+          assertThat(ISO_8859_1.decode(batch).toString())
+              .contains(new String(entry.getValue(), ISO_8859_1));
         }
       }
     }
@@ -479,6 +514,51 @@ class JournalTest {
     }
   }
 
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void lostJournalSparesAnIdleLogUnlessTheMarkerIsCorruptToo(boolean corruptMarker)
+      throws IOException {
+    var storage = Storage.inUse(0);
+    storage.device.restart();
+    storage.start();
+    for (int i = 0; i <= JournaledSegment.IDLE_APPENDS; i++) {
+      storage.appendControl(0);
+    }
+    assertThat(storage.appendControl(0)).isTrue();
+    storage.appendControl(1);
+    storage.device.powerLoss();
+    storage.device.lose(FILE);
+    if (corruptMarker) {
+      storage.device.flip(DataLayout.journalMarker(DATA), 20, 0);
+    }
+    storage.recoverJournal();
+
+    assertThat(storage.isAffected(0)).isTrue();
+    assertThat(storage.isAffected(1)).isEqualTo(corruptMarker);
+  }
+
+  @Test
+  void corruptJournalIsQuarantinedAndTellsHowFarEachLogReached() throws IOException {
+    boolean interrupted = true;
+    for (long step = 1; interrupted; step++) {
+      var storage = Storage.inUse(step);
+      storage.rounds(2);
+      storage.device.powerLoss();
+      storage.device.flip(FILE, 100, 0);
+      byte[] corrupt = storage.device.content(FILE);
+      storage.device.killAfter(step);
+      runUntilFault(storage::recoverJournal);
+      interrupted = storage.device.isDead();
+      storage.device.powerLoss();
+      storage.recoverJournal();
+
+      assertThat(storage.device.content(DATA.resolve("journal.corrupt"))).isEqualTo(corrupt);
+      if (!interrupted) {
+        assertThat(storage.knownEnds.values()).containsExactly(4L, 4L, 4L);
+      }
+    }
+  }
+
   private static void assertReported(Consumer<SimulatedDisk> damage) throws IOException {
     var storage = Storage.inUse(0);
     storage.rounds(1);
@@ -486,5 +566,6 @@ class JournalTest {
     damage.accept(storage.device);
     storage.recoverJournal();
     assertThat(storage.corruptions).singleElement().asString().startsWith(FILE + " is corrupt");
+    assertThat(List.of(0, 1, 2)).allMatch(storage::isAffected);
   }
 }

@@ -101,7 +101,7 @@ class CommandLineTest {
         Arguments.of(
             "partition salvage t/0 --accept-loss-from -5",
             "--accept-loss-from -5 must not be negative"),
-        Arguments.of("partition salvage t", "'t' names no partition; use a name such as t/0"),
+        Arguments.of("partition salvage t --accept-loss-from 5", "needs one partition"),
         Arguments.of("partition verify t/x", "'t/x' is not NAME or NAME/PARTITION"),
         Arguments.of("partition reassign t/0 --rebalance", "partition 0 requires --to"),
         Arguments.of("produce t/0,1", "takes one partition of t, not [0, 1]"),

@@ -16,6 +16,7 @@ import java.util.regex.Pattern;
  * lock, last-run, reserve    see DirectoryLock, LastRunFile and DiskSpace
  * clock                      the elapsed time; see ClockFile
  * journal, raft/journal.id   recent appends of partitions, until a clean shutdown
+ * journal.corrupt            the last corrupt journal, until an operator deletes it
  * pending-admin              an administrator that is not in the metadata yet
  * raft/votes.a, votes.b      hard state of all Raft groups
  * raft/peers, .copy          known incarnations of the other brokers

@@ -20,6 +20,7 @@ import io.millrace.client.producer.RecordMetadata;
 import io.millrace.embedded.ClusterFixture;
 import io.millrace.protocol.message.ReplicaHealth;
 import io.millrace.protocol.message.ReplicaStatus;
+import io.millrace.tools.TestTerminal;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -122,6 +123,22 @@ abstract class DiskFaultTestBase {
         RecordMetadata ack = acks.get(i).get();
         acknowledged.put(ack.offset(), values.get(i));
       }
+    }
+  }
+
+  /** Runs a command line that must succeed, and returns its output. */
+  String run(String line) {
+    String bootstrap = " --bootstrap " + String.join(",", cluster.bootstrap());
+    var finished = new TestTerminal(directory).run((line + bootstrap).split(" "));
+    assertThat(finished.exitCode()).as(finished.err()).isZero();
+    return finished.out();
+  }
+
+  void losePower() throws IOException {
+    disks.values().forEach(SimulatedDisk::kill);
+    for (int id : cluster.ids()) {
+      cluster.kill(id);
+      disks.get(id).powerLoss();
     }
   }
 

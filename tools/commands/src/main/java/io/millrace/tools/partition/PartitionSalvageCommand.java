@@ -8,16 +8,19 @@ import io.millrace.protocol.message.PartitionSalvageRequest;
 import io.millrace.protocol.message.PartitionSalvageResponse;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.PartitionSelection;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -29,7 +32,7 @@ import picocli.CommandLine.Parameters;
     name = "salvage",
     description = {
       "Show which records can be kept when no replica can repair a corrupt partition.",
-      "With --accept-loss-from, the replicas combine their readable records, truncate at"
+      "With --apply or --accept-loss-from, the replicas combine their readable records, truncate at"
           + " the first unrecoverable one and quarantine the old files. Each broker remembers"
           + " the decision until its replica is healthy. Repeat the command for brokers that"
           + " were down.",
@@ -42,44 +45,116 @@ final class PartitionSalvageCommand extends ClientCommand {
   private static final List<String> COLUMNS =
       List.of("broker", "state", "corruptOffsets", "keptToOffset", "readableToOffset", "waitsFor");
 
-  @Parameters(paramLabel = "TOPIC/P", description = "Partition, for example orders/0.")
+  @Parameters(
+      arity = "0..1",
+      paramLabel = "TOPIC[/P]",
+      description = "A partition, such as orders/0, or all leaderless partitions of a topic.")
   private String argument;
+
+  @Option(names = "--all", description = "All leaderless partitions.")
+  private boolean all;
+
+  @Option(names = "--apply", description = "Accept the loss that the report shows.")
+  private boolean apply;
 
   @Option(
       names = "--accept-loss-from",
       paramLabel = "OFFSET",
-      description = "Accept the loss of records at or after this offset. Default: report only")
+      description = "For one partition: accept only the loss of records at or after this offset.")
   private Long acceptLossFrom;
 
-  @Option(names = "--dry-run", description = "Only report, even with --accept-loss-from.")
-  private boolean dryRun;
-
-  private String topic;
-  private int partition;
+  @Mixin private DryRun dryRun;
 
   @Override
   protected void run() throws InterruptedException {
-    PartitionSelection selected = PartitionSelection.parse(argument);
-    topic = selected.name();
-    partition = selected.partition();
+    if (all == (argument != null)) {
+      throw new UsageException("give either TOPIC[/P] or --all");
+    }
     if (acceptLossFrom != null && acceptLossFrom < 0) {
       throw new UsageException("--accept-loss-from " + acceptLossFrom + " must not be negative");
     }
+    PartitionSelection selected = all ? null : PartitionSelection.parse(argument);
+    if (selected != null && !selected.partitions().isEmpty()) {
+      salvageOne(selected.name(), selected.partition());
+    } else if (acceptLossFrom == null) {
+      salvageLeaderless();
+    } else {
+      throw new UsageException("--accept-loss-from needs one partition; use --apply for several");
+    }
+  }
+
+  /** What the replicas of a partition can keep, by broker. Unreachable ones are missing. */
+  private record Report(
+      String name,
+      String group,
+      TopicDescription.Partition replicas,
+      Map<Integer, PartitionSalvageResponse> plans) {}
+
+  private Report report(String topic, int partition) throws InterruptedException {
     TopicDescription described = Topics.existing(admin(), topic, requestTimeout());
     Topics.requirePartition(topic, partition, described.partitions().size());
     TopicDescription.Partition replicas = described.partitions().get(partition);
     String group = "t-" + described.id() + "-" + partition;
-    Map<Integer, PartitionSalvageResponse> plans = request(replicas, group, null);
-    Loss loss = Loss.of(plans);
+    return new Report(topic + "/" + partition, group, replicas, request(replicas, group, null));
+  }
+
+  /** Leaves out a partition with an unreachable replica, because that one may have every record. */
+  private void salvageLeaderless() throws InterruptedException {
+    if (!all) {
+      Topics.existing(admin(), argument, requestTimeout());
+    }
+    int broker = await(admin().describeCluster()).respondingBroker();
+    Rows rows = Rows.of("partition", "knownToOffset", "keptToOffset", "knownLost", "lostOffsets");
+    List<Report> reports = new ArrayList<>();
+    List<String> errors = new ArrayList<>();
+    for (var each :
+        RecoverCommand.withoutLeader(await(operations().brokerMetadata(broker)), List.of())) {
+      if (!all && !each.topic().equals(argument)) {
+        continue;
+      }
+      Report report = report(each.topic(), each.partition());
+      Loss loss = Loss.of(report.plans());
+      if (report.plans().size() < report.replicas().replicas().size()) {
+        errors.add(each + " has an unreachable replica; start it, or see `partition recover`");
+      } else if (loss == null) {
+        errors.add(each + " has no leader, but no replica waits for repair; try again");
+      } else {
+        rows.add(
+            report.name(),
+            loss.knownNextOffset(),
+            loss.keptNextOffset(),
+            loss.records(),
+            loss.text());
+        reports.add(report);
+      }
+    }
+    output().rows(rows);
+    if (!apply && !reports.isEmpty()) {
+      progress().step("nothing was changed; use --apply to accept this loss");
+    } else if (!dryRun.stops(progress())) {
+      for (Report report : reports) {
+        try {
+          execute(report);
+        } catch (CommandException e) {
+          errors.add(report.name() + ": " + e.getMessage());
+        }
+      }
+    }
+    failIfIncomplete(errors);
+  }
+
+  private void salvageOne(String topic, int partition) throws InterruptedException {
+    Report report = report(topic, partition);
+    Loss loss = Loss.of(report.plans());
     var fields = new LinkedHashMap<String, Object>();
     fields.put("topic", topic);
     fields.put("partition", partition);
-    fields.put("replicas", rows(replicas, plans));
+    fields.put("replicas", rows(report.replicas(), report.plans()));
     fields.put("keptToOffset", loss == null ? null : loss.keptNextOffset());
     fields.put("keptFromOffset", loss == null || !loss.atLogStart() ? null : loss.keptFromOffset());
     fields.put("lostOffsets", loss == null ? null : loss.text());
-    if (acceptLossFrom != null) {
-      fields.put("salvaging", execute(replicas, group, plans));
+    if (apply || acceptLossFrom != null) {
+      fields.put("salvaging", execute(report));
     }
     output().fields(fields);
     failIf(loss == null);
@@ -123,17 +198,14 @@ final class PartitionSalvageCommand extends ClientCommand {
     }
   }
 
-  private boolean execute(
-      TopicDescription.Partition replicas,
-      String group,
-      Map<Integer, PartitionSalvageResponse> plans)
-      throws InterruptedException {
-    Loss loss = Loss.of(plans);
+  private boolean execute(Report report) throws InterruptedException {
+    Loss loss = Loss.of(report.plans());
     if (loss == null) {
       throw new CommandException(
-          "no replica of " + topic + "/" + partition + " is waiting for repair; nothing to do");
+          "no replica of " + report.name() + " is waiting for repair; nothing to do");
     }
-    if (loss.keptNextOffset() < acceptLossFrom) {
+    long lossFrom = acceptLossFrom == null ? loss.keptNextOffset() : acceptLossFrom;
+    if (loss.keptNextOffset() < lossFrom) {
       throw new CommandException(
           "only records "
               + (loss.atLogStart()
@@ -143,10 +215,11 @@ final class PartitionSalvageCommand extends ClientCommand {
               + acceptLossFrom
               + "; nothing was changed");
     }
-    if (dryRun) {
+    if (dryRun.stops(progress())) {
       return false;
     }
-    List<Integer> missed = notAcceptedBy(plans, request(replicas, group, acceptLossFrom));
+    List<Integer> missed =
+        notAcceptedBy(report.plans(), request(report.replicas(), report.group(), lossFrom));
     if (!missed.isEmpty()) {
       throw new CommandException(
           "salvage was not confirmed by "

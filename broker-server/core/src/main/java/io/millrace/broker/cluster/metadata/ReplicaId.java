@@ -17,13 +17,18 @@ public record ReplicaId(UUID topicId, int partition, int idx) implements Compara
     return new RaftGroupId(topicId, partition);
   }
 
-  /** Returns the name of the partition's Raft group and directory. */
+  /** Returns the name of the partition's Raft group. */
   public String raftGroupName() {
     return raftGroupName(topicId, partition);
   }
 
   public static String raftGroupName(UUID topicId, int partition) {
     return "t-" + topicId + "-" + partition;
+  }
+
+  /** Returns the name of the directory that belongs to a {@link #raftGroupName}. */
+  public static String directoryName(String raftGroupName) {
+    return raftGroupName.substring("t-".length());
   }
 
   ReplicaKey toKey() {

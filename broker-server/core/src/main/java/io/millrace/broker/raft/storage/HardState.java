@@ -88,6 +88,11 @@ public record HardState(GroupRecord record) {
     return lossPermittedFrom() >= 0;
   }
 
+  /** Returns an offset that the log had reached before it lost entries, or 0. */
+  public long knownNextOffset() {
+    return record.getKnownNextOffset();
+  }
+
   /** Returns the offset from which an operator accepts the loss of unrecoverable records, or -1. */
   public long lossPermittedFrom() {
     return record.getLossPermittedFrom() - 1;

@@ -29,6 +29,7 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import java.util.function.ToLongFunction;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -215,19 +216,25 @@ public final class HardStateStore implements AutoCloseable {
             record -> {
               record.setHealth(health).setReason(reason).clearCorruptIndex();
               if (health == StoredHealth.STORED_OK) {
-                record.clearLossPermittedFrom().clearStoppedAt();
+                record.clearLossPermittedFrom().clearStoppedAt().clearKnownNextOffset();
               }
             }));
   }
 
   /** Records that replicas may have lost acknowledged entries, and must resync. */
-  public void saveIncomplete(Predicate<String> groups, String reason) throws IOException {
+  public void saveIncomplete(
+      Predicate<String> groups, ToLongFunction<String> knownNextOffset, String reason)
+      throws IOException {
     List<CompletableFuture<Void>> all = new ArrayList<>();
     synchronized (this) {
       for (String group : states.keySet().stream().filter(groups).toList()) {
         StoredHealth health =
             state(group).isJoining() ? StoredHealth.STORED_JOINING : StoredHealth.STORED_NO_VOTE;
-        all.add(change(group, record -> record.setHealth(health).setReason(reason)));
+        long known = Math.max(state(group).knownNextOffset(), knownNextOffset.applyAsLong(group));
+        all.add(
+            change(
+                group,
+                record -> record.setHealth(health).setReason(reason).setKnownNextOffset(known)));
       }
     }
     for (CompletableFuture<Void> one : all) {

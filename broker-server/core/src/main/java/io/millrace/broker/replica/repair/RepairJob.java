@@ -163,7 +163,7 @@ public final class RepairJob {
               .setWaiting(true)
               .setStep(status().getStep())
               .setKnownNextIndex(log.lastIndex() + 1)
-              .setKnownNextOffset(log.logEndOffset())
+              .setKnownNextOffset(Math.max(log.logEndOffset(), target.state().knownNextOffset()))
               .setKeptNextIndex(log.lastIndex() + 1)
               .setKeptNextOffset(log.logEndOffset());
       if (target.logIfOpen() == null) {

@@ -97,7 +97,8 @@ final class ResyncPlanner {
     String unreachable = unreachable(otherVoters, peers);
     if (!unreachable.isEmpty()) {
       return Choice.waitFor(
-          "without a leader all logs must be compared; no response from broker %s", unreachable);
+          "without a leader all logs must be compared; no response from broker %s. Start it, or give up the records that only it has: `partition recover --all --lost %s`",
+          unreachable, unreachable.replace(" ", ""));
     }
 
     Set<Integer> unusable = new TreeSet<>();
@@ -113,7 +114,7 @@ final class ResyncPlanner {
     if (!unusable.isEmpty()) {
       return Choice.waitFor(
           "no majority is healthy, and the replica on broker %s has lost entries that may be"
-              + " the last copies; restore its files or run `partition salvage`",
+              + " the last copies; restore its files or run `partition salvage --all`",
           join(unusable));
     }
     return peers.stream()
