@@ -3,6 +3,7 @@ package io.millrace.cluster.storage;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.BrokerInternals;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.client.admin.FsyncPolicy;
@@ -72,6 +73,7 @@ class CorruptJournalIT extends DiskFaultTestBase {
       cluster.start(id);
     }
     for (int id : cluster.ids()) {
+      cluster.await("metadata", BrokerInternals.servicesOf(cluster.broker(id))::isCaughtUp);
       await(id, "the remedy", replica -> replica.toString().contains("partition salvage --all"));
     }
     cluster.await("the idle topic", () -> cluster.leaderOf("idle", 0) != 0);

@@ -2,6 +2,7 @@ package io.millrace.cluster.storage;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.millrace.broker.BrokerInternals;
 import io.millrace.client.admin.FsyncPolicy;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
@@ -25,6 +26,7 @@ class UnsyncedPowerLossIT extends DiskFaultTestBase {
     cluster.start(2);
     String remedy = "partition recover --all --lost 3";
     for (int id : List.of(1, 2)) {
+      cluster.await("metadata", BrokerInternals.servicesOf(cluster.broker(id))::isCaughtUp);
       await(id, "the remedy", replica -> replica.getResync().getStep().contains(remedy + "`"));
     }
     assertThat(leads(1) || leads(2)).isFalse();
@@ -33,6 +35,7 @@ class UnsyncedPowerLossIT extends DiskFaultTestBase {
     produce(5);
     cluster.start(3);
     awaitAllOk();
-    assertWhole();
+    awaitEqualEnds();
+    readAll();
   }
 }
