@@ -27,7 +27,6 @@ import io.millrace.protocol.message.QueueAlterRequest;
 import io.millrace.protocol.message.QueueCreateRequest;
 import io.millrace.protocol.message.QueueCreateResponse;
 import io.millrace.protocol.message.QueueDeleteRequest;
-import io.millrace.protocol.message.QueueDeleteResponse;
 import io.millrace.protocol.message.QueueDescribeRequest;
 import io.millrace.protocol.message.QueueDescribeResponse;
 import io.millrace.protocol.message.QueueInfo;
@@ -185,16 +184,14 @@ public record QueueApis(
   }
 
   /** Deletes a queue, and keeps its topics. */
-  public CompletableFuture<QueueDeleteResponse> delete(QueueDeleteRequest header) {
+  public CompletableFuture<BareResponse> delete(QueueDeleteRequest header) {
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
     return service
         .metadata
         .submit(Queues.deleteCommand(queue), Deadlines.millisFor(header.getContext()))
         .thenApply(
             result ->
-                QueueDeleteResponse.newBuilder()
-                    .setContext(MetadataResults.toContext(result))
-                    .build());
+                BareResponse.newBuilder().setContext(MetadataResults.toContext(result)).build());
   }
 
   private void list(RequestContext request, Responder responder) {

@@ -72,7 +72,6 @@ import io.millrace.protocol.message.QueueAlterRequest;
 import io.millrace.protocol.message.QueueCreateRequest;
 import io.millrace.protocol.message.QueueCreateResponse;
 import io.millrace.protocol.message.QueueDeleteRequest;
-import io.millrace.protocol.message.QueueDeleteResponse;
 import io.millrace.protocol.message.QueueDescribeRequest;
 import io.millrace.protocol.message.QueueDescribeResponse;
 import io.millrace.protocol.message.QueueListRequest;
@@ -150,7 +149,7 @@ public enum ApiKind {
   GROUP_ERASE(28, GroupEraseRequest.parser(), GroupEraseResponse.parser()),
   QUEUE_ALTER(29, QueueAlterRequest.parser(), BareResponse.parser()),
   QUEUE_CREATE(30, QueueCreateRequest.parser(), QueueCreateResponse.parser()),
-  QUEUE_DELETE(31, QueueDeleteRequest.parser(), QueueDeleteResponse.parser()),
+  QUEUE_DELETE(31, QueueDeleteRequest.parser(), BareResponse.parser()),
   QUEUE_LIST(32, QueueListRequest.parser(), QueueListResponse.parser()),
   QUEUE_RECEIVE(33, QueueReceiveRequest.parser(), QueueReceiveResponse.parser()),
   QUEUE_SETTLE(34, QueueSettleRequest.parser(), QueueSettleResponse.parser()),

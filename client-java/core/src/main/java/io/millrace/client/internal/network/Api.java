@@ -28,7 +28,6 @@ import io.millrace.protocol.message.PartitionDigestsResponse;
 import io.millrace.protocol.message.PartitionSalvageResponse;
 import io.millrace.protocol.message.ProduceResponse;
 import io.millrace.protocol.message.QueueCreateResponse;
-import io.millrace.protocol.message.QueueDeleteResponse;
 import io.millrace.protocol.message.QueueDescribeResponse;
 import io.millrace.protocol.message.QueueListResponse;
 import io.millrace.protocol.message.QueuePurgeResponse;
@@ -90,7 +89,7 @@ public record Api<R extends Message>(ApiKind kind, Effect effect) {
 
   public static final Api<QueueCreateResponse> QUEUE_CREATE = once(ApiKind.QUEUE_CREATE);
   public static final Api<BareResponse> QUEUE_ALTER = once(ApiKind.QUEUE_ALTER);
-  public static final Api<QueueDeleteResponse> QUEUE_DELETE = once(ApiKind.QUEUE_DELETE);
+  public static final Api<BareResponse> QUEUE_DELETE = once(ApiKind.QUEUE_DELETE);
   public static final Api<QueueListResponse> QUEUE_LIST = readOnly(ApiKind.QUEUE_LIST);
   public static final Api<QueueReceiveResponse> QUEUE_RECEIVE = idempotent(ApiKind.QUEUE_RECEIVE);
   public static final Api<QueueSettleResponse> QUEUE_SETTLE = idempotent(ApiKind.QUEUE_SETTLE);
