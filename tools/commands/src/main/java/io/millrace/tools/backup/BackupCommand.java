@@ -11,6 +11,7 @@ import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.BackupRequest;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Stopwatch;
 import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.topic.Topics;
@@ -35,6 +36,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -88,8 +90,7 @@ public final class BackupCommand extends ClientCommand {
           "Write a snapshot even if some partitions are unavailable. Names them, and exits with 1.")
   private boolean partial;
 
-  @Option(names = "--dry-run", description = "Only show what --keep would delete.")
-  private boolean dryRun;
+  @Mixin private DryRun dryRun;
 
   /** What this run has failed to do. */
   private final Set<String> failures = new LinkedHashSet<>();
@@ -105,11 +106,11 @@ public final class BackupCommand extends ClientCommand {
 
   @Override
   protected void run() throws IOException, InterruptedException {
-    if (keep == null ? pruneOnly || dryRun : keep < 1) {
+    if (keep == null ? pruneOnly || dryRun.isSet() : keep < 1) {
       throw new UsageException("pruning needs --keep with a number of 1 or more");
     }
     directory = new BackupDirectory(path);
-    if (dryRun) {
+    if (dryRun.stops(progress())) {
       output().fields(prune());
       return;
     }
@@ -147,7 +148,7 @@ public final class BackupCommand extends ClientCommand {
     catalog.damaged().forEach(this::warn);
     List<Integer> intact =
         new ArrayList<>(catalog.entries().stream().map(Catalog.Entry::number).toList());
-    if (dryRun && !pruneOnly) {
+    if (dryRun.isSet() && !pruneOnly) {
       intact.add(snapshots.lastKey() + 1); // The snapshot that the run would add.
     }
     failIfIncomplete(intact.isEmpty() ? catalog.damaged() : List.of());
@@ -168,7 +169,7 @@ public final class BackupCommand extends ClientCommand {
                   newer >= count ? "now" : "in " + Formats.count(count - newer, "run")));
     }
     List<Integer> kept = intact.subList(Math.max(0, intact.size() - count), intact.size());
-    if (!dryRun) {
+    if (!dryRun.isSet()) {
       directory.prune(kept);
     }
     Map<String, Object> fields = new LinkedHashMap<>();

@@ -14,6 +14,7 @@ import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.RestoreRequest.Step;
 import io.millrace.tools.cli.ClientCommand;
 import io.millrace.tools.cli.CommandException;
+import io.millrace.tools.cli.DryRun;
 import io.millrace.tools.cli.Output.Rows;
 import io.millrace.tools.cli.UsageException;
 import java.io.IOException;
@@ -32,6 +33,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -44,7 +46,7 @@ import picocli.CommandLine.Parameters;
     description = {
       "Bring back the topics, groups, queues and users of a backup.",
       "It verifies the backup first, and replaces a topic only if that never had a record.",
-      "If it is interrupted, run it again."
+      "If it is interrupted, run it again. --dry-run verifies the files even without a cluster."
     })
 public final class RestoreCommand extends ClientCommand {
 
@@ -57,8 +59,7 @@ public final class RestoreCommand extends ClientCommand {
   @Option(names = "--list", description = "Only list the snapshots. Needs no cluster.")
   private boolean list;
 
-  @Option(names = "--dry-run", description = "Only verify the files. Needs no cluster.")
-  private boolean dryRun;
+  @Mixin private DryRun dryRun;
 
   @Option(
       names = "--snapshot",
@@ -144,14 +145,15 @@ public final class RestoreCommand extends ClientCommand {
   private void cancel() throws IOException, InterruptedException {
     RestorePlan plan =
         new Brokers(admin(), requestTimeout())
-            .askLeader(dryRun ? Step.PREVIEW : Step.END, 0, RestoreSpec.getDefaultInstance())
+            .askLeader(
+                dryRun.isSet() ? Step.PREVIEW : Step.END, 0, RestoreSpec.getDefaultInstance())
             .getPlan();
     boolean unfinished = plan.getId() != 0 && !plan.getPublished();
     Map<String, Object> fields = new LinkedHashMap<>();
     fields.put(
         "unfinishedTopics",
         unfinished ? plan.getTopicsList().stream().map(TopicImage::getName).toList() : List.of());
-    fields.put("cancelled", unfinished && !dryRun);
+    fields.put("cancelled", unfinished && !dryRun.isSet());
     output().fields(fields);
   }
 
@@ -246,7 +248,7 @@ public final class RestoreCommand extends ClientCommand {
       checkUnambiguous(snapshots, ClusterCut.topicNames(whole));
     }
     Cut selection = select(whole, snapshots.lastKey());
-    Cut cut = dryRun ? selection : withoutOccupiedNames(selection);
+    Cut cut = dryRun.isSet() ? selection : withoutOccupiedNames(selection);
     List<StoredPartition> partitions =
         SnapshotPartition.allOf(cut).stream()
             .map(each -> new StoredPartition(directory, each, newNameOf(each.topic().getName())))
@@ -269,7 +271,7 @@ public final class RestoreCommand extends ClientCommand {
     fields.put("time", Catalog.timeOf(cut));
     fields.put("topics", ClusterCut.topicNames(cut).size());
     fields.put("verifiedBytes", verified.bytes());
-    if (dryRun) {
+    if (dryRun.stops(progress())) {
       preview(specOf(cut, partitions), partitions);
     } else {
       var transfer = new Transfer("uploaded", progress());
