@@ -114,8 +114,11 @@ public final class SegmentCursor {
     }
     int delta = BatchHeader.lastOffsetDelta(batch, at);
     int count = BatchHeader.recordCount(batch, at);
-    // A batch without records stands for the offsets that a damaged backup has lost.
-    if (BatchHeader.isControl(batch, at) ? delta != -1 || count != 0 : delta < 0 || count < 0) {
+    // A header alone stands for the offsets that a damaged backup has lost.
+    int minCount = size == BatchHeader.SIZE ? 0 : 1;
+    if (BatchHeader.isControl(batch, at)
+        ? delta != -1 || count != 0
+        : delta < 0 || count < minCount) {
       return count + " records with last offset delta " + delta;
     }
     return null;
