@@ -183,6 +183,9 @@ final class Dispatcher implements PartitionChooser.Candidate {
   }
 
   private void load() {
+    if (engine != null) {
+      return; // A second entry was committed while the first call waited for the disk.
+    }
     if (partition.readableEnd() < openHighWatermark) {
       // Inherited deliveries may refer to records that the local disk has yet to write.
       thread.schedule(1, () -> guarded(this::load));

@@ -28,8 +28,14 @@ final class QueueState {
   /** The approximate heap usage of a delivery and its map entry, without strings. */
   static final int DELIVERY_BYTES = 160;
 
-  /** Fits about 25 selections with short filters. The last two are kept whatever their size. */
-  private static final int MAX_SELECTION_BYTES = 1024;
+  /**
+   * Up to this size, selections are also kept for finished records, whose message ids may still
+   * count. It fits about 25 with short filters.
+   */
+  private static final int SPARE_SELECTION_BYTES = 1024;
+
+  /** Above this size, the oldest selection is dropped even if it has unfinished records. */
+  private static final int MAX_SELECTION_BYTES = 64 << 10;
 
   private final long id;
   private final NavigableMap<Long, Delivery> deliveries = new TreeMap<>();
@@ -113,11 +119,23 @@ final class QueueState {
     } else if (next.getVersion() > selections.get(selections.size() - 1).getVersion()) {
       selections.removeIf(unused -> unused.getFirstOffset() >= next.getFirstOffset());
       selections.add(next);
-      while (selections.size() > 2
-          && selections.stream().mapToInt(Selection::getSerializedSize).sum()
-              > MAX_SELECTION_BYTES) {
-        selections.remove(0);
+      trimSelections();
+    }
+  }
+
+  /** Always keeps the last two. */
+  private void trimSelections() {
+    int bytes = selections.stream().mapToInt(Selection::getSerializedSize).sum();
+    for (int i = 0; i < selections.size() - 2 && bytes > SPARE_SELECTION_BYTES; ) {
+      if (nextUnfinished(selections.get(i).getFirstOffset())
+          < selections.get(i + 1).getFirstOffset()) {
+        i++;
+      } else {
+        bytes -= selections.remove(i).getSerializedSize();
       }
+    }
+    while (selections.size() > 2 && bytes > MAX_SELECTION_BYTES) {
+      bytes -= selections.remove(0).getSerializedSize();
     }
   }
 

@@ -186,6 +186,17 @@ class QueueEngineTest {
   }
 
   @Example
+  void unreadRecordsKeepTheirFiltersThroughManyChanges() {
+    start(keyFilter("a"));
+    for (int i = 0; i < 200; i++) {
+      append("never", Map.of());
+      alter(keyFilter("b" + i));
+    }
+    catchUp();
+    assertThat(peek(9)).isEmpty();
+  }
+
+  @Example
   void newDedupWindowAppliesOnlyToLaterRecords() {
     start(QueueSettings.newBuilder());
     appendJob("a");
