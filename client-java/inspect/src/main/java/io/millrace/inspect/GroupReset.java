@@ -62,7 +62,8 @@ public record GroupReset(String group, String topic, List<Change> changes, Strin
    * Reads the group's offsets and changes nothing. Blocks for up to the client's request timeout.
    *
    * @throws IllegalArgumentException if the position is malformed
-   * @throws MillraceException if a partition is unavailable, or ends below its new offset
+   * @throws io.millrace.common.MillraceException if a partition is unavailable, or ends below its
+   *     new offset
    */
   public static GroupReset plan(
       Admin admin, String group, String topic, String to, Duration timeout)

@@ -22,6 +22,8 @@ import java.util.List;
 import java.util.concurrent.Semaphore;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * The console's changes. They use the user's client, so the brokers check its ACLs. Thread-safe.
@@ -43,6 +45,11 @@ final class Actions {
   record Sent(int partition, long offset) {}
 
   record ResetDone(List<GroupReset.Change> changes, String undoCommand) {}
+
+  private static final Logger LOG = LoggerFactory.getLogger(Actions.class);
+
+  /** The event log would cut a longer text, which also gets the user's name. */
+  private static final int MAX_EVENT_CHARS = 700;
 
   private final MillraceClient client;
   private final Semaphore redriving;
@@ -127,9 +134,13 @@ final class Actions {
             .map(broker -> new BrokerAddress(broker.host(), broker.port()).toString())
             .collect(Collectors.joining(","));
     String undo = reset.undoCommand(List.of("--bootstrap=" + brokers));
+    // This comes first, because a reset that fails may have changed something.
+    LOG.info("Resetting a group's offsets. To go back: {}", undo);
     Calls.await(reset.apply(client.admin(), false));
+    String event = "reset group %s in %s. To go back: ".formatted(reset.group(), reset.topic());
     events.accept(
-        "reset group %s in %s. To go back: %s".formatted(reset.group(), reset.topic(), undo));
+        event
+            + (event.length() + undo.length() <= MAX_EVENT_CHARS ? undo : "see this broker's log"));
     return new ResetDone(reset.changes(), undo);
   }
 

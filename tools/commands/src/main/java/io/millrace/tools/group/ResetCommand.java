@@ -16,9 +16,11 @@ import io.millrace.tools.cli.UsageException;
 import io.millrace.tools.records.StartPoint;
 import io.millrace.tools.topic.Topics;
 import java.time.DateTimeException;
+import java.time.Instant;
 import java.time.ZoneId;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
@@ -113,13 +115,17 @@ final class ResetCommand extends ClientCommand {
     var existing = before.groups().stream().filter(each -> each.name().equals(group)).findAny();
     checkMembers(existing.map(GroupAdmin.Group::members).orElse(0));
     output().rows(Rows.of(GroupReset.Change.class, reset.changes()));
+    boolean isNew = before.brokerErrors().isEmpty() && existing.isEmpty();
+    if (isNew && dryRun.isSet()) {
+      progress().step("group %s does not exist, and would be created", group);
+    }
     if (dryRun.stops(progress())) {
       return;
     }
     // This comes first and ignores --quiet, because a reset that fails may have changed something.
     context.terminal().err().println("to go back: " + reset.undoCommand(optionsToRepeat()));
     await(reset.apply(admin(), force));
-    if (before.brokerErrors().isEmpty() && existing.isEmpty()) {
+    if (isNew) {
       progress()
           .step("created group " + group + "; its first consumer will start at these offsets");
     }
@@ -140,10 +146,15 @@ final class ResetCommand extends ClientCommand {
   /** Without these options, the way back could lead to another cluster. */
   private List<String> optionsToRepeat() {
     List<String> options = new ArrayList<>(force ? List.of("--force") : List.of());
-    for (String name : List.of("--bootstrap", "--home", "--credentials")) {
-      Object value = command.findOption(name).getValue();
-      if (value != null) {
-        options.add(name + "=" + value);
+    boolean namesHome = command.findOption("--home").getValue() != null;
+    for (String name : List.of("bootstrap", "home", "credentials")) {
+      Object value = command.findOption("--" + name).getValue();
+      if (value == null
+          && !(namesHome && name.equals("bootstrap"))) { // --home overrides that variable.
+        value = context.terminal().environment().get("MILLRACE_" + name.toUpperCase(Locale.ROOT));
+      }
+      if (value != null && !value.toString().isBlank()) {
+        options.add("--" + name + "=" + value);
       }
     }
     return options;
@@ -154,7 +165,9 @@ final class ResetCommand extends ClientCommand {
       return target.latest ? OffsetSpec.latest() : OffsetSpec.earliest();
     }
     try {
-      return OffsetSpec.atTime(StartPoint.time(target.time, ZoneId.systemDefault()));
+      long millis = StartPoint.time(target.time, ZoneId.systemDefault());
+      progress().step("--to-time is %s", Instant.ofEpochMilli(millis));
+      return OffsetSpec.atTime(millis);
     } catch (DateTimeException | ArithmeticException e) {
       throw new UsageException(
           "--to-time '"

@@ -91,6 +91,11 @@ final class AlterCommand extends ClientCommand {
 
   private Plan plan(TopicChange change) throws InterruptedException {
     TopicDescription old = Topics.existing(admin(), topic, requestTimeout());
+    if (dryRun.isSet() && partitions != null && partitions < old.partitions().size()) {
+      throw new CommandException(
+          "topic %s has %d partitions, and cannot shrink to %d",
+          topic, old.partitions().size(), partitions);
+    }
     var plan = new Plan();
     change.partitions().ifPresent(n -> plan.add(topic, "partitions", old.partitions().size(), n));
     change.replicas().ifPresent(n -> plan.add(topic, "replicas", old.replicas(), n));

@@ -176,7 +176,11 @@ final class Declarations {
     compare.expect("deadLetterExpired", declared.deadLetterExpired(), queue.deadLetterExpired());
   }
 
-  /** Returns true only if a filter passes every record that the declared filters pass. */
+  /**
+   * Returns true only if a filter passes every record that the declared filters pass. It reads each
+   * declared pattern as a key and matches it against the filter, where only {@code #} may match a
+   * {@code #}. So {@code order.#} passes all of {@code order.*}, but not the reverse.
+   */
   private static boolean passesAll(QueueSpec.Filter filter, QueueSpec declared) {
     var regex = new StringJoiner("|");
     for (String pattern : filter.patterns()) {
