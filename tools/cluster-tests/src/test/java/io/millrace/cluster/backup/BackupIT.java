@@ -295,6 +295,9 @@ class BackupIT {
     assertThat(backups.fail("backup", original, "--topic", topic))
         .contains("could not be copied again", ".snapshot is damaged");
     backUp("--keep=1");
+
+    damage(backups.files(".snapshot").get(0));
+    assertThat(backups.fail("backup", replacement, "--keep=1")).contains("another directory");
   }
 
   @Test

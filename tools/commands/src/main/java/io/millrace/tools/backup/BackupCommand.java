@@ -214,7 +214,10 @@ public final class BackupCommand extends ClientCommand {
     return selected.isEmpty() || selected.contains(topic);
   }
 
-  /** Returns null if there is none. */
+  /**
+   * Returns null for a new directory. Fails if all snapshots are damaged, because pruning would
+   * then take every file for unused, even those of another cluster.
+   */
   private Cut newestIntactSnapshot() throws IOException {
     for (Path file : directory.snapshots().descendingMap().values()) {
       try {
@@ -222,6 +225,11 @@ public final class BackupCommand extends ClientCommand {
       } catch (BackupDirectory.DamagedFileException e) {
         failures.add(e.getMessage());
       }
+    }
+    if (!failures.isEmpty()) {
+      throw new CommandException(
+          "%.1000s; put an intact copy in its place, or use another directory",
+          String.join("; ", failures));
     }
     return null;
   }
