@@ -238,7 +238,11 @@ public final class Reconciler {
         return; // Wait until the previous replica has been deleted.
       }
       if (directory == DirectoryState.FOREIGN) {
-        if (!current || !quarantineRetired(target)) {
+        if (!current) {
+          markNotStarted(target, "its directory belongs to another replica; waiting for metadata");
+        } else if (quarantineRetired(target)) {
+          step(target, current, toCreate, toReport, lost); // The directory is free now.
+        } else {
           markNotStarted(
               target, "its directory belongs to another replica; move the directory away");
         }

@@ -382,6 +382,29 @@ class ReconcilerTest {
     assertThat(replicas.deletions).isEqualTo(1);
   }
 
+  /** The partition was recovered while this broker was down, and then got a replica here again. */
+  @Test
+  void replacesARetiredReplicaInOnePassOnceCaughtUp() {
+    metadata.commit(Commands.create("orders", ORDERS, List.of(1, 2, 3)));
+    pass();
+    pass();
+    metadata.commit(
+        MetadataCommands.lossAccepted(
+            new RaftGroupId(ORDERS, 0), new RaftMember(1, 0), 3, 0, "lost"));
+    metadata.commit(
+        MetadataCommands.setTargets(
+            metadata.truth(), Map.of(new RaftGroupId(ORDERS, 0), List.of(1, 2, 3))));
+    restart();
+    caughtUp = false;
+    pass();
+    assertThat(replicas.marks.values()).singleElement().asString().contains("waiting");
+
+    caughtUp = true;
+    pass();
+    assertThat(replicas.quarantined()).containsExactly(REPLICA);
+    assertThat(replicas.directories()).hasSize(1);
+  }
+
   /** The partition was recovered and then deleted while this broker was down. */
   @Test
   void deletesRetiredReplicasOfADeletedTopic() {
