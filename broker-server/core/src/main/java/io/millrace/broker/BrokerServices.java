@@ -128,7 +128,7 @@ public final class BrokerServices {
     return restorers;
   }
 
-  /** Returns the check that asks a topic's leaders for its records. */
+  /** Returns the check that asks a topic's leaders whether it has ever had a record. */
   public EmptyTopicCheck emptyTopicCheck() {
     return new EmptyTopicCheck(broker.partitions.barriers);
   }

@@ -67,6 +67,11 @@ class GroupCommandIT {
                     .succeed("group reset billing --topic orders --to-latest --dry-run".split(" "))
                     .err())
             .contains("has members (1)");
+        assertThat(
+                cluster
+                    .succeed("group reset biling --topic orders --to-latest --dry-run".split(" "))
+                    .err())
+            .contains("would be created");
         assertThat(cluster.fail("group", "delete", "billing")).contains("GROUP_ACTIVE");
         cluster.succeed(
             "group", "reset", "billing", "--topic", "orders", "--to-earliest", "--force");

@@ -8,7 +8,10 @@ import org.jspecify.annotations.Nullable;
 /** Identifies a batch of an idempotent producer. A retry has the same id. */
 public record BatchId(long producerId, short epoch, int firstSequence, int lastSequence) {
 
-  /** The epoch of an id from {@link #ofContent}. It is below that of every producer. */
+  /**
+   * The epoch of an id from {@link #ofContent}. Real epochs start at 0, so the restored state of a
+   * producer never fences it, and its next batch replaces that state.
+   */
   public static final short RESTORED_EPOCH = -1;
 
   /**

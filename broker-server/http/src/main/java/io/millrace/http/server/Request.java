@@ -99,7 +99,9 @@ public record Request(
     String value = text(name);
     if (value.length() > maxDigits || !value.matches("[0-9]+")) {
       throw new HttpException(
-          400, "The %s must have 1 to %s digits, but is '%s'".formatted(name, maxDigits, value));
+          400,
+          "The parameter %s must have 1 to %s digits, but is '%s'"
+              .formatted(name, maxDigits, value));
     }
     return Long.parseLong(value);
   }

@@ -131,6 +131,27 @@ class LiveRestoreIT {
   }
 
   @Test
+  void copyUnderAnotherNameEndsTheWarningButNotTheAmbiguity() {
+    backUpAndDelete();
+    create();
+    backups.restore(cluster, "--topic", topic, "--as=copy");
+
+    assertThat(backups.run("backup", cluster, "--topic", topic, "--topic=copy", "--keep=5").err())
+        .doesNotContain("last copy");
+    assertThat(backups.fail("restore", cluster)).contains("--snapshot 1, which has 2 records");
+  }
+
+  @Test
+  void partialDryRunPlansTheTopicsWhoseNamesAreFree() {
+    client.admin().createTopic(TopicSpec.of("unused", 1, 3)).join();
+    backups.backUp(cluster, "--topic", topic, "--topic=unused");
+
+    assertThat(backups.fail("restore", cluster, "--partial", "--dry-run"))
+        .contains("are replaced: unused", "already has records in " + topic)
+        .doesNotContain("could not run");
+  }
+
+  @Test
   void kafkaGroupContinuesAtItsRestoredOffset() {
     try (var consumer = kafkaConsumer()) {
       consumer.subscribe(List.of(topic));

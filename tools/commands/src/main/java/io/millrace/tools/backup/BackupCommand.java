@@ -155,10 +155,10 @@ public final class BackupCommand extends ClientCommand {
     // The run that is the first to warn about a last copy does not also delete it.
     boolean firstWarning =
         !pruneOnly
-            && catalog.deletedTopics().stream()
+            && catalog.onlyInOlderSnapshots().stream()
                 .anyMatch(topic -> intact.indexOf(topic.snapshot()) == intact.size() - 2);
     int count = firstWarning ? Math.max(keep, 2) : keep;
-    for (Catalog.Topic topic : catalog.deletedTopics()) {
+    for (Catalog.Topic topic : catalog.onlyInOlderSnapshots()) {
       int newer = intact.size() - 1 - intact.indexOf(topic.snapshot());
       warn(
           "snapshot %s has the last copy of the deleted topic %s, with %s; --keep deletes it %s"
@@ -402,9 +402,5 @@ public final class BackupCommand extends ClientCommand {
       }
     }
     return total;
-  }
-
-  private void warn(String text) {
-    context.terminal().err().println("warning: " + text);
   }
 }

@@ -34,6 +34,7 @@ final class Catalog {
    */
   record Topic(
       int snapshot,
+      ByteString id,
       String name,
       long records,
       long endOffsets,
@@ -81,7 +82,14 @@ final class Catalog {
                         && copy.getValue().endOffsets <= endOffsets);
       }
       var topic =
-          new Topic(number, image.getName(), records, endOffsets, !copies.isEmpty(), outdated);
+          new Topic(
+              number,
+              image.getId(),
+              image.getName(),
+              records,
+              endOffsets,
+              !copies.isEmpty(),
+              outdated);
       copies.put(image.getId(), topic);
       topics.add(topic);
     }
@@ -105,6 +113,20 @@ final class Catalog {
   /** Describes each of the other snapshots. */
   List<String> damaged() {
     return damaged;
+  }
+
+  /** Returns the {@link #deletedTopics} that the newest snapshot has under no other name either. */
+  List<Topic> onlyInOlderSnapshots() {
+    return deletedTopics().stream().filter(topic -> !hasRenamedCopy(topic)).toList();
+  }
+
+  private boolean hasRenamedCopy(Topic deleted) {
+    return entries.get(entries.size() - 1).topics.stream()
+        .anyMatch(
+            copy ->
+                haveSameOrigin(copy.id, deleted.id)
+                    && copy.endOffsets == deleted.endOffsets
+                    && copy.records >= deleted.records);
   }
 
   /** Returns the last copies of the topics that had records, and were deleted and not restored. */

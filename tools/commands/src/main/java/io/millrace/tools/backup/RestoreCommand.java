@@ -21,7 +21,6 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -121,7 +120,6 @@ public final class RestoreCommand extends ClientCommand {
   /** What this run leaves out. */
   private final List<String> failures = new ArrayList<>();
 
-  private final Set<String> warnings = new HashSet<>();
   private BackupDirectory directory;
 
   @Override
@@ -215,9 +213,7 @@ public final class RestoreCommand extends ClientCommand {
   }
 
   /** Refuses to guess which topic is meant, if a name has also belonged to a deleted one. */
-  private void checkUnambiguous(NavigableMap<Integer, Path> snapshots, List<String> newest)
-      throws IOException {
-    var catalog = new Catalog(directory, snapshots);
+  private void checkUnambiguous(Catalog catalog, int newestNumber, List<String> newest) {
     catalog.damaged().forEach(this::warn);
     List<String> deleted = new ArrayList<>();
     for (Catalog.Topic topic : catalog.deletedTopics()) {
@@ -236,7 +232,7 @@ public final class RestoreCommand extends ClientCommand {
     if (!deleted.isEmpty()) {
       throw new CommandException(
           "%.2000s; say which snapshot you mean (the newest is %d), or see: restore --list",
-          String.join("; ", deleted), snapshots.lastKey());
+          String.join("; ", deleted), newestNumber);
     }
   }
 
@@ -244,17 +240,17 @@ public final class RestoreCommand extends ClientCommand {
   private void verifyAndRestore(NavigableMap<Integer, Path> snapshots)
       throws IOException, InterruptedException {
     Cut whole = readSnapshot(snapshots.lastEntry().getValue());
+    var catalog = new Catalog(directory, snapshots);
     if (number == null) {
-      checkUnambiguous(snapshots, ClusterCut.topicNames(whole));
+      checkUnambiguous(catalog, snapshots.lastKey(), ClusterCut.topicNames(whole));
     }
-    Cut selection = select(whole, snapshots.lastKey());
-    Cut cut = dryRun.isSet() ? selection : withoutOccupiedNames(selection);
+    Cut cut = withoutOccupiedNames(select(whole, snapshots.lastKey()));
     List<StoredPartition> partitions =
         SnapshotPartition.allOf(cut).stream()
             .map(each -> new StoredPartition(directory, each, newNameOf(each.topic().getName())))
             .toList();
     if (includeDeleted) {
-      includeDeleted(partitions, snapshots);
+      includeDeleted(partitions, catalog, snapshots);
     }
     var verified = new Transfer("verified", progress());
     verified.forEach(partitions, each -> each.prepare(verified), () -> {});
@@ -292,9 +288,7 @@ public final class RestoreCommand extends ClientCommand {
     }
   }
 
-  /**
-   * Says what the restore would replace, or why it would fail. Only the files decide the exit code.
-   */
+  /** Says what the restore would replace, or warns that it could not run now. */
   private void preview(RestoreSpec spec, List<StoredPartition> partitions)
       throws IOException, InterruptedException {
     try {
@@ -325,9 +319,18 @@ public final class RestoreCommand extends ClientCommand {
     if (!partial) {
       return cut;
     }
-    var preview =
-        new Brokers(admin(), requestTimeout()).askLeader(Step.PREVIEW, 0, specOf(cut, List.of()));
-    List<String> occupied = preview.getOccupiedNamesList();
+    List<String> occupied;
+    try {
+      occupied =
+          new Brokers(admin(), requestTimeout())
+              .askLeader(Step.PREVIEW, 0, specOf(cut, List.of()))
+              .getOccupiedNamesList();
+    } catch (CommandException | MillraceException e) {
+      if (dryRun.isSet()) {
+        return cut; // A dry run needs no cluster, and its preview reports this failure.
+      }
+      throw e;
+    }
     if (occupied.isEmpty() || occupied.size() == ClusterCut.topicNames(cut).size()) {
       return cut; // If no topic would be left, the plan reports the conflict.
     }
@@ -352,10 +355,10 @@ public final class RestoreCommand extends ClientCommand {
   }
 
   private void includeDeleted(
-      List<StoredPartition> partitions, NavigableMap<Integer, Path> snapshots) throws IOException {
+      List<StoredPartition> partitions, Catalog catalog, NavigableMap<Integer, Path> snapshots)
+      throws IOException {
     Map<String, StoredPartition> byName = new HashMap<>();
     partitions.forEach(each -> byName.put(each.snapshot.toString(), each));
-    var catalog = new Catalog(directory, snapshots);
     failures.addAll(catalog.damaged());
     for (int i = catalog.entries().size() - 1; i >= 0; i--) {
       int snapshot = catalog.entries().get(i).number();
@@ -455,12 +458,6 @@ public final class RestoreCommand extends ClientCommand {
             "%s ends at offset %d instead of %d; see `cluster status`",
             restored, end, restored.endOffset());
       }
-    }
-  }
-
-  private void warn(String text) {
-    if (warnings.add(text)) {
-      context.terminal().err().println("warning: " + text);
     }
   }
 }

@@ -44,7 +44,8 @@ final class StoredPartition {
   private final List<RecordFile> files = new ArrayList<>();
 
   /**
-   * Batches without records that take the offsets of lost entries, by the index of the last one.
+   * A filler is a batch without records that stands in for a run of lost entries. It uses up their
+   * offsets, so that later records keep theirs. The key is the index of the run's last entry.
    */
   private final Map<Long, ByteBuffer> fillers = new HashMap<>();
 

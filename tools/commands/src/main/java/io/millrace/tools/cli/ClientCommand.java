@@ -8,6 +8,8 @@ import io.millrace.inspect.ClusterOperations;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
 import picocli.CommandLine.Mixin;
 
@@ -17,6 +19,7 @@ import picocli.CommandLine.Mixin;
  */
 public abstract class ClientCommand extends Subcommand {
   @Mixin protected ConnectOptions connect;
+  private final Set<String> warnings = ConcurrentHashMap.newKeySet();
   private MillraceClient client;
 
   protected ClientCommand() {}
@@ -44,6 +47,13 @@ public abstract class ClientCommand extends Subcommand {
   /** Returns the result of a call, or rethrows the exception that it failed with. */
   protected final <T> T await(Future<T> call) throws InterruptedException {
     return Calls.await(call, requestTimeout());
+  }
+
+  /** Prints a warning to standard error, unless the same one was printed already. Thread-safe. */
+  protected final void warn(String text) {
+    if (warnings.add(text)) {
+      context.terminal().err().println("warning: " + text);
+    }
   }
 
   /** Fails a command that has printed a partial result because some brokers did not respond. */

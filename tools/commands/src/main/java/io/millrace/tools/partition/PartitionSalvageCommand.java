@@ -1,5 +1,6 @@
 package io.millrace.tools.partition;
 
+import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.client.admin.TopicDescription;
 import io.millrace.common.MillraceException;
 import io.millrace.inspect.Formats;
@@ -43,7 +44,7 @@ import picocli.CommandLine.Parameters;
 final class PartitionSalvageCommand extends ClientCommand {
 
   private static final List<String> COLUMNS =
-      List.of("broker", "state", "corruptOffsets", "keptToOffset", "readableToOffset", "waitsFor");
+      List.of("broker", "state", "corruptOffsets", "keptToOffset", "knownToOffset", "waitsFor");
 
   @Parameters(
       arity = "0..1",
@@ -94,7 +95,7 @@ final class PartitionSalvageCommand extends ClientCommand {
     TopicDescription described = Topics.existing(admin(), topic, requestTimeout());
     Topics.requirePartition(topic, partition, described.partitions().size());
     TopicDescription.Partition replicas = described.partitions().get(partition);
-    String group = "t-" + described.id() + "-" + partition;
+    String group = ReplicaId.raftGroupName(described.id(), partition);
     return new Report(topic + "/" + partition, group, replicas, request(replicas, group, null));
   }
 

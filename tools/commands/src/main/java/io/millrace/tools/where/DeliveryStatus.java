@@ -150,7 +150,7 @@ record DeliveryStatus(
         null,
         null,
         null,
-        "its transaction aborted, so it is never delivered");
+        "its transaction aborted, or a partial restore left it out; it is never delivered");
   }
 
   private DeliveryStatus withDetail(String more) {
