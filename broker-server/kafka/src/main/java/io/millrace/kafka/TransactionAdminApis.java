@@ -3,6 +3,7 @@ package io.millrace.kafka;
 import static java.util.concurrent.CompletableFuture.completedFuture;
 
 import io.millrace.auth.Permission;
+import io.millrace.broker.state.BatchId;
 import io.millrace.broker.state.message.ProducerImage;
 import io.millrace.kafka.protocol.ApiTable;
 import io.millrace.kafka.protocol.Caller;
@@ -168,6 +169,9 @@ record TransactionAdminApis(TransactionCalls transactions, Partitions partitions
       return result;
     }
     for (ProducerImage producer : leader.partition().producers()) {
+      if (producer.getEpoch() == BatchId.RESTORED_EPOCH) {
+        continue; // It has no epoch or sequence until it writes again.
+      }
       long id = producer.getProducerId();
       result
           .activeProducers()

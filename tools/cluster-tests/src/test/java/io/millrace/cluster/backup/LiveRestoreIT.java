@@ -28,6 +28,7 @@ import java.util.Map;
 import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 import java.util.stream.Stream;
+import org.apache.kafka.clients.admin.AdminClient;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.junit.jupiter.api.AutoClose;
@@ -149,6 +150,24 @@ class LiveRestoreIT {
     assertThat(backups.fail("restore", cluster, "--partial", "--dry-run"))
         .contains("are replaced: unused", "already has records in " + topic)
         .doesNotContain("could not run");
+  }
+
+  /** Flink lists the producers before it resumes, and retries a failed request forever. */
+  @Test
+  void kafkaAdminSeesOnlyTheProducersSinceTheRestore() throws Exception {
+    try (var writer = client.transactionalProducer(topic, Serdes.string(), Serdes.string())) {
+      writer.transact(transaction -> transaction.send(ProducerRecord.of(topic, "c")));
+    }
+    backUpAndDelete();
+    backups.restore(cluster);
+    send(topic, "d");
+
+    var partition = new org.apache.kafka.common.TopicPartition(topic, 0);
+    try (var admin =
+        AdminClient.create(Map.of("bootstrap.servers", cluster.kafkaBootstrapServers()))) {
+      var described = admin.describeProducers(List.of(partition)).partitionResult(partition).get();
+      assertThat(described.activeProducers()).hasSize(1);
+    }
   }
 
   @Test
