@@ -30,6 +30,8 @@
         <configuration>
           <!-- These tests run whole clusters, so they do not track every buffer for leaks. -->
           <argLine>@{argLine} ${test.jvm}</argLine>
+          <!-- Shows the score of the planted bugs as it comes in. -->
+          <redirectTestOutputToFile>false</redirectTestOutputToFile>
         </configuration>
       </plugin>
     </plugins>

@@ -1,14 +1,14 @@
 package io.millrace.simulation;
 
-/** What a scenario may use besides one topic with producers and readers. */
+/** What the topics of a scenario may use, besides producers and readers. */
 public enum Feature {
   RETENTION,
   COMPACTION,
   GROUPS,
-  /** Adds partitions to the topic of a consumer group. */
+  /** Adds partitions. */
   GROWTH,
   QUEUES,
   TRANSACTIONS,
-  /** Makes the consistent cuts that a backup needs. */
+  /** Makes backups, and finally restores one into a rebuilt cluster. */
   BACKUP
 }

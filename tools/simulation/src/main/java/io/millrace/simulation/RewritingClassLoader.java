@@ -17,28 +17,41 @@ import org.objectweb.asm.MethodVisitor;
 import org.objectweb.asm.Opcodes;
 
 /**
- * Loads a second copy of the broker, in which JRaft runs on the simulation. JRaft offers no way to
- * inject its clocks, generators and waits, so this loader redirects those calls to {@code
- * JRaftCalls}. The broker's classes stay unchanged. They are loaded here only so that they use this
- * JRaft.
+ * Loads a second copy of the broker and the Java client, which runs on the simulation. JRaft and
+ * the client offer no way to inject their clocks, generators, threads and waits, so this loader
+ * redirects those calls to {@code RedirectedCalls}. The broker's classes stay unchanged. They are
+ * loaded here only so that they use this JRaft.
  */
 final class RewritingClassLoader extends ClassLoader {
 
-  /** JRaft, with the module that replaces its threads. */
+  /**
+   * JRaft, the module that replaces its threads, and the client. The checkers share the client's
+   * descriptions of topics and queues with the first copy.
+   */
   private static final Pattern REWRITTEN =
-      Pattern.compile("(com.alipay.sofa|io.millrace).jraft\\..*");
+      Pattern.compile("(com.alipay.sofa.jraft|io.millrace.(jraft|client(?!.admin)))\\..*");
 
+  /** Leaves out the marks, because scenarios and results carry them from one copy to the other. */
   private static final Pattern COPIED =
       Pattern.compile(
-          "(?s)io.millrace.(broker|auth|queue|transaction|backup|journal|simulation.(platform|cluster))\\..*");
+          "(?s)io.millrace.(?!broker.common.Mark$)(broker|auth|queue|transaction|backup|journal|simulation.(platform|cluster))\\..*");
 
-  private static final String TARGET = "io/millrace/simulation/platform/JRaftCalls";
+  private static final String TARGET = "io/millrace/simulation/platform/RedirectedCalls";
+
+  private static final String CLIENT_LOOP = "io/millrace/client/internal/util/TicksEventLoop";
 
   private static final Set<String> REDIRECTED =
       Set.of(
           "System.nanoTime",
           "System.currentTimeMillis",
           "ThreadLocalRandom.nextInt",
+          "ThreadLocalRandom.nextDouble",
+          "Map.copyOf",
+          "Thread.start",
+          "ThreadPoolExecutor.prestartCoreThread",
+          "LockSupport.parkNanos",
+          "LockSupport.unpark",
+          "Bootstrap.channel",
           "RaftPools.limitedPool",
           "RaftPools.workerPool",
           "ThreadPoolExecutor.execute",
@@ -109,10 +122,19 @@ final class RewritingClassLoader extends ClassLoader {
     return writer.toByteArray();
   }
 
-  /** Turns {@code latch.await()} into {@code JRaftCalls.await(latch)}, and so on. */
+  /** Turns {@code latch.await()} into {@code RedirectedCalls.await(latch)}, and so on. */
   private static final class Redirector extends MethodVisitor {
     Redirector(MethodVisitor next) {
       super(Opcodes.ASM9, next);
+    }
+
+    private static String replaced(String type) {
+      return type.equals(CLIENT_LOOP) ? TARGET + "$ClientLoop" : type;
+    }
+
+    @Override
+    public void visitTypeInsn(int opcode, String type) {
+      super.visitTypeInsn(opcode, replaced(type));
     }
 
     @Override
@@ -123,7 +145,7 @@ final class RewritingClassLoader extends ClassLoader {
             opcode == Opcodes.INVOKESTATIC ? type : "(L" + owner + ";" + type.substring(1);
         super.visitMethodInsn(Opcodes.INVOKESTATIC, TARGET, name, staticType, false);
       } else {
-        super.visitMethodInsn(opcode, owner, name, type, isInterface);
+        super.visitMethodInsn(opcode, replaced(owner), name, type, isInterface);
       }
     }
   }

@@ -1,5 +1,6 @@
 package io.millrace.simulation;
 
+import io.millrace.broker.common.Mark;
 import io.millrace.tools.fault.torture.Fault;
 import io.millrace.tools.fault.torture.Step;
 import java.util.ArrayList;
@@ -22,8 +23,9 @@ import java.util.stream.Stream;
  *
  * @param seed chooses the settings, and every delay and random number of the run
  * @param steps the fault schedule. Every list of steps is valid.
+ * @param aims the moments at which further, short faults may strike
  */
-public record Scenario(long seed, Set<Feature> features, List<Step> steps) {
+public record Scenario(long seed, Set<Feature> features, List<Step> steps, Set<Mark> aims) {
 
   /** Torture's faults, except those of RocksDB, which is not simulated. */
   public static final List<Fault> FAULTS =
@@ -40,6 +42,7 @@ public record Scenario(long seed, Set<Feature> features, List<Step> steps) {
   public Scenario {
     features = Collections.unmodifiableSet(new TreeSet<>(features));
     steps = List.copyOf(steps);
+    aims = Collections.unmodifiableSet(new TreeSet<>(aims));
   }
 
   /**
@@ -50,7 +53,7 @@ public record Scenario(long seed, Set<Feature> features, List<Step> steps) {
     var random = new SplittableRandom(seed).split();
     Set<Feature> features =
         Stream.of(Feature.values())
-            .filter(each -> random.nextInt(5) < 2)
+            .filter(each -> random.nextBoolean())
             .collect(Collectors.toSet());
     List<Fault> faults =
         random.ints(random.nextInt(2, 8), 0, FAULTS.size()).mapToObj(FAULTS::get).toList();
@@ -78,7 +81,12 @@ public record Scenario(long seed, Set<Feature> features, List<Step> steps) {
         steps.add(new Step(fault, choice, millis, then));
       }
     }
-    return new Scenario(seed, features, steps);
+    double share = random.nextInt(4) / 4.0;
+    Set<Mark> aims =
+        Stream.of(Mark.values())
+            .filter(each -> random.nextDouble() < share)
+            .collect(Collectors.toSet());
+    return new Scenario(seed, features, steps, aims);
   }
 
   public boolean hasFault(Fault fault) {
@@ -113,8 +121,12 @@ public record Scenario(long seed, Set<Feature> features, List<Step> steps) {
                 .formatted(nameOf(step.fault()), step.choice(), step.millis(), nameOf(step.then()));
     return equals(of(seed))
         ? command
-        : "%s --features %s --steps %s"
-            .formatted(command, join(features, Scenario::nameOf), join(steps, format));
+        : "%s --features %s --aim %s --steps %s"
+            .formatted(
+                command,
+                join(features, Scenario::nameOf),
+                join(aims, Scenario::nameOf),
+                join(steps, format));
   }
 
   private static String nameOf(Enum<?> value) {

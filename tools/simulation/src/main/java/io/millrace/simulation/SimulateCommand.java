@@ -1,5 +1,6 @@
 package io.millrace.simulation;
 
+import io.millrace.broker.common.Mark;
 import io.millrace.inspect.Formats;
 import io.millrace.tools.cli.CommandException;
 import io.millrace.tools.cli.Progress;
@@ -12,6 +13,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.EnumMap;
+import java.util.EnumSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -29,6 +31,9 @@ import picocli.CommandLine.Option;
       "A seed replays exactly. One seed tells its story. Exits with 1 if a guarantee was violated."
     })
 public final class SimulateCommand extends Subcommand {
+
+  /** The number of seeds after which a mark that was not reached is no longer bad luck. */
+  private static final int SEEDS_FOR_ALL_MARKS = 2000;
 
   @Option(
       names = "--seed",
@@ -65,6 +70,15 @@ public final class SimulateCommand extends Subcommand {
   private List<String> steps;
 
   @Option(
+      names = "--aim",
+      paramLabel = "MARK",
+      split = ",",
+      arity = "0..1",
+      description =
+          "The moments at which further faults strike: any of ${COMPLETION-CANDIDATES}. Give no value for none. Default: chosen by the seed, or none with --steps")
+  private Set<Mark> aims;
+
+  @Option(
       names = "--details",
       description = "Add the brokers' logs and the clients' operations to the story.")
   private boolean details;
@@ -76,7 +90,8 @@ public final class SimulateCommand extends Subcommand {
   private Path reportFile;
 
   // The totals so far.
-  private final Map<RarePath, Integer> reached = new EnumMap<>(RarePath.class);
+  private final Map<Mark, Integer> reached = new EnumMap<>(Mark.class);
+  private final Set<Mark> blackouts = EnumSet.noneOf(Mark.class);
   private int done;
   private double simulatedSeconds;
   private long faults;
@@ -120,21 +135,30 @@ public final class SimulateCommand extends Subcommand {
     if (!last.violations().isEmpty()) {
       throw new CommandException("a guarantee was violated; replay it with: %s", scenario);
     }
-    List<RarePath> missed =
-        Stream.of(RarePath.values())
-            .filter(path -> done >= path.expectedWithinSeeds() && !reached.containsKey(path))
+    List<Mark> missed =
+        Stream.of(Mark.values())
+            .filter(mark -> done >= SEEDS_FOR_ALL_MARKS && !isCovered(mark))
             .toList();
-    if (steps == null && features == null && !missed.isEmpty()) {
-      throw new CommandException("no seed reached %s, so that code is untested", missed);
+    if (steps == null && features == null && aims == null && !missed.isEmpty()) {
+      throw new CommandException("no seed covered %s, so that code is untested", missed);
     }
+  }
+
+  /** A healthy cluster reaches the journal's steps too. Only a power loss puts them to the test. */
+  private boolean isCovered(Mark mark) {
+    boolean isJournalStep =
+        EnumSet.range(Mark.JOURNAL_CREATION, Mark.JOURNAL_DELETION).contains(mark);
+    return isJournalStep ? blackouts.contains(mark) : reached.containsKey(mark);
   }
 
   private Scenario scenarioOf(long number) {
     Scenario chosen = Scenario.of(number);
+    Set<Mark> defaultAims = steps == null ? chosen.aims() : Set.of();
     return new Scenario(
         number,
         features == null ? chosen.features() : features,
-        steps == null ? chosen.steps() : steps.stream().map(Scenario::parseStep).toList());
+        steps == null ? chosen.steps() : steps.stream().map(Scenario::parseStep).toList(),
+        aims == null ? defaultAims : aims);
   }
 
   private void tell(double seconds, String source, String text, boolean detail) {
@@ -149,7 +173,8 @@ public final class SimulateCommand extends Subcommand {
     faults += result.report().faultCount();
     operations += result.report().operationCount();
     hash = 31 * hash + result.hash();
-    result.reached().forEach((path, count) -> reached.merge(path, count, Integer::sum));
+    result.reached().forEach((mark, count) -> reached.merge(mark, count, Integer::sum));
+    blackouts.addAll(result.blackouts());
     return result.report();
   }
 
@@ -162,8 +187,8 @@ public final class SimulateCommand extends Subcommand {
     fields.put("faults", faults);
     fields.put("operations", operations);
     fields.put(
-        "rarePaths",
-        reached.keySet().stream().map(path -> Formats.of(path) + " " + reached.get(path)).toList());
+        "marks",
+        reached.keySet().stream().map(mark -> Formats.of(mark) + " " + reached.get(mark)).toList());
     fields.put("hash", "%016x".formatted(hash));
     fields.put("replayLast", scenario.toString());
     fields.put("violations", last.violations());

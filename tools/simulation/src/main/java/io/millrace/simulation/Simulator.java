@@ -1,7 +1,9 @@
 package io.millrace.simulation;
 
+import io.millrace.broker.common.Mark;
 import io.millrace.tools.fault.torture.Report;
 import java.util.Map;
+import java.util.Set;
 
 /** Runs scenarios, one at a time. */
 public interface Simulator {
@@ -10,10 +12,16 @@ public interface Simulator {
    * What a run has found.
    *
    * @param hash covers the time of every event, and what the clients saw
-   * @param reached how often the brokers took each rare path
+   * @param reached how often the brokers reached each mark
+   * @param blackouts the marks just after which all brokers lost power
    * @param slowLinkBytes the bytes that crossed a link while its bandwidth was limited
    */
-  record Result(Report report, long hash, Map<RarePath, Integer> reached, long slowLinkBytes) {}
+  record Result(
+      Report report,
+      long hash,
+      Map<Mark, Integer> reached,
+      Set<Mark> blackouts,
+      long slowLinkBytes) {}
 
   /** Receives the story of a run. */
   @FunctionalInterface

@@ -1,5 +1,6 @@
 package io.millrace.simulation;
 
+import io.millrace.broker.common.Mark;
 import io.millrace.tools.fault.torture.Step;
 import net.jqwik.api.Arbitraries;
 import net.jqwik.api.Arbitrary;
@@ -36,7 +37,10 @@ class SimulationProperties {
                 Arbitraries.of(Step.Then.class))
             .as(Step::new);
     return Combinators.combine(
-            seeds, Arbitraries.of(Feature.class).set().ofMaxSize(4), steps.list().ofMaxSize(10))
+            seeds,
+            Arbitraries.of(Feature.class).set().ofMaxSize(4),
+            steps.list().ofMaxSize(10),
+            Arbitraries.of(Mark.class).set())
         .as(Scenario::new);
   }
 }

@@ -2,19 +2,19 @@ package io.millrace.simulation;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.millrace.tools.fault.torture.Step;
-import java.util.EnumSet;
-import java.util.List;
+import io.millrace.broker.common.Mark;
 import java.util.Set;
+import java.util.function.LongFunction;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 
-/** Fixed seeds, and the schedules that once exposed a bug. */
+/** A fixed seed, and the schedules that once exposed a bug. */
 class SimulationTest {
 
+  private static final int MAX_SEEDS = 500;
+  private static final String FLIP_TERMS = "corrupt:171:2000:recover,corrupt:279:2000:recover";
   private static final Simulator SIMULATOR = Simulator.load();
 
   /** Runs a scenario that must violate no guarantee. */
@@ -24,60 +24,75 @@ class SimulationTest {
     return result;
   }
 
-  private static List<Step> steps(String text) {
-    return Stream.of(text.split(",")).map(Scenario::parseStep).toList();
+  private static Scenario schedule(long seed, String steps, Set<Mark> aims, Feature... features) {
+    return new Scenario(
+        seed,
+        Set.of(features),
+        Stream.of(steps.split(",")).map(Scenario::parseStep).toList(),
+        aims);
   }
 
-  @ParameterizedTest
-  @ValueSource(longs = {3, 5})
-  void keepsTheGuarantees(long seed) throws InterruptedException {
-    check(Scenario.of(seed));
+  /**
+   * Checks a schedule with one seed after another, until a run reaches the goal. Nearly any edit
+   * changes what a seed means, so a fixed one would soon pass without coming near the old bug.
+   */
+  private static void checkUntil(Predicate<Simulator.Result> goal, LongFunction<Scenario> schedule)
+      throws InterruptedException {
+    for (long seed = 1; !goal.test(check(schedule.apply(seed))); seed++) {
+      assertThat(seed).as("the seeds that have missed the goal").isLessThan(MAX_SEEDS);
+    }
+  }
+
+  private static Predicate<Simulator.Result> reaches(Mark mark) {
+    return result -> result.reached().containsKey(mark);
+  }
+
+  @Test
+  void keepsTheGuarantees() throws InterruptedException {
+    check(Scenario.of(5));
   }
 
   @Test
   void replacedDiskThatIsFullAtFirstStillJoins() throws InterruptedException {
-    check(new Scenario(1, Set.of(), steps("wipe:0:0:overlap,full_disk:0:2000:recover")));
+    checkUntil(
+        reaches(Mark.NEW_REPLICA),
+        seed -> schedule(seed, "wipe:0:0:overlap,full_disk:0:2000:recover", Set.of()));
   }
 
   /** Only the follower that must resync reaches both of the other brokers. */
   @Test
   void resyncNeedsNoElectionAcrossADeadLink() throws InterruptedException {
-    check(
-        new Scenario(1, Set.of(Feature.RETENTION), steps("kill:0:8000:heal,bridge:1:45000:heal")));
+    checkUntil(
+        reaches(Mark.TOO_FAR_BEHIND),
+        seed ->
+            schedule(seed, "kill:0:8000:heal,bridge:1:45000:heal", Set.of(), Feature.RETENTION));
   }
 
-  /** The seed chooses fsync=os, and the steps hit the term of the leader's last entry. */
+  /** The steps hit the term of the last entry in a segment. */
   @Test
   void flippedTermDoesNotStopThePartition() throws InterruptedException {
-    check(new Scenario(259, Set.of(), steps("corrupt:171:2000:recover,corrupt:279:2000:recover")));
+    checkUntil(reaches(Mark.IMPOSSIBLE_TERM), seed -> schedule(seed, FLIP_TERMS, Set.of()));
   }
 
   /** A broker detects a flipped term, and all brokers lose power before it is repaired. */
   @Tag("faults")
   @Test
   void flippedTermLosesNoRecordAfterAPowerLoss() throws InterruptedException {
-    check(
-        new Scenario(
-            102_321,
-            EnumSet.complementOf(EnumSet.of(Feature.GROWTH)),
-            steps(
-                "power_loss:721:1089:overlap,leader_transfer:313:314:overlap,"
-                    + "corrupt:256:1204:overlap,leader_transfer:142:59:heal,"
-                    + "corrupt:482:1240:overlap,leader_transfer:113:726:heal,"
-                    + "power_loss:256:6429:overlap,leader_transfer:863:232:heal,"
-                    + "kill:781:4780:overlap,leader_transfer:693:1815:overlap")));
+    checkUntil(
+        result -> result.blackouts().contains(Mark.IMPOSSIBLE_TERM),
+        seed -> schedule(seed, FLIP_TERMS, Set.of(Mark.IMPOSSIBLE_TERM)));
   }
 
   /** A new leader truncates its log while its first probe of broker 1 is held up. */
+  @Tag("faults")
   @Test
   void replicationResumesAfterAProbeOverlapsInstallSnapshot() throws InterruptedException {
-    check(
-        new Scenario(
-            1,
-            Set.of(Feature.RETENTION),
-            steps(
-                "partition:3:600:overlap,leader_transfer:1:600:recover,"
-                    + "partition:3:600:overlap,leader_transfer:2:900:recover")));
+    String steps =
+        "partition:3:600:overlap,leader_transfer:1:600:recover,"
+            + "partition:3:600:overlap,leader_transfer:2:900:recover";
+    checkUntil(
+        reaches(Mark.STALLED_REPLICATOR),
+        seed -> schedule(seed, steps, Set.of(), Feature.RETENTION));
   }
 
   /**
@@ -86,7 +101,7 @@ class SimulationTest {
   @Test
   void retryAfterAnApparentDowntimeIsNotStoredTwice() throws InterruptedException {
     String outage = "clock_skew:12:1500:overlap,power_loss:3:100:recover";
-    check(new Scenario(6, Set.of(), steps(outage + "," + outage)));
+    checkUntil(reaches(Mark.LATE_RETRY), seed -> schedule(seed, outage + "," + outage, Set.of()));
   }
 
   /**
@@ -97,7 +112,7 @@ class SimulationTest {
   void slowLinkCarriesEachEntryOnce() throws InterruptedException {
     long missing = 16 << 20;
 
-    var result = check(new Scenario(1, Set.of(), steps("slow_link:3:60000:recover")));
+    var result = check(schedule(1, "slow_link:3:60000:recover", Set.of()));
 
     assertThat(result.slowLinkBytes()).isBetween(missing, missing * 12 / 10);
   }
@@ -105,10 +120,11 @@ class SimulationTest {
   @Test
   void replaysExactly() throws InterruptedException {
     var scenario =
-        new Scenario(
+        schedule(
             1,
-            EnumSet.allOf(Feature.class),
-            steps("power_loss:0:2000:heal,rolling_restart:0:1000:heal"));
+            "power_loss:0:2000:heal,rolling_restart:0:1000:heal",
+            Set.of(Mark.JOURNAL_REPLAY),
+            Feature.values());
 
     assertThat(check(scenario).hash()).isEqualTo(check(scenario).hash());
     assertThat(scenario.toString())

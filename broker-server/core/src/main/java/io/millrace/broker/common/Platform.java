@@ -43,6 +43,11 @@ public interface Platform {
         : SystemPlatform.INSTANCE;
   }
 
+  /** Returns what watches the broker from inside. */
+  default Probe probe() {
+    return Probe.NONE;
+  }
+
   // The machine
 
   /** Reads a monotonic clock with an arbitrary origin. */

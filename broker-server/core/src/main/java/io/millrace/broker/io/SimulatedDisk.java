@@ -146,7 +146,6 @@ public final class SimulatedDisk implements Disk {
   private int generation;
   private int boots = 1;
   private volatile Consumer<Path> beforeSync = path -> {};
-  private Consumer<Path> beforeDirectorySync = path -> {};
 
   public SimulatedDisk(long seed) {
     this.random = new Random(seed);
@@ -229,12 +228,6 @@ public final class SimulatedDisk implements Disk {
   /** Sets a hook that runs before every file fsync, outside the lock. */
   public void beforeSync(Consumer<Path> action) {
     beforeSync = action;
-  }
-
-  /** Like {@link #beforeSync}, but the hook also runs for directories, where it must not block. */
-  public synchronized void beforeAnySync(Consumer<Path> action) {
-    beforeSync = action;
-    beforeDirectorySync = action;
   }
 
   public synchronized boolean isDead() {
@@ -556,7 +549,7 @@ public final class SimulatedDisk implements Disk {
 
   @Override
   public synchronized void syncDirectory(Path directory) throws IOException {
-    beforeDirectorySync.accept(directory);
+
     operation();
     // A rename is one journal entry, so both names become durable together.
     settleNames(each -> directory.equals(each.path.getParent()));

@@ -1,5 +1,7 @@
 package io.millrace.broker.log;
 
+import io.millrace.broker.common.Mark;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.log.segment.EpochTable;
 import io.millrace.broker.log.segment.IndexEntry;
 import io.millrace.broker.log.segment.LogSegment;
@@ -167,6 +169,7 @@ final class LogAppender {
     state.view.active().close(cursor, epochs);
     LogSegment next = state.newSegment(cursor.nextSegment());
     SegmentCursor start = next.create(state.identity, cursor.endEntry().logTime(), cursor.term());
+    Probe.mark(Mark.NEW_SEGMENT);
     state.directoryDirty = true;
     List<LogSegment> segments = new ArrayList<>(state.view.segments());
     segments.add(next);

@@ -2,6 +2,8 @@ package io.millrace.broker.partition;
 
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Mark;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.log.LogPrefix.SegmentStats;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.RaftGroup;
@@ -162,6 +164,7 @@ public final class PartitionMaintenance {
 
   /** On the leader, appends a barrier. From now on, no batch with a lower count is accepted. */
   public void appendBarrier(int partitionCount) {
+    Probe.mark(Mark.BARRIER);
     partition.rules().barrierProposed(partitionCount);
     BarrierEntry barrier = BarrierEntry.newBuilder().setPartitionCount(partitionCount).build();
     sequencer.appendControl(ControlBatch.encode(ControlType.BARRIER, barrier), this::logIfFailed);

@@ -3,7 +3,9 @@ package io.millrace.broker.peer;
 import com.google.protobuf.Message;
 import io.millrace.broker.common.Backoff;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.credentials.ClusterSecret;
 import io.millrace.broker.credentials.PeerCredentials;
 import io.millrace.broker.credentials.PeerTls;
@@ -142,6 +144,7 @@ final class PeerConnection {
   private void checkProgress() {
     boolean keepsAlive = channelType == PeerChannel.PEER_DATA;
     if (monitor.tick(isReady() && (keepsAlive || !inFlight.isEmpty()))) {
+      Probe.mark(Mark.SILENT_CONNECTION);
       LOG.warn(
           "The connection to broker {} ({}) makes no progress; reopening it",
           brokerId,

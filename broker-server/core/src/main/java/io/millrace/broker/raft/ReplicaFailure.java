@@ -1,5 +1,7 @@
 package io.millrace.broker.raft;
 
+import io.millrace.broker.common.Mark;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.raft.message.StoredHealth;
 import io.millrace.broker.raft.storage.HardStateStore;
@@ -42,6 +44,7 @@ final class ReplicaFailure {
   /** The log has failed. Corruption needs a repair, and any other error only a restart. */
   void storageFailed(Exception cause) {
     if (cause instanceof CorruptLogException corruption) {
+      Probe.mark(Mark.CORRUPTION);
       String reason = "corrupt log: " + cause.getMessage();
       fail(
           reason,
@@ -54,6 +57,7 @@ final class ReplicaFailure {
 
   /** A committed entry differs from the leader's, so no part of the log can be trusted. */
   void diverged(String reason) {
+    Probe.mark(Mark.CORRUPTION);
     failAs(StoredHealth.STORED_NO_VOTE, reason);
   }
 

@@ -3,6 +3,7 @@ package io.millrace.broker.raft;
 import com.alipay.sofa.jraft.conf.Configuration;
 import com.alipay.sofa.jraft.core.NodeImpl;
 import com.alipay.sofa.jraft.core.State;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
@@ -109,6 +110,9 @@ public final class ReplicaWiring {
     if (checkpoint != null) {
       replica.bridge.restore(checkpoint);
     }
+    String vote = replica.metaStorage.getVotedFor().toString();
+    Probe.current()
+        .starts(spec.groupId(), spec.self().toString(), replica.term(), vote, log.lastIndex());
     if (!node.init(options(storage, snapshots))) {
       // Do not join: that would hang for a node that failed to initialize.
       node.shutdown();

@@ -9,6 +9,8 @@ import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.error.RaftException;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotReader;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
+import io.millrace.broker.common.Mark;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.transport.PeerIds;
 import io.millrace.jraft.RaftPools;
@@ -80,6 +82,8 @@ final class StateMachineBridge extends StateMachineAdapter {
   }
 
   private void applyAll(Iterator iterator) {
+    Probe probe = Probe.current();
+    String group = replica.spec().groupId();
     long bytes = 0;
     while (iterator.hasNext()) {
       assert iterator.getIndex() > appliedIndex && iterator.getTerm() >= appliedTerm
@@ -88,12 +92,14 @@ final class StateMachineBridge extends StateMachineAdapter {
       ProposalCallback local =
           iterator.done() instanceof ProposalClosure proposal ? proposal.callback : null;
       bytes += batch.remaining();
+      probe.applies(group, iterator.getIndex(), iterator.getTerm(), batch);
       stateMachine.apply(iterator.getIndex(), iterator.getTerm(), batch.duplicate(), local);
       appliedTerm = iterator.getTerm();
       appliedIndex = iterator.getIndex();
       iterator.next();
     }
     stateMachine.applyBatchEnd(appliedIndex);
+    probe.hasState(group, appliedIndex, stateMachine::copyOfState);
     observer.entriesApplied();
     announceCommitIndex();
     if (stateMachine.needsCheckpoint()) {
@@ -143,6 +149,8 @@ final class StateMachineBridge extends StateMachineAdapter {
 
   @Override
   public void onLeaderStart(long term) {
+    Probe.mark(Mark.ELECTION);
+    Probe.current().leads(replica.spec().groupId(), replica.spec().self().toString(), term);
     elections.add(Kind.STARTED_LEADING, term, 0, "");
     if (replica.onLeaderStart(term)) {
       replica.setLeader(replica.brokerId());

@@ -2,6 +2,8 @@ package io.millrace.broker.replica;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Mark;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -93,6 +95,7 @@ record ReplicaLoader(
       throw new ReplicaNotStartedException(state.reason());
     }
     if (acksMayBeLost) {
+      Probe.mark(Mark.UNSYNCED_TAIL);
       throw suspect("the machine went down before the log was fsynced");
     }
     if (state.syncFailed() && !spec.syncsBeforeAck(state)) {
@@ -173,6 +176,7 @@ record ReplicaLoader(
       throw corrupt(e); // Recovery trusted a closed segment by its footer.
     }
     if (impossible.isPresent()) {
+      Probe.mark(Mark.IMPOSSIBLE_TERM);
       long index = impossible.getAsLong();
       throw mustResync("corrupt log: entry " + index + " cannot have term " + log.termAt(index));
     }
@@ -181,12 +185,14 @@ record ReplicaLoader(
   /** Marks the replica for repair of an unreadable range. */
   ReplicaNotStartedException corrupt(CorruptLogException corruption) throws IOException {
     String reason = "corrupt log: " + corruption.getMessage();
+    Probe.mark(Mark.CORRUPTION);
     hardState.saveCorruption(spec.groupId(), corruption.firstIndex(), reason);
     return new ReplicaNotStartedException(reason);
   }
 
   /** Marks a replica that may have lost entries anywhere in its log. */
   private ReplicaNotStartedException mustResync(String reason) throws IOException {
+    Probe.mark(Mark.CORRUPTION);
     hardState.saveHealth(spec.groupId(), StoredHealth.STORED_NO_VOTE, reason);
     return new ReplicaNotStartedException(reason);
   }

@@ -1,6 +1,8 @@
 package io.millrace.broker.replica;
 
 import io.micrometer.core.instrument.Timer;
+import io.millrace.broker.common.Mark;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.RecoveryPoint;
 import io.millrace.broker.raft.ReplicaSpec;
@@ -20,6 +22,7 @@ record ReplicaLogListener(HardStateStore hardState, ReplicaSpec spec, Runnable o
   /** Only logs the failure. The failed operation also throws, which stops the replica. */
   @Override
   public void failed(String reason, Throwable cause) {
+    Probe.mark(Mark.FAILED_LOG);
     LOG.error("{}: the log rejects further writes: {}", spec.displayName(), reason, cause);
   }
 

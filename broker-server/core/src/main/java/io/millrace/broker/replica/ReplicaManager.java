@@ -6,8 +6,10 @@ import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import io.millrace.broker.common.ControlLoop;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Meters;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.RateThrottler;
 import io.millrace.broker.log.FsyncPolicy;
@@ -435,6 +437,7 @@ public final class ReplicaManager implements AutoCloseable {
   private void startRepair(ReplicaSlot slot) {
     HardState state = stateOf(slot);
     if (state.isJoining()) {
+      Probe.mark(Mark.NEW_REPLICA);
       LOG.info("{}: copying the log to a new replica", slot.spec.displayName());
     } else {
       LOG.warn("{}: not voting until repaired: {}", slot.spec.displayName(), state.reason());

@@ -25,6 +25,7 @@ public enum Violation {
   TORN("only a part of a transaction took effect"),
   STUCK("a transaction holds back the readers of a partition for good"),
   DIVERGED("replicas hold different entries"),
+  INVARIANT("a replica broke a rule of Raft or of its state machine"),
   UNBOUNDED("a broker queued too many bytes on a connection"),
   INTERNAL_ERROR("a request caused an unexpected exception in a broker"),
   UNAVAILABLE("a broker or client failed, or did not recover in time");

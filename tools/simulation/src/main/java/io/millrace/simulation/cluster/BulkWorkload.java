@@ -1,7 +1,8 @@
 package io.millrace.simulation.cluster;
 
-import io.millrace.protocol.message.TopicSettings;
 import io.millrace.tools.fault.Violation;
+import java.util.List;
+import java.util.Set;
 
 /**
  * Writes large records while a link is slow, much faster than the link carries them. The other
@@ -19,14 +20,21 @@ final class BulkWorkload implements Workload {
 
   BulkWorkload(Run run, Client operator) {
     this.run = run;
-    topic = operator.createTopic("bulk", TopicSettings.newBuilder().setPartitions(PARTITIONS));
-    var producer = new Producer(topic, VALUE_BYTES, operator);
+    topic = new Topic(run, "bulk", 3, Set.of()).create(operator, PARTITIONS);
+    var producer = Producer.start(run, operator, Connection.TIMEOUT_MILLIS);
     run.repeat(
         "bulk producer",
         100,
         client -> {
           if (run.network.hasSlowLink() && acked < MAX_RECORDS) {
-            producer.send(client, acked % PARTITIONS, 0, acked);
+            var write =
+                new Write(
+                    run,
+                    topic.partition(acked % PARTITIONS),
+                    0,
+                    VALUE_BYTES,
+                    Transaction.implicit(run));
+            producer.batchOf(List.of(write), 0).send(client);
             acked++;
           }
         });
@@ -34,11 +42,16 @@ final class BulkWorkload implements Workload {
 
   @Override
   public void verify(Client client) {
-    long stored = 0;
-    for (int partition = 0; partition < PARTITIONS; partition++) {
-      stored += client.latest(topic, partition);
+    for (PartitionModel partition : topic.partitions()) {
+      long stored = client.latest(partition);
+      int sent = partition.writes.size();
+      run.checker.check(
+          stored == sent,
+          stored < sent ? Violation.LOST : Violation.DUPLICATED,
+          "%s has %d of %d records",
+          partition,
+          stored,
+          sent);
     }
-    Violation violation = stored < acked ? Violation.LOST : Violation.DUPLICATED;
-    run.checker.check(stored == acked, violation, "bulk has %d of %d records", stored, acked);
   }
 }

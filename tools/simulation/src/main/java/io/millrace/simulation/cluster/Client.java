@@ -1,10 +1,11 @@
 package io.millrace.simulation.cluster;
 
+import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
+import com.google.protobuf.Parser;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
-import io.millrace.common.TopicPartition;
 import io.millrace.inspect.Formats;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchReader;
@@ -12,7 +13,6 @@ import io.millrace.protocol.batch.InvalidBatchException;
 import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.AlterTopicRequest;
-import io.millrace.protocol.message.CreateTopicRequest;
 import io.millrace.protocol.message.ErrorInfo;
 import io.millrace.protocol.message.FetchPartition;
 import io.millrace.protocol.message.FetchRequest;
@@ -28,7 +28,6 @@ import io.millrace.protocol.message.OffsetRange;
 import io.millrace.protocol.message.RequestContext;
 import io.millrace.protocol.message.TopicChanges;
 import io.millrace.protocol.message.TopicInfo;
-import io.millrace.protocol.message.TopicSettings;
 import io.millrace.simulation.platform.SimulatedProcess;
 import io.millrace.tools.fault.Violation;
 import io.millrace.tools.fault.torture.History;
@@ -57,7 +56,7 @@ final class Client {
    */
   private static final double MAX_RETRY_SECONDS = 900;
 
-  private static final String COORDINATOR = "the coordinator";
+  static final String COORDINATOR = "the coordinator";
 
   /** A broker that is behind, or that has just been replaced, may not know these yet. */
   private static final Set<ErrorCode> NOT_KNOWN_YET =
@@ -82,6 +81,7 @@ final class Client {
   private final Map<Integer, Connection> connections = new HashMap<>();
   private final Map<Object, Integer> leaders = new HashMap<>();
   private Client twin;
+  private boolean woken;
 
   Client(Run run, String name, SimulatedProcess process) {
     this.run = run;
@@ -91,6 +91,26 @@ final class Client {
 
   void sleep(long millis) {
     process.waitUntil(() -> false, TimeUnit.MILLISECONDS.toNanos(millis));
+  }
+
+  /** Runs a task in this client's process. */
+  void start(Runnable task) {
+    process.start(task);
+  }
+
+  void kill() {
+    process.kill();
+  }
+
+  /** Sleeps for a random time, which {@link Run#hurryClients} cuts short. */
+  void pause(int maxMillis) {
+    woken = false;
+    long millis = run.random.nextInt(run.isHurrying() ? maxMillis / 5 : maxMillis);
+    process.waitUntil(() -> woken, TimeUnit.MILLISECONDS.toNanos(millis));
+  }
+
+  void wake() {
+    start(() -> woken = true);
   }
 
   /** Polls a condition, and returns whether it became true in time. */
@@ -106,9 +126,11 @@ final class Client {
     twin = twin == null ? new Client(run, name, process) : twin;
     CompletableFuture<Void> rivalDone =
         CompletableFuture.runAsync(() -> rival.accept(twin), process::start);
-    T result = own.get();
-    process.join(rivalDone);
-    return result;
+    try {
+      return own.get();
+    } finally {
+      process.join(rivalDone);
+    }
   }
 
   // Single requests
@@ -116,15 +138,23 @@ final class Client {
   /** Returns the response, or throws {@link MillraceException}. The payload may be null. */
   Connection.Response exchange(
       int broker, ApiKind kind, Message.Builder request, ByteBuffer payload) {
+    return exchange(broker, kind, request, payload, Connection.TIMEOUT_MILLIS);
+  }
+
+  Connection.Response exchange(
+      int broker, ApiKind kind, Message.Builder request, ByteBuffer payload, int timeoutMillis) {
     if (!connections.containsKey(broker) || !connections.get(broker).isOpen()) {
       var connection = new Connection(process, broker);
       connection.exchange(
-          ApiKind.HELLO, HelloRequest.newBuilder().setMinVersion(1).setMaxVersion(1).build(), null);
+          ApiKind.HELLO,
+          HelloRequest.newBuilder().setMinVersion(1).setMaxVersion(1).build(),
+          null,
+          timeoutMillis);
       connections.put(broker, connection);
     }
     var context = RequestContext.newBuilder().setDeadlineMillis(Connection.TIMEOUT_MILLIS).build();
     request.setField(request.getDescriptorForType().findFieldByNumber(1), context);
-    return connections.get(broker).exchange(kind, request.build(), payload);
+    return connections.get(broker).exchange(kind, request.build(), payload, timeoutMillis);
   }
 
   @SuppressWarnings({"unchecked", "TypeParameterUnusedInFormals"}) // The kind decides the type.
@@ -138,6 +168,25 @@ final class Client {
       call(broker, kind, request);
     } catch (MillraceException e) {
       run.tell(name, "could not: %s", e.text());
+    }
+  }
+
+  /** Runs requests that are expected to fail often, and returns whether they have succeeded. */
+  boolean tryQuietly(Runnable requests) {
+    try {
+      requests.run();
+      return true;
+    } catch (MillraceException e) {
+      run.tellDetail(name, "could not: " + e.getMessage());
+      return false;
+    }
+  }
+
+  static <T> T parse(Parser<T> parser, ByteBuffer payload) {
+    try {
+      return parser.parseFrom(payload);
+    } catch (InvalidProtocolBufferException e) {
+      throw new IllegalStateException(e);
     }
   }
 
@@ -158,11 +207,14 @@ final class Client {
   <T> T retry(String operation, Object target, IntFunction<T> attempt) {
     double start = run.history.seconds();
     for (int failures = 0; ; failures++) {
-      int broker = leaders.computeIfAbsent(target, unknown -> run.anyOf(run.brokers).id());
+      int broker = leaderOf(target);
       long invoked = run.events.now();
       try {
         T result = attempt.apply(broker);
-        String shown = result instanceof Message ? "ok" : String.valueOf(result);
+        String shown =
+            result instanceof Message || result instanceof ByteBuffer
+                ? "ok"
+                : String.valueOf(result);
         record(operation, target + " at broker " + broker + " -> " + shown, invoked, null);
         return result;
       } catch (MillraceException e) {
@@ -181,9 +233,9 @@ final class Client {
     }
   }
 
-  /** Returns the broker at which the last request for a target has succeeded. */
+  /** Returns the broker at which the last request for a target has succeeded, or a random one. */
   int leaderOf(Object target) {
-    return leaders.get(target);
+    return leaders.computeIfAbsent(target, unknown -> run.anyOf(run.brokers).id());
   }
 
   /** A stale partition count needs a new route, which only the caller can choose. */
@@ -204,20 +256,6 @@ final class Client {
   @SuppressWarnings("TypeParameterUnusedInFormals")
   <R extends Message> R askCoordinator(ApiKind kind, Message.Builder request) {
     return retry(Formats.of(kind), COORDINATOR, broker -> this.<R>call(broker, kind, request));
-  }
-
-  /** Creates a topic before the first fault. Its segments are small, so that they roll often. */
-  Topic createTopic(String topic, TopicSettings.Builder settings) {
-    settings.setReplicas(3).setFsync(run.fsync).setSegmentBytes(64 << 10);
-    try {
-      askCoordinator(
-          ApiKind.CREATE_TOPIC,
-          CreateTopicRequest.newBuilder().setName(topic).setSettings(settings));
-    } catch (MillraceException e) {
-      expect(e, ErrorCode.TOPIC_EXISTS); // The first elections took longer than the first attempt.
-    }
-    run.topics.add(topic);
-    return new Topic(topic, describe(topic).getId());
   }
 
   /** Rethrows an error unless it has one of the codes. */
@@ -247,40 +285,41 @@ final class Client {
   }
 
   /** Looks up the latest offset, beginning at a random broker. */
-  long latest(Topic topic, int partition) {
-    leaders.remove(topic.partition(partition));
-    return retry(
-        "latest", topic.partition(partition), broker -> latestAt(broker, topic, partition));
+  long latest(PartitionModel partition) {
+    leaders.remove(partition);
+    return retry("latest", partition, broker -> latestAt(broker, partition));
   }
 
-  long latestAt(int broker, Topic topic, int partition) {
+  long latestAt(int broker, PartitionModel partition) {
     var request = ListOffsetsRequest.newBuilder();
     request
         .addPartitionsBuilder()
-        .setTopicId(topic.id())
-        .setPartition(partition)
+        .setTopicId(partition.topic.id())
+        .setPartition(partition.number)
         .setKind(OffsetKind.OFFSET_LATEST);
     ListOffsetsResponse response = call(broker, ApiKind.LIST_OFFSETS, request);
     check(response.getResults(0).getError());
     return response.getResults(0).getOffset();
   }
 
-  Fetched fetch(Topic topic, int partition, long position) {
+  Fetched fetch(PartitionModel partition, long position) {
     return fetch(
-        topic,
-        FetchRequest.newBuilder(),
-        FetchPartition.newBuilder().setPartition(partition).setPosition(position));
+        partition, FetchRequest.newBuilder(), FetchPartition.newBuilder().setPosition(position));
   }
 
   /** Waits briefly for records. If retention has passed the position, the result moves it on. */
-  Fetched fetch(Topic topic, FetchRequest.Builder request, FetchPartition.Builder from) {
+  Fetched fetch(
+      PartitionModel partition, FetchRequest.Builder request, FetchPartition.Builder from) {
     request
         .setMinBytes(1)
         .setMaxWaitMillis(300)
-        .setMaxBytes(1 << 20)
+        .setMaxBytes(run.random.nextInt(5) == 0 ? 1000 : 1 << 20)
         .setPrefetchRecords(10_000)
-        .addPartitions(from.setTopicId(topic.id()).setProcessed(from.getPosition()));
-    TopicPartition partition = topic.partition(from.getPartition());
+        .addPartitions(
+            from.setTopicId(partition.topic.id())
+                .setPartition(partition.number)
+                .setProcessed(from.getPosition()));
+
     return retry(
         "fetch",
         partition,
@@ -320,22 +359,9 @@ final class Client {
               decode(response.payload()).stream()
                   .filter(record -> record.offset() >= from.getPosition())
                   .toList();
-          records.forEach(
-              record -> run.checker.observed(partition, record.offset(), record.value()));
+
           return new Fetched(records, next, result);
         });
-  }
-
-  /** Reads a partition from its start up to at least its latest offset. */
-  List<RecordView> readAll(Topic topic, int partition) {
-    List<RecordView> records = new ArrayList<>();
-    long end = latest(topic, partition);
-    for (long position = 0; position < end; ) {
-      Fetched fetched = fetch(topic, partition, position);
-      records.addAll(fetched.records);
-      position = fetched.next;
-    }
-    return records;
   }
 
   static List<RecordView> decode(ByteBuffer batches) {

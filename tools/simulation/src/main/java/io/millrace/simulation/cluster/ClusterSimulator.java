@@ -9,6 +9,7 @@ import io.millrace.broker.common.Platform;
 import io.millrace.broker.credentials.ClusterSecretFile;
 import io.millrace.broker.io.LocalDisk;
 import io.millrace.broker.raft.JRaftRuntime;
+import io.millrace.client.internal.util.Ticks;
 import io.millrace.jraft.RaftTimers;
 import io.millrace.simulation.Scenario;
 import io.millrace.simulation.Simulator;
@@ -27,7 +28,9 @@ public final class ClusterSimulator implements Simulator {
 
   public ClusterSimulator() {
     JRaftRuntime.ensureStarted();
-    new RaftTimers(); // Creates the static timer; see JRaftCalls.nanoTime.
+    // Creates the static timer and clock; see RedirectedCalls.nanoTime.
+    new RaftTimers();
+    Ticks.now();
   }
 
   @Override

@@ -51,7 +51,7 @@ final class Connection extends SimpleChannelInboundHandler<Frame> {
   }
 
   /** After a timeout the connection closes, but the request may still reach the broker. */
-  Response exchange(ApiKind kind, Message request, ByteBuffer payload) {
+  Response exchange(ApiKind kind, Message request, ByteBuffer payload, int timeoutMillis) {
     response = null;
     channel.writeAndFlush(
         Frames.encode(
@@ -62,7 +62,7 @@ final class Connection extends SimpleChannelInboundHandler<Frame> {
             request,
             payload == null ? null : Unpooled.wrappedBuffer(payload)));
     process.waitUntil(
-        () -> response != null || !isOpen(), TimeUnit.MILLISECONDS.toNanos(TIMEOUT_MILLIS));
+        () -> response != null || !isOpen(), TimeUnit.MILLISECONDS.toNanos(timeoutMillis));
     if (response == null) {
       process.awaitUninterruptibly(channel.close(), Long.MAX_VALUE);
       throw new RejectedException(ErrorCode.DISCONNECTED, "no response");

@@ -26,7 +26,6 @@ import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeSet;
 import java.util.random.RandomGenerator;
-import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 
 /**
@@ -46,11 +45,13 @@ final class FaultInjector {
   /** The brokers that may not vote in all of their groups until the cluster has recovered. */
   private final Set<Integer> recovering = new TreeSet<>();
 
-  private final Set<Integer> withoutPower = new TreeSet<>();
   private final Set<Integer> losingMessages = new TreeSet<>();
   private String shrunkTopic;
   private boolean hasFaults;
+  private boolean hasFullDisk;
   private boolean hasStarted;
+  private boolean hadWrongClock;
+  private boolean timeKnowable = true;
 
   FaultInjector(Run run) {
     this.run = run;
@@ -64,12 +65,28 @@ final class FaultInjector {
   }
 
   /**
-   * A clock that is set while most brokers are down looks like downtime, and records then expire.
+   * Returns false once a wrong clock has met a restart without a working majority. The brokers then
+   * cannot tell the clock's step from downtime, and durations may end early.
    */
-  boolean mayMistakeClockStepForDowntime() {
-    List<Fault> faults = run.scenario.steps().stream().map(Step::fault).toList();
-    return faults.contains(Fault.CLOCK_SKEW)
-        && (faults.contains(Fault.POWER_LOSS) || Collections.frequency(faults, Fault.KILL) > 1);
+  boolean isTimeKnowable() {
+    return timeKnowable;
+  }
+
+  /**
+   * Returns whether a power loss is within the fault model now. If so, the caller must cause it.
+   */
+  boolean admitPowerLoss(SimulatedBroker broker) {
+    if (losesData(Fault.POWER_LOSS)) {
+      if (!Set.of(broker.id()).containsAll(recovering)) {
+        return false;
+      }
+      recovering.add(broker.id());
+    }
+    return true;
+  }
+
+  boolean hasFullDisk() {
+    return hasFullDisk;
   }
 
   double scheduledSeconds() {
@@ -77,6 +94,8 @@ final class FaultInjector {
   }
 
   void perform(Step step, Client operator) {
+    run.aimedFaults.disarm(operator);
+    awaitStarts(operator);
     if ((losesData(step.fault()) && !recovering.isEmpty()) || step.fault() == Fault.RESIZE) {
       recover(operator);
     } else if (running().isEmpty()) {
@@ -90,25 +109,15 @@ final class FaultInjector {
     run.history.faultStarted(step.fault(), broker.id());
     inject(step.fault(), broker, new SplittableRandom(step.choice()), operator);
     run.progress.restart();
+    run.aimedFaults.arm();
     operator.sleep(1 + step.millis());
     switch (step.then()) {
       case RECOVER -> recover(operator);
       case HEAL -> {
         heal(operator);
-        awaitRepair(operator);
+        operator.sleep(run.random.nextInt(run.random.nextBoolean() ? 20 : 1000));
       }
       case OVERLAP -> {}
-    }
-  }
-
-  /**
-   * Waits briefly for some step of a repair, so that the next fault interrupts it. A repair takes
-   * only milliseconds, so a fault at a random time would nearly always miss it.
-   */
-  private void awaitRepair(Client operator) {
-    int target = run.rarePathsTaken() + run.random.nextInt(4);
-    for (int left = run.random.nextInt(1000); left > 0 && run.rarePathsTaken() < target; left--) {
-      operator.sleep(1);
     }
   }
 
@@ -127,11 +136,7 @@ final class FaultInjector {
   private void inject(
       Fault fault, SimulatedBroker broker, RandomGenerator random, Client operator) {
     int id = broker.id();
-    List<Integer> others =
-        run.brokers.stream()
-            .map(SimulatedBroker::id)
-            .filter(other -> other != id)
-            .collect(Collectors.toCollection(ArrayList::new));
+    List<Integer> others = new ArrayList<>(run.peersOf(broker));
     Collections.rotate(others, random.nextInt(others.size()));
     switch (fault) {
       case KILL -> kill(broker, random);
@@ -141,10 +146,7 @@ final class FaultInjector {
       }
       case ROLLING_RESTART -> running().forEach(each -> restart(each, operator));
       case POWER_LOSS ->
-          losePower(
-              losesData(fault) || random.nextBoolean() ? List.of(broker) : run.brokers,
-              random,
-              operator);
+          cutPower(losesData(fault) || random.nextBoolean() ? List.of(broker) : run.brokers);
       case PARTITION, ONE_WAY, BRIDGE, DELAY -> disturbPeers(fault, id, others, random, operator);
       case SLOW_LINK -> {
         int kibPerSecond = 128 << random.nextInt(4);
@@ -157,7 +159,7 @@ final class FaultInjector {
       case WIPE, CORRUPT -> {
         destroyData(fault, broker, random, operator);
         if (random.nextBoolean()) {
-          healDisk(broker);
+          run.aimedFaults.arm();
           start(List.of(broker), operator); // Its repair then overlaps with the other faults.
         }
       }
@@ -169,7 +171,7 @@ final class FaultInjector {
       case REASSIGN -> {
         var move =
             PartitionMove.newBuilder()
-                .setTopic(run.anyOf(run.topics))
+                .setTopic(anyReplicatedTopic())
                 .addTo(id)
                 .addAllTo(others.subList(0, 2));
         tell("moves %s-0 to the brokers %s", move.getTopic(), move.getToList());
@@ -183,12 +185,16 @@ final class FaultInjector {
       case RESIZE -> {
         run.brokers.forEach(
             each -> recovering.add(each.id())); // Any of them may have the only copy.
-        shrunkTopic = run.anyOf(run.topics);
+        shrunkTopic = anyReplicatedTopic();
         setReplicas(1, operator);
       }
       case DELETE_INDEX, CORRUPT_INDEX ->
           throw new IllegalArgumentException(fault + " is not simulated");
     }
+  }
+
+  private String anyReplicatedTopic() {
+    return run.anyOf(run.topics.stream().filter(topic -> topic.replicas > 1).toList()).name;
   }
 
   private void kill(SimulatedBroker broker, RandomGenerator random) {
@@ -215,59 +221,12 @@ final class FaultInjector {
     }
   }
 
-  /** Cuts the power between two tasks, or among the disk operations of a step of the journal. */
-  private void losePower(List<SimulatedBroker> brokers, RandomGenerator random, Client operator) {
-    if (random.nextInt(3) > 0) {
-      JournalStep step = run.anyOf(List.of(JournalStep.values()));
-      if (step.followsCrash) {
-        cyclePower(brokers, operator);
-      }
-      List<SimulatedBroker> alive = brokers.stream().filter(SimulatedBroker::isAlive).toList();
-      String who = brokers.size() == run.brokers.size() ? "all lose" : "it loses";
-      alive.forEach(broker -> stopDiskIn(step, broker, who));
-      operator.waitUntil(
-          () -> !alive.stream().allMatch(SimulatedBroker::isAlive),
-          step.followsCrash ? 5000 : 20_000);
-      brokers.forEach(broker -> broker.host.disk().beforeAnySync(path -> {}));
-    }
-    cutPower(brokers);
-  }
-
-  private void cyclePower(List<SimulatedBroker> brokers, Client operator) {
-    cutPower(brokers);
-    operator.sleep(1); // Their tasks unwind.
-    tell("starts %s again", brokers);
-    for (SimulatedBroker broker : brokers) {
-      healDisk(broker);
-      broker.host.reboot(run.random);
-      broker.start();
-    }
-    if (brokers.size() == run.brokers.size()) {
-      network.heal(); // A journal is created only once there is something to replicate.
-    }
-  }
-
-  /** Stops the disk at the next fsync in a step, or a few operations later. */
-  private void stopDiskIn(JournalStep step, SimulatedBroker broker, String who) {
-    SimulatedDisk disk = broker.host.disk();
-    int operations = run.random.nextInt(1, run.random.nextBoolean() ? 4 : 20);
-    disk.beforeAnySync(
-        path -> {
-          if (step.isOnTheStack()) {
-            run.logged(broker.id(), who + " power in the journal's " + step, null);
-            disk.beforeAnySync(next -> {});
-            disk.killAfter(operations);
-          }
-        });
-  }
-
   /** A host without power does not even refuse connections. */
   private void cutPower(List<SimulatedBroker> brokers) {
     tell("cuts the power of %s", brokers);
     for (SimulatedBroker broker : brokers) {
       IntStream.rangeClosed(1, Run.CLIENT_HOST).forEach(other -> network.cut(broker.id(), other));
-      broker.kill();
-      withoutPower.add(broker.id());
+      broker.losePower();
     }
   }
 
@@ -346,6 +305,7 @@ final class FaultInjector {
       disk.failSync(random.nextInt(1, 10));
     } else {
       tell("fills the disk of %s", broker);
+      hasFullDisk = true;
       disk.capacity(disk.usedBytes());
     }
   }
@@ -357,10 +317,10 @@ final class FaultInjector {
     }
     broker.kill();
     operator.sleep(1); // Its tasks unwind.
+    broker.hasCorruptDisk = true;
     if (fault == Fault.WIPE) {
       tell("kills %s and replaces its disk", broker);
-      broker.host.replaceDisk(new SimulatedDisk(random.nextLong()));
-      broker.format(List.of());
+      broker.replaceDisk(List.of());
     } else if (run.random.nextInt(3) == 0 && hasJournal(broker)) {
       corruptJournal(broker);
     } else {
@@ -416,7 +376,8 @@ final class FaultInjector {
     }
   }
 
-  private void setClocks(List<SimulatedBroker> brokers, RandomGenerator random) {
+  void setClocks(List<SimulatedBroker> brokers, RandomGenerator random) {
+    hadWrongClock = true;
     long limit = (random.nextBoolean() ? Duration.ofMinutes(2) : Duration.ofDays(60)).toSeconds();
     long seconds = random.nextLong(-limit, limit);
     tell("sets the clock of %s off by %+,d s", brokers, seconds);
@@ -434,6 +395,7 @@ final class FaultInjector {
       tell("ends all faults");
     }
     hasFaults = false;
+    hasFullDisk = false;
     network.heal();
     for (SimulatedBroker broker : run.brokers) {
       broker.setPaused(false);
@@ -463,15 +425,7 @@ final class FaultInjector {
 
   private void start(List<SimulatedBroker> brokers, Client operator) {
     operator.sleep(1); // The tasks of their last processes unwind.
-    for (SimulatedBroker broker : brokers) {
-      if (withoutPower.remove(broker.id())) {
-        broker.host.reboot(run.random);
-      }
-      if (hasStarted) {
-        tell("starts %s again", broker);
-      }
-      broker.start();
-    }
+    brokers.forEach(this::startIfDown);
     hasStarted = true;
     if (!operator.waitUntil(
         () -> brokers.stream().allMatch(SimulatedBroker::isRunning), MAX_START_OR_STOP_MILLIS)) {
@@ -480,10 +434,45 @@ final class FaultInjector {
     run.progress.restart();
   }
 
+  /** Waits for the brokers that an aimed fault has restarted. That fault does not wait for them. */
+  private void awaitStarts(Client operator) {
+    operator.waitUntil(
+        () -> run.brokers.stream().noneMatch(SimulatedBroker::isStarting),
+        MAX_START_OR_STOP_MILLIS);
+  }
+
+  void startIfDown(SimulatedBroker broker) {
+    if (!broker.isAlive()) {
+      if (hasStarted) {
+        tell("starts %s again", broker);
+      }
+      timeKnowable &= !hadWrongClock || run.progress.allOthersWork(broker);
+      healDisk(broker);
+      broker.start();
+    }
+  }
+
+  /** Replaces all disks, and starts an empty cluster at the same addresses. */
+  void rebuild(Client operator) {
+    run.brokers.forEach(SimulatedBroker::losePower);
+    operator.sleep(1); // Their tasks unwind.
+    run.invariants.clear();
+    run.brokers.forEach(
+        broker -> broker.replaceDisk(run.brokers.stream().map(SimulatedBroker::id).toList()));
+    recover(operator);
+  }
+
   /** Ends all faults, and waits until every replica is healthy and has the same entries. */
   void recover(Client operator) {
+    int strikes = run.aimedFaults.finishedStrikes();
     heal(operator);
     new HealthCheck(run, operator).await();
+    run.aimedFaults.disarm(operator);
+    if (run.aimedFaults.finishedStrikes() > strikes) {
+      heal(operator);
+      new HealthCheck(run, operator).await();
+    }
+    hadWrongClock = false;
     recovering.clear();
     tell("sees that all replicas are healthy and equal");
   }

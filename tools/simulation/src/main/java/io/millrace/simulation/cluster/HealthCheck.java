@@ -98,7 +98,9 @@ final class HealthCheck {
   private void checkMembers(String group, Map<Integer, ReplicaStatus> replicas) {
     Set<String> members =
         replicas.values().stream().map(ReplicaStatus::getReplica).collect(Collectors.toSet());
-    int expected = group.equals(MetadataRaftGroup.NAME) ? run.brokers.size() : 3;
+    String topic = replicas.values().iterator().next().getTopic();
+    int expected =
+        group.equals(MetadataRaftGroup.NAME) ? run.brokers.size() : run.replicasOf(topic);
     targets.putIfAbsent(
         group,
         replicas.values().stream().mapToLong(ReplicaStatus::getCommitIndex).max().orElseThrow());

@@ -35,7 +35,10 @@ final class ProgressCheck {
   }
 
   void check() {
-    if (run.brokers.stream().noneMatch(this::allOthersWork)) {
+    long dispensable = run.brokers.stream().filter(this::allOthersWork).count();
+    // A topic with one replica needs all brokers.
+    if (dispensable
+        < (run.topics.stream().anyMatch(topic -> topic.replicas == 1) ? run.brokers.size() : 1)) {
       restart();
     }
     if (lastProgress.values().stream().allMatch(last -> stalledSeconds(last) < MAX_STALL_SECONDS)) {
@@ -57,7 +60,7 @@ final class ProgressCheck {
     return run.history.seconds() - Math.max(lastProgress, expectedSince);
   }
 
-  private boolean allOthersWork(SimulatedBroker excluded) {
+  boolean allOthersWork(SimulatedBroker excluded) {
     List<SimulatedBroker> others = run.brokers.stream().filter(each -> each != excluded).toList();
     return others.stream()
         .allMatch(

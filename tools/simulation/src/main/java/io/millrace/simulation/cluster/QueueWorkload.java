@@ -12,151 +12,237 @@ import io.millrace.protocol.message.QueueReceiveRequest;
 import io.millrace.protocol.message.QueueSettleRequest;
 import io.millrace.protocol.message.QueueSettleResponse;
 import io.millrace.protocol.message.SettleAction;
-import io.millrace.protocol.message.TopicInfo;
-import io.millrace.protocol.message.TopicSettings;
+import io.millrace.tools.fault.Violation;
 import io.millrace.tools.fault.torture.History;
 import io.millrace.tools.fault.torture.QueueChecker;
 import io.millrace.tools.fault.torture.QueueChecker.Action;
 import io.millrace.tools.fault.torture.QueueChecker.RecordId;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
-import java.util.function.IntFunction;
+import java.util.Map;
+import java.util.Set;
 
 /**
- * A queue whose workers extend, ack, retry, reject and abandon jobs. The jobs have a TTL of an
- * hour, which only a broker that trusts its wall clock lets end.
+ * A queue whose workers extend, ack, retry and reject jobs, sometimes too late. The jobs may have a
+ * TTL of an hour, which only a broker that trusts its wall clock lets end.
  */
 final class QueueWorkload implements Workload {
 
-  private static final String QUEUE = "workers";
   private static final int LEASE_MILLIS = 2000;
   private static final int MAX_ATTEMPTS = 1000;
 
   private final Run run;
   private final Topic topic;
-  private final QueueChecker checker;
-  private long jobs;
+  private final QueueSpec queue;
+  private final long ttlMillis;
+
+  /** When a worker first asked to ack or reject each job, and when an ack was first confirmed. */
+  private final Map<Write, Double> mayBeFinished = new HashMap<>();
+
+  private final Map<Write, Double> acked = new HashMap<>();
+
+  /** The jobs that may have been finished before the restored backup. */
+  private Set<Write> optional = Set.of();
+
+  private QueueChecker checker;
   private long leases;
 
-  QueueWorkload(Run run, Client operator) {
+  QueueWorkload(Run run, Topic topic, Client operator) {
     this.run = run;
-    topic = operator.createTopic("jobs", TopicSettings.newBuilder().setPartitions(1));
-    boolean ordered = run.random.nextBoolean();
-    checker =
-        new QueueChecker(
-            QueueSpec.builder(QUEUE, topic.name())
-                .ordered(ordered)
-                .lease(Duration.ofMillis(LEASE_MILLIS))
-                .maxAttempts(MAX_ATTEMPTS)
-                .build(),
-            run.checker,
-            (from, to) -> false);
-    var create = QueueCreateRequest.newBuilder().setQueue(QUEUE).setTopic(topic.name());
+    this.topic = topic;
+    queue =
+        QueueSpec.builder(topic.name + "-queue", topic.name)
+            .ordered(run.random.nextBoolean())
+            .lease(Duration.ofMillis(LEASE_MILLIS))
+            .maxAttempts(MAX_ATTEMPTS)
+            .build();
+    ttlMillis = run.random.nextBoolean() ? Duration.ofHours(1).toMillis() : 0;
+    checker = newChecker();
+    var create = QueueCreateRequest.newBuilder().setQueue(queue.name()).setTopic(topic.name);
     create
         .getSettingsBuilder()
-        .setOrdered(ordered)
+        .setOrdered(queue.ordered())
         .setLeaseMillis(LEASE_MILLIS)
         .setMaxAttempts(MAX_ATTEMPTS)
         .setMaxBackoffMillis(1000)
-        .setTtlMillis(
-            run.faults.mayMistakeClockStepForDowntime() ? 0 : Duration.ofHours(1).toMillis());
+        .setTtlMillis(ttlMillis);
     operator.askCoordinator(ApiKind.QUEUE_CREATE, create);
-
-    var producer = new Producer(topic, 50, operator);
-    run.repeat(
-        "job producer", 1200, client -> producer.send(client, 0, run.random.nextInt(10), jobs++));
-    List<Action> actions =
-        List.of(
-            Action.ACK,
-            Action.ACK,
-            Action.ACK,
-            Action.ACK,
-            Action.RETRY,
-            Action.RELEASE,
-            Action.REJECT);
-    for (String worker : List.of("worker 1", "worker 2")) {
-      run.repeat(
-          worker,
-          300,
-          client ->
-              work(
-                  client, run.anyOf(actions), run.random.nextInt(20) == 0 ? 2 * LEASE_MILLIS : 50));
+    for (int worker = 1; worker <= 2; worker++) {
+      run.repeat(topic.name + " worker " + worker, 400, this::work);
     }
   }
 
-  private void work(Client client, Action action, int maxWorkMillis) {
+  private QueueChecker newChecker() {
+    return new QueueChecker(queue, run.checker, (from, to) -> !run.faults.isTimeKnowable());
+  }
+
+  private boolean mayHaveExpired() {
+    return ttlMillis > 0 && !run.faults.isTimeKnowable();
+  }
+
+  private record Job(Write write, long leaseId, QueueChecker.Lease lease) {}
+
+  private void work(Client client) {
+    for (Job job : receive(client, run.anyOf(topic.partitions()), run.random.nextInt(1, 4))) {
+      if (run.random.nextInt(4) == 0) {
+        settle(client, job, Action.EXTEND);
+      }
+      client.sleep(run.random.nextInt(run.random.nextInt(30) == 0 ? 2 * LEASE_MILLIS : 50));
+      settle(
+          client,
+          job,
+          run.random.nextInt(4) > 0
+              ? Action.ACK
+              : run.anyOf(List.of(Action.RETRY, Action.RELEASE, Action.REJECT)));
+    }
+  }
+
+  private List<Job> receive(Client client, PartitionModel partition, int maxRecords) {
     var request =
         QueueReceiveRequest.newBuilder()
-            .setQueue(QUEUE)
-            .addPartitions(0)
-            .setMaxRecords(1)
-            .setMaxWaitMillis(1000);
-    List<RecordView> received = new ArrayList<>();
+            .setQueue(queue.name())
+            .addPartitions(partition.number)
+            .setMaxRecords(maxRecords)
+            .setMaxWaitMillis(300);
+    double invoked = run.history.seconds();
+    List<RecordView> records = new ArrayList<>();
     client.retry(
         "receive",
-        topic.partition(0),
-        broker ->
-            received.addAll(
-                Client.decode(
-                    client
-                        .exchange(broker, ApiKind.QUEUE_RECEIVE, request.setLease(++leases), null)
-                        .payload())));
-    for (RecordView job : received) {
-      QueueChecker.Lease lease =
-          checker.received(
-              new RecordId(0, job.offset()),
-              String.valueOf(Producer.keyOf(job)),
-              0,
-              run.history.seconds());
-      for (Action next :
-          run.random.nextInt(4) == 0 ? List.of(Action.EXTEND, action) : List.of(action)) {
-        client.sleep(run.random.nextInt(next == Action.EXTEND ? 50 : maxWorkMillis));
-        double invoked = run.history.seconds();
-        checker.invoked(lease, next, invoked);
-        History.Status status = settle(client, request.getLease(), job.offset(), next);
-        checker.completed(lease, next, status, invoked, run.history.seconds());
-      }
+        partition,
+        broker -> {
+          records.addAll(
+              Client.decode(
+                  client
+                      .exchange(broker, ApiKind.QUEUE_RECEIVE, request.setLease(++leases), null)
+                      .payload()));
+          return records.stream().map(RecordView::offset).toList();
+        });
+    run.checker.check(
+        records.size() <= maxRecords,
+        Violation.CREDIT_EXCEEDED,
+        "a worker got %d jobs instead of %d",
+        records.size(),
+        maxRecords);
+    List<Job> jobs = new ArrayList<>();
+    for (RecordView record : records) {
+      Write write = partition.received(record);
+      run.checker.check(
+          acked.getOrDefault(write, Write.NEVER) > invoked,
+          Violation.REDELIVERED,
+          "%s was delivered after its ack",
+          write);
+      // The checker compares the jobs of one partition. This also follows a key that has moved.
+      run.checker.check(
+          !queue.ordered()
+              || write.predecessor == null
+              || mayBeFinished.containsKey(write.predecessor)
+              || mayHaveExpired(),
+          Violation.REORDERED,
+          "a worker got %s before %s",
+          write,
+          write.predecessor);
+      double due = write.sent + write.delayMillis / 1000.0;
+      jobs.add(
+          new Job(
+              write,
+              request.getLease(),
+              checker.received(
+                  idOf(write), write.key + " in " + partition, due, run.history.seconds())));
     }
+    return jobs;
   }
 
-  private History.Status settle(Client client, long lease, long offset, Action action) {
-    var request = QueueSettleRequest.newBuilder().setQueue(QUEUE);
+  private static RecordId idOf(Write write) {
+    return new RecordId(write.partition.number, write.offset);
+  }
+
+  private void settle(Client client, Job job, Action action) {
+    Write write = job.write;
+    var request = QueueSettleRequest.newBuilder().setQueue(queue.name());
     request
         .addSettlementsBuilder()
-        .setLease(lease)
+        .setPartition(write.partition.number)
+        .setLease(job.leaseId)
         .setAction(SettleAction.valueOf("SETTLE_" + action))
         .addOffsetsBuilder()
-        .setFirst(offset)
-        .setEnd(offset + 1);
-    long invoked = run.events.now();
+        .setFirst(write.offset)
+        .setEnd(write.offset + 1);
+    double invoked = run.history.seconds();
+    long invokedNanos = run.events.now();
+    checker.invoked(job.lease, action, invoked);
+    if (action == Action.ACK || action == Action.REJECT) {
+      mayBeFinished.putIfAbsent(write, invoked);
+    }
+    MillraceException error = null;
     try {
       QueueSettleResponse response =
-          client.call(client.leaderOf(topic.partition(0)), ApiKind.QUEUE_SETTLE, request);
+          client.call(client.leaderOf(write.partition), ApiKind.QUEUE_SETTLE, request);
       Client.check(response.getResults(0));
-      return client.record("settle", action + " " + offset, invoked, null);
+      if (action == Action.ACK) {
+        acked.putIfAbsent(write, run.history.seconds());
+      }
     } catch (MillraceException e) {
-      return client.record("settle", action + " " + offset, invoked, e);
+      error = e;
     }
+    History.Status status = client.record("settle", action + " " + write, invokedNanos, error);
+    checker.completed(job.lease, action, status, invoked, run.history.seconds());
   }
 
   @Override
   public void verify(Client client) {
-    var describe = QueueDescribeRequest.newBuilder().setQueue(QUEUE);
-    IntFunction<QueueDescribeResponse> attempt =
-        broker -> client.call(broker, ApiKind.QUEUE_DESCRIBE, describe);
-    while (client
-            .retry("describe", topic.partition(0), attempt)
-            .getStats()
-            .getFirstUnfinishedOffset()
-        < jobs) {
-      work(client, Action.ACK, 1);
+    drain(client);
+    PartitionModel deadLetters =
+        new Topic(run, DeadLetterNames.topic(topic.name, queue.name()), topic.replicas, Set.of())
+            .refresh(client)
+            .partition(0);
+    long end = client.latest(deadLetters);
+    for (long position = 0; position < end; ) {
+      Client.Fetched fetched = client.fetch(deadLetters, position);
+      fetched.records().forEach(letter -> checker.deadLettered(idOf(Write.of(run, letter)), 0));
+      position = fetched.next();
     }
-    TopicInfo deadLetters = client.describe(DeadLetterNames.topic(topic.name(), QUEUE));
-    for (RecordView letter :
-        client.readAll(new Topic(deadLetters.getName(), deadLetters.getId()), 0)) {
-      checker.deadLettered(new RecordId(0, Producer.valueOf(letter)), 0);
+    if (!mayHaveExpired()) {
+      checker.verifyJobs(
+          topic.partitions().stream()
+              .flatMap(partition -> partition.writes.stream())
+              .filter(write -> write.transaction.isCommitted() && !optional.contains(write))
+              .map(QueueWorkload::idOf)
+              .toList());
     }
-    checker.verify(List.of(jobs));
+  }
+
+  private void drain(Client client) {
+    List<PartitionModel> unfinished = new ArrayList<>(topic.partitions());
+    while (!unfinished.isEmpty()) {
+      for (PartitionModel partition : unfinished) {
+        for (Job job : receive(client, partition, 20)) {
+          settle(client, job, Action.ACK);
+          run.progress.restart();
+        }
+      }
+      unfinished.removeIf(partition -> firstUnfinished(client, partition) >= partition.end());
+    }
+  }
+
+  private long firstUnfinished(Client client, PartitionModel partition) {
+    var request =
+        QueueDescribeRequest.newBuilder().setQueue(queue.name()).setPartition(partition.number);
+    return client.retry(
+        "describe",
+        partition,
+        broker -> {
+          QueueDescribeResponse response = client.call(broker, ApiKind.QUEUE_DESCRIBE, request);
+          return response.getStats().getFirstUnfinishedOffset();
+        });
+  }
+
+  @Override
+  public void rollBack(Backup backup) {
+    acked.values().removeIf(time -> time >= backup.began());
+    mayBeFinished.values().removeIf(time -> time > backup.ended());
+    optional = Set.copyOf(mayBeFinished.keySet());
+    checker = newChecker();
   }
 }

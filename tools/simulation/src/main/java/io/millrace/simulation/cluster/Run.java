@@ -1,9 +1,11 @@
 package io.millrace.simulation.cluster;
 
+import io.millrace.broker.common.Mark;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.inspect.Formats;
 import io.millrace.protocol.message.FsyncPolicy;
 import io.millrace.simulation.Feature;
-import io.millrace.simulation.RarePath;
 import io.millrace.simulation.Scenario;
 import io.millrace.simulation.Simulator;
 import io.millrace.simulation.platform.EventQueue;
@@ -18,13 +20,20 @@ import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.EnumMap;
+import java.util.EnumSet;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Properties;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.concurrent.ExecutionException;
 import java.util.function.Consumer;
+import java.util.function.ObjIntConsumer;
 import java.util.random.RandomGenerator;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -44,6 +53,21 @@ final class Run {
   /** The largest byte budget that a broker has for one peer, plus room for one request. */
   private static final long MAX_QUEUED_BYTES = (32 + 2) << 20;
 
+  private static final double HURRY_SECONDS = 0.4;
+
+  /** The story leaves out these marks, which a healthy cluster reaches all the time. */
+  private static final Set<Mark> ROUTINE =
+      EnumSet.of(
+          Mark.VOTE,
+          Mark.NEW_SEGMENT,
+          Mark.COMPACTION,
+          Mark.TRANSACTION_MARKER,
+          Mark.CUT,
+          Mark.JOURNAL_CREATION,
+          Mark.JOURNAL_FLUSH,
+          Mark.JOURNAL_FREEING,
+          Mark.JOURNAL_DELETION);
+
   /** What brokers log when a task or a request throws an exception that they did not expect. */
   private static final Pattern BUG =
       Pattern.compile("Unexpected exception|task failed|failed \\(repetitions are not logged");
@@ -58,13 +82,21 @@ final class Run {
   final FsyncPolicy fsync;
   final FaultInjector faults;
   final ProgressCheck progress = new ProgressCheck(this);
-  final List<String> topics = new ArrayList<>();
+  final AimedFaults aimedFaults;
+  final RaftInvariants invariants = new RaftInvariants(this);
+  final List<Topic> topics = new ArrayList<>();
+  final Set<Long> producerIds = new HashSet<>();
+
+  /** Every record that was sent, by its id. */
+  final List<Write> writes = new ArrayList<>();
 
   private final Simulator.Listener listener;
-  private final Map<RarePath, Integer> reached = new EnumMap<>(RarePath.class);
-  private final List<SimulatedProcess> clients = new ArrayList<>();
-  private int runningLoops;
-  private boolean stopping;
+  private final Map<Mark, Integer> reached = new EnumMap<>(Mark.class);
+  private final List<Workload> workloads = new ArrayList<>();
+  private final List<Client> clients = new ArrayList<>();
+  private int busyClients;
+  private boolean clientsStopped = true;
+  private double hurryUntil;
   private boolean ended;
 
   Run(Scenario scenario, Simulator.Listener listener, Path secret) {
@@ -86,6 +118,7 @@ final class Run {
     IntStream.rangeClosed(1, count)
         .forEach(id -> brokers.add(new SimulatedBroker(this, id, settings)));
     faults = new FaultInjector(this);
+    aimedFaults = new AimedFaults(this);
   }
 
   Simulator.Result execute() throws InterruptedException {
@@ -98,55 +131,101 @@ final class Run {
     }
     history.faultsEnded();
     return new Simulator.Result(
-        history.report(checker.violations()), events.hash(), reached, network.slowLinkBytes());
+        history.report(checker.violations()),
+        events.hash(),
+        reached,
+        aimedFaults.blackouts,
+        network.slowLinkBytes());
   }
 
   private void direct(Client operator) {
-    tell(
-        "operator",
-        "starts %d brokers with %s, and the workloads %s",
-        brokers.size(),
-        fsync,
-        scenario.features());
-    brokers.forEach(broker -> broker.format(brokers.stream().map(SimulatedBroker::id).toList()));
-    faults.recover(operator);
-    List<Workload> workloads = startWorkloads(operator);
+    tell("operator", "starts %d brokers with %s", brokers.size(), fsync);
+    faults.rebuild(operator);
+    createWorkloads(operator);
+    Optional<BackupWorkload> backups =
+        scenario.features().contains(Feature.BACKUP)
+            ? Optional.of(new BackupWorkload(this))
+            : Optional.empty();
+    clientsStopped = false;
     operator.sleep(1000);
 
     scenario.steps().forEach(step -> faults.perform(step, operator));
     faults.recover(operator);
+    verify(operator);
+    backups.flatMap(BackupWorkload::kept).ifPresent(backup -> restore(backup, operator));
+    ended = true;
+  }
 
-    tell("operator", "stops the workloads, and reads everything again");
-    stopping = true;
-    while (runningLoops > 0) {
-      operator.sleep(100); // The progress check limits this wait.
+  /** The first topic has all features that go together. A second one has some of them. */
+  private void createWorkloads(Client operator) {
+    List<Feature> features =
+        scenario.features().stream().filter(each -> each != Feature.BACKUP).toList();
+    addTopic("orders", 3, features, operator);
+    if (!features.isEmpty() && random.nextBoolean()) {
+      boolean disksLast = !scenario.hasFault(Fault.WIPE) && !scenario.hasFault(Fault.CORRUPT);
+      int replicas = disksLast && random.nextBoolean() ? 1 : 3;
+      addTopic(
+          "events",
+          replicas,
+          features.stream().filter(each -> random.nextBoolean()).toList(),
+          operator);
     }
+    if (features.contains(Feature.TRANSACTIONS)) {
+      repeat("transactions", 500, new TransactionalProducer(this, "writer")::step);
+    }
+    if (scenario.hasFault(Fault.SLOW_LINK)) {
+      workloads.add(new BulkWorkload(this, operator));
+    }
+  }
+
+  private void addTopic(String name, int replicas, List<Feature> wanted, Client operator) {
+    Set<Feature> features = new TreeSet<>(wanted);
+    Set<Feature> notCompacted = EnumSet.of(Feature.QUEUES, Feature.GROWTH);
+    if (features.contains(Feature.COMPACTION) && !Collections.disjoint(features, notCompacted)) {
+      features.removeAll(random.nextBoolean() ? notCompacted : Set.of(Feature.COMPACTION));
+    }
+    Topic topic =
+        new Topic(this, name, replicas, features)
+            .create(operator, random.nextInt(1, features.contains(Feature.GROWTH) ? 3 : 4));
+    workloads.add(new ProducerWorkload(this, topic));
+    if (topics.size() == 1) {
+      workloads.add(new JavaProducerWorkload(this, topic));
+    }
+    if (topic.has(Feature.GROUPS)) {
+      workloads.add(new GroupWorkload(this, topic));
+    }
+    if (topic.has(Feature.QUEUES)) {
+      workloads.add(new QueueWorkload(this, topic, operator));
+    }
+    workloads.add(new TopicWorkload(this, topic)); // Last, because retention waits for the queue.
+  }
+
+  private void verify(Client operator) {
+    tell("operator", "stops the workloads, and reads everything again");
+    clientsStopped = true;
+    operator.waitUntil(
+        () -> busyClients == 0, Integer.MAX_VALUE); // The progress check limits this wait.
+    topics.forEach(topic -> topic.refresh(operator));
     for (Workload workload : workloads) {
       String name = "the final check of " + workload.getClass().getSimpleName();
       progress.made(name);
       workload.verify(operator);
       progress.forget(name);
     }
-    ended = true;
   }
 
-  private List<Workload> startWorkloads(Client operator) {
-    List<Workload> workloads = new ArrayList<>(List.of(new RecordWorkload(this, operator)));
-    for (Feature feature : scenario.features()) {
-      workloads.add(
-          switch (feature) {
-            case RETENTION -> new RetentionWorkload(this, operator);
-            case COMPACTION -> new CompactionWorkload(this, operator);
-            case GROUPS, GROWTH -> new GroupWorkload(this, operator, feature == Feature.GROWTH);
-            case QUEUES -> new QueueWorkload(this, operator);
-            case TRANSACTIONS -> new TransactionWorkload(this, operator);
-            case BACKUP -> new CutWorkload(this, operator);
-          });
-    }
-    if (scenario.hasFault(Fault.SLOW_LINK)) {
-      workloads.add(new BulkWorkload(this, operator));
-    }
-    return workloads;
+  /** Loses the cluster and restores it. The same clients then go on with what they hold. */
+  private void restore(Backup backup, Client operator) {
+    tell("operator", "replaces all disks, and restores the backup from %.3f s", backup.began());
+    topics.forEach(topic -> topic.rollBack(backup));
+    faults.rebuild(operator);
+    backup.restore(operator, this::replicasOf);
+    faults.recover(operator);
+    topics.forEach(topic -> topic.refresh(operator));
+    workloads.forEach(workload -> workload.rollBack(backup));
+    clientsStopped = false;
+    operator.sleep(3000);
+    verify(operator);
   }
 
   private void supervise(Client self) {
@@ -157,7 +236,7 @@ final class Run {
     }
     checker.violations().forEach(violation -> tell("checker", "%s", violation));
     brokers.forEach(SimulatedBroker::kill);
-    clients.forEach(SimulatedProcess::kill);
+    clients.forEach(Client::kill);
     events.finish();
   }
 
@@ -176,32 +255,77 @@ final class Run {
 
   /** Repeats an action of a new client, with random pauses. Each repetition counts as progress. */
   void repeat(String name, int maxPauseMillis, Consumer<Client> action) {
-    runningLoops++;
     startClient(
         name,
         client -> {
-          while (!stopping) {
+          while (!ended) {
+            if (clientsStopped) {
+              client.sleep(500);
+              continue;
+            }
+            busyClients++;
             progress.made(name);
             action.accept(client);
-            client.sleep(random.nextInt(maxPauseMillis));
+            progress.forget(name);
+            busyClients--;
+            client.pause(maxPauseMillis);
           }
-          progress.forget(name);
-          runningLoops--;
         });
   }
 
-  private void startClient(String name, Consumer<Client> main) {
-    var process =
-        new SimulatedProcess(
-            network,
-            new Host(CLIENT_HOST, new SimulatedDisk(0)),
-            failure -> reportBug(name, failure));
-    clients.add(process);
-    process.start(() -> main.accept(new Client(this, name, process)));
+  /** Keeps sending a request to every broker, whether it leads, follows or has been deposed. */
+  void askEachBroker(String name, ObjIntConsumer<Client> request) {
+    for (SimulatedBroker broker : brokers) {
+      repeat(
+          name + " at " + broker,
+          4000,
+          client -> client.tryQuietly(() -> request.accept(client, broker.id())));
+    }
   }
 
-  int rarePathsTaken() {
-    return reached.values().stream().mapToInt(Integer::intValue).sum();
+  /** Has most clients act now and then quickly again, so that their requests meet a rare moment. */
+  void hurryClients() {
+    hurryUntil = history.seconds() + HURRY_SECONDS;
+    clients.stream().filter(client -> random.nextInt(3) > 0).forEach(Client::wake);
+  }
+
+  boolean isHurrying() {
+    return history.seconds() < hurryUntil;
+  }
+
+  private void startClient(String name, Consumer<Client> main) {
+    Client client = newClient(name);
+    client.start(() -> main.accept(client));
+  }
+
+  Client newClient(String name) {
+    var host = new Host(CLIENT_HOST, new SimulatedDisk(0));
+    var client =
+        new Client(
+            this,
+            name,
+            new SimulatedProcess(network, host, Probe.NONE, failure -> reportBug(name, failure)));
+    clients.add(client);
+    return client;
+  }
+
+  /** A dead-letter topic begins with the name of its topic, and has as many replicas. */
+  int replicasOf(String topic) {
+    return topics.stream().anyMatch(each -> each.replicas == 1 && topic.startsWith(each.name))
+        ? 1
+        : 3;
+  }
+
+  List<Integer> peersOf(SimulatedBroker broker) {
+    return brokers.stream().filter(each -> each != broker).map(SimulatedBroker::id).toList();
+  }
+
+  /** Returns the records whose offsets are known, without those that a restore has lost. */
+  Stream<Write> storedWrites() {
+    return topics.stream()
+        .flatMap(topic -> topic.partitions().stream())
+        .flatMap(partition -> partition.writes.stream())
+        .filter(write -> write.offset >= 0);
   }
 
   <T> T anyOf(List<T> values) {
@@ -218,21 +342,21 @@ final class Run {
     listener.tell(history.seconds(), source, text, true);
   }
 
-  void logged(int broker, String message, Throwable thrown) {
-    List<RarePath> paths =
-        Stream.of(RarePath.values()).filter(path -> path.isReportedBy(message)).toList();
-    paths.forEach(path -> reached.merge(path, 1, Integer::sum));
-    String text = thrown == null ? message : message + ": " + thrown;
-    listener.tell(
-        history.seconds(),
-        "broker " + broker,
-        text,
-        paths.isEmpty() || paths.contains(RarePath.COMPACTION));
+  void reached(SimulatedBroker broker, Mark mark) {
+    if (mark != Mark.JOURNAL_COMMIT) {
+      listener.tell(history.seconds(), broker.toString(), Formats.of(mark), ROUTINE.contains(mark));
+    }
+    aimedFaults.reached(broker, mark, reached.merge(mark, 1, Integer::sum));
+  }
+
+  void logged(int host, String message, Throwable thrown) {
+    String source = host == CLIENT_HOST ? "Java client" : "broker " + host;
+    tellDetail(source, thrown == null ? message : message + ": " + thrown);
     boolean isBug =
         thrown instanceof AssertionError
             || (thrown instanceof RuntimeException && BUG.matcher(message).find());
     if (isBug) {
-      reportBug("broker " + broker, thrown);
+      reportBug(source, thrown);
     }
   }
 

@@ -22,6 +22,10 @@ final class SimulatedBroker {
   static final Path DATA = Path.of("/data");
 
   final Host host;
+
+  /** Whether a fault has ever changed or dropped bytes of this disk behind the broker's back. */
+  boolean hasCorruptDisk;
+
   private final Run run;
   private final Properties settings = new Properties();
 
@@ -30,6 +34,8 @@ final class SimulatedBroker {
 
   /** Null until the current process has started it. */
   private Broker broker;
+
+  private boolean hasLostPower;
 
   SimulatedBroker(Run run, int id, Properties common) {
     this.run = run;
@@ -64,7 +70,7 @@ final class SimulatedBroker {
     return settings;
   }
 
-  private static String addressOf(int id) {
+  static String addressOf(int id) {
     return Host.addressOf(id).getHostString() + ":" + Host.addressOf(id).getPort();
   }
 
@@ -72,16 +78,33 @@ final class SimulatedBroker {
     return host.id();
   }
 
-  /** Without voters, the broker will join the running cluster. */
-  void format(List<Integer> voters) {
+  /**
+   * Replaces the disk of a broker that is down. Without voters, it will join the running cluster.
+   */
+  void replaceDisk(List<Integer> voters) {
+    host.replaceDisk(new SimulatedDisk(run.random.nextLong()));
+    hasCorruptDisk = false;
     BrokerStorage.format(host.disk(), DATA, "simulated", id(), voters);
   }
 
+  void losePower() {
+    kill();
+    hasLostPower = true;
+  }
+
   void start() {
+    if (hasLostPower) {
+      host.reboot(run.random);
+      hasLostPower = false;
+    }
     host.disk().restart();
     broker = null;
     process =
-        new SimulatedProcess(run.network, host, failure -> run.reportBug(toString(), failure));
+        new SimulatedProcess(
+            run.network,
+            host,
+            run.invariants.probeOf(this),
+            failure -> run.reportBug(toString(), failure));
     process.start(this::main);
   }
 
@@ -123,6 +146,10 @@ final class SimulatedBroker {
 
   boolean isAlive() {
     return process != null && process.isAlive();
+  }
+
+  boolean isStarting() {
+    return isAlive() && broker == null;
   }
 
   /** Returns whether the broker has started, and is neither dead nor paused. */

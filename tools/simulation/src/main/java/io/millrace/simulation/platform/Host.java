@@ -64,6 +64,11 @@ public final class Host {
   }
 
   long wallMillisAt(long now) {
-    return START_MILLIS + TimeUnit.NANOSECONDS.toMillis(now) + wallErrorMillis;
+    return trueWallMillisAt(now) + wallErrorMillis;
+  }
+
+  /** Returns what a correct wall clock shows, the given nanoseconds after the start. */
+  public static long trueWallMillisAt(long now) {
+    return START_MILLIS + TimeUnit.NANOSECONDS.toMillis(now);
   }
 }

@@ -23,7 +23,7 @@ import java.util.concurrent.TimeUnit;
  * A thread pool, a scheduler or a Netty event loop. With one thread, its tasks keep their order.
  * With more, they may overtake each other. It ignores tasks after its shutdown.
  */
-final class SimulatedExecutor extends AbstractEventExecutor implements EventLoop {
+class SimulatedExecutor extends AbstractEventExecutor implements EventLoop {
 
   private final SimulatedProcess process;
   private final int threads;

@@ -26,6 +26,8 @@ public final class SimulatedNetwork {
   private long[][] maxDelayMillis = new long[MAX_HOSTS][MAX_HOSTS];
   private final Map<Integer, SlowLink> slowLinks = new HashMap<>();
   private final Set<SimulatedSocket> silenced = new LinkedHashSet<>();
+  private int firewalled;
+  private List<Integer> rejected = List.of();
   private long slowLinkBytes;
   private int nextPort;
 
@@ -44,6 +46,27 @@ public final class SimulatedNetwork {
     if (!open.isEmpty()) {
       silenced.add(open.get(events.random().nextInt(open.size())));
     }
+  }
+
+  /**
+   * Puts a firewall in front of a host, until {@link #removeFirewall}. The other hosts get a reset
+   * and "connection refused", as if its process had died. The host itself only stops hearing from
+   * them.
+   */
+  public void addFirewall(int host, List<Integer> others) {
+    firewalled = host;
+    rejected = others;
+    List.copyOf(sockets).stream()
+        .filter(socket -> others.stream().anyMatch(other -> socket.connects(other, host)))
+        .forEach(SimulatedSocket::reset);
+  }
+
+  public void removeFirewall() {
+    rejected = List.of();
+  }
+
+  boolean isRejected(int from, int to) {
+    return to == firewalled && rejected.contains(from);
   }
 
   public void delay(int from, int to, long maxMillis) {
@@ -89,11 +112,11 @@ public final class SimulatedNetwork {
 
   /** Returns whether neither direction between two hosts is cut. */
   public boolean connects(int one, int other) {
-    return !cut[one][other] && !cut[other][one];
+    return !isCut(one, other) && !isCut(other, one);
   }
 
   boolean isCut(int from, int to) {
-    return cut[from][to];
+    return cut[from][to] || isRejected(from, to) || isRejected(to, from);
   }
 
   boolean isSilenced(SimulatedSocket socket) {

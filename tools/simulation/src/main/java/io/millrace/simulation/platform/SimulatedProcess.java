@@ -2,6 +2,7 @@ package io.millrace.simulation.platform;
 
 import io.millrace.broker.common.FatalErrorHandler;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.common.Probe;
 import io.netty.channel.Channel;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.ServerChannel;
@@ -63,9 +64,13 @@ public final class SimulatedProcess implements Platform {
   final SimulatedNetwork network;
   final Host host;
 
-  /** JRaft's pools are static, but each process needs its own. */
-  final Map<Object, SimulatedExecutor> raftPools = new IdentityHashMap<>();
+  /** Stands in for real pools. JRaft's are static, but each process needs its own. */
+  final Map<Object, SimulatedExecutor> pools = new IdentityHashMap<>();
 
+  /** The permit of the one thread that may park, which is the sender of a Java producer. */
+  boolean unparked;
+
+  private final Probe probe;
   private final Consumer<Throwable> onFailure;
   private final List<Waiter> waiters = new ArrayList<>();
   private final List<Runnable> postponed = new ArrayList<>();
@@ -73,7 +78,9 @@ public final class SimulatedProcess implements Platform {
   private boolean paused;
 
   /** The callback receives what a task throws, after which the process dies. */
-  public SimulatedProcess(SimulatedNetwork network, Host host, Consumer<Throwable> onFailure) {
+  public SimulatedProcess(
+      SimulatedNetwork network, Host host, Probe probe, Consumer<Throwable> onFailure) {
+    this.probe = probe;
     this.events = network.events;
     this.network = network;
     this.host = host;
@@ -87,6 +94,12 @@ public final class SimulatedProcess implements Platform {
 
   public Host host() {
     return host;
+  }
+
+  /** A task goes on for a moment after the disk has killed its process, but nobody hears of it. */
+  @Override
+  public Probe probe() {
+    return isAlive() ? probe : Probe.NONE;
   }
 
   // Life and death

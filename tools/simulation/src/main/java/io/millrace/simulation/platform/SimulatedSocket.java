@@ -110,7 +110,9 @@ final class SimulatedSocket extends AbstractChannel {
       @Override
       public void connect(SocketAddress remote, SocketAddress local, ChannelPromise promise) {
         int target = ((InetSocketAddress) remote).getAddress().getAddress()[3];
-        if (network.connects(host, target)) {
+        if (network.isRejected(host, target)) {
+          eventLoop().execute(() -> promise.tryFailure(new ConnectException("Connection refused")));
+        } else if (network.connects(host, target)) {
           eventLoop()
               .schedule(
                   () -> finishConnect(remote, promise),

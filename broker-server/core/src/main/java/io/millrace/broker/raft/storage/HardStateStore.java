@@ -3,7 +3,9 @@ package io.millrace.broker.raft.storage;
 import static java.util.Objects.requireNonNull;
 
 import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.RecoveryPoint;
@@ -437,6 +439,7 @@ public final class HardStateStore implements AutoCloseable {
     } catch (IOException | RuntimeException e) {
       if (!e.toString().equals(lastError)) {
         lastError = e.toString();
+        Probe.mark(Mark.FAILED_HARD_STATE);
         LOG.error("Failed to persist Raft hard state: {}", lastError);
       }
       reject(batch, e);

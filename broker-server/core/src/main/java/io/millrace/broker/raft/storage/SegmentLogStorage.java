@@ -5,6 +5,8 @@ import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.option.LogStorageOptions;
 import com.alipay.sofa.jraft.storage.LogStorage;
 import com.google.protobuf.InvalidProtocolBufferException;
+import io.millrace.broker.common.Mark;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.SharedSync;
@@ -254,6 +256,7 @@ public final class SegmentLogStorage implements LogStorage {
   public boolean truncateSuffix(long lastIndexKept) {
     try {
       LOG.info("{}: truncating the log from index {} to {}", name, log.lastIndex(), lastIndexKept);
+      Probe.mark(Mark.TRUNCATION);
       log.truncateSuffix(lastIndexKept);
       configurations.truncateSuffix(lastIndexKept);
     } catch (IOException | RuntimeException e) {

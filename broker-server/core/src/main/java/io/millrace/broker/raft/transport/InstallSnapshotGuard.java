@@ -2,6 +2,8 @@ package io.millrace.broker.raft.transport;
 
 import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotRequest;
 import com.alipay.sofa.jraft.rpc.RpcRequests.InstallSnapshotResponse;
+import io.millrace.broker.common.Mark;
+import io.millrace.broker.common.Probe;
 
 /**
  * Handles InstallSnapshot instead of JRaft, which would replace the log of a running node. Here the
@@ -35,6 +37,7 @@ public final class InstallSnapshotGuard {
     boolean current = request.getTerm() >= term;
     boolean present = log.has(index, request.getMeta().getLastIncludedTerm());
     if (current && !present) {
+      Probe.mark(Mark.TOO_FAR_BEHIND);
       log.tooFarBehind(
           "the leader no longer has the missing entries; its oldest checkpoint is at entry "
               + index);

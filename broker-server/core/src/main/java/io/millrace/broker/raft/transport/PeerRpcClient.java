@@ -18,6 +18,8 @@ import com.alipay.sofa.jraft.rpc.RpcRequests.RequestVoteRequest;
 import com.alipay.sofa.jraft.rpc.RpcUtils;
 import com.alipay.sofa.jraft.util.Endpoint;
 import com.google.protobuf.Message;
+import io.millrace.broker.common.Mark;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.peer.PeerRequestException;
 import io.millrace.jraft.RaftPools;
 import java.util.concurrent.Executor;
@@ -201,7 +203,8 @@ final class PeerRpcClient implements RpcClient {
       callback.complete(response, error);
       if (response instanceof AppendEntriesResponse answer) {
         PeerId follower = PeerIds.parse(heartbeat.getPeerId());
-        ForgottenReplicators.resumeIfStalled(replicators, follower);
+        ForgottenReplicators.resumeIfStalled(
+            replicators, follower, () -> Probe.mark(Mark.STALLED_REPLICATOR));
         group.quietFollowers().responded(replicators, follower, heartbeat, answer);
       }
     };

@@ -5,8 +5,10 @@ import io.micrometer.core.instrument.MeterRegistry;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.Backoff;
 import io.millrace.broker.common.BrokerExecutors;
+import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Meters;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.LogFailedException;
 import io.millrace.broker.log.PartitionLog;
@@ -210,6 +212,7 @@ public final class CompactionManager implements AutoCloseable {
         .run();
     CompactedInfo file = replica.log().compacted().info();
     writtenBytes.increment((double) file.getBytes());
+    Probe.mark(Mark.COMPACTION);
     LOG.info(
         "{}: compacted the offsets below {} to {} records ({} bytes) in {} ms",
         replica.name(),

@@ -2,6 +2,8 @@ package io.millrace.broker.replica.repair;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Mark;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.ReadableLog;
@@ -103,6 +105,7 @@ final class RangeRepair {
         }
         String error = segments.rebuild(plan, new GapFetcher(plan, peers));
         if (error == null) {
+          Probe.mark(Mark.RANGE_REPAIR);
           LOG.info("{}: repaired {} from other replicas", name, plan.gaps());
           return reopen();
         }

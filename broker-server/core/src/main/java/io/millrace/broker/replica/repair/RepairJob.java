@@ -2,7 +2,9 @@ package io.millrace.broker.replica.repair;
 
 import static java.util.Objects.requireNonNull;
 
+import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.log.LogListener;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.ReadableLog;
@@ -136,6 +138,7 @@ public final class RepairJob {
     }
     hardState.saveRecoveryPoints(Map.of(spec.groupId(), recoveryPoint));
     target.saveHealth(StoredHealth.STORED_OK, "");
+    Probe.mark(Mark.REPAIR_COMPLETE);
     LOG.info("{}: repair complete, {} bytes copied", spec.displayName(), status().getCopiedBytes());
   }
 

@@ -1,6 +1,8 @@
 package io.millrace.broker.replica.repair;
 
+import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.log.BatchEntry;
@@ -158,6 +160,7 @@ final class Resync {
     }
     target.checkpoints().quarantineAbove(common);
     if (common < local.lastIndex()) {
+      Probe.mark(Mark.DIVERGENT_ENTRIES);
       LOG.warn("{}: entries after index {} differ from broker {}", name, common, source.broker());
       removeEntriesAfter(common);
     }
@@ -180,6 +183,7 @@ final class Resync {
         && log.logEndOffset() == source.firstOffset()) {
       return; // An earlier attempt has already reset it.
     }
+    Probe.mark(Mark.RESYNC_FROM_SCRATCH);
     LOG.info("{}: resetting the log to start at index {}", name, source.firstIndex());
     Path quarantine = log.reset(source.firstIndex(), source.firstOffset());
     if (quarantine != null && ResyncPlanner.isOutdated(local, source)) {

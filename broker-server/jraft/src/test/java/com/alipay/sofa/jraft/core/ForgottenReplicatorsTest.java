@@ -46,6 +46,7 @@ class ForgottenReplicatorsTest {
   private final BlockingQueue<Runnable> timers = new LinkedBlockingQueue<>();
   private volatile long firstIndex = 1;
   private ReplicatorGroup group;
+  private int stalls;
 
   @BeforeEach
   void startReplicator() {
@@ -80,9 +81,10 @@ class ForgottenReplicatorsTest {
     // If this fails after an upgrade, JRaft has fixed the stall.
     assertThat(List.of(sent, timers)).allMatch(BlockingQueue::isEmpty);
 
-    ForgottenReplicators.resumeIfStalled(group, FOLLOWER);
-    ForgottenReplicators.resumeIfStalled(group, FOLLOWER);
+    ForgottenReplicators.resumeIfStalled(group, FOLLOWER, () -> stalls++);
+    ForgottenReplicators.resumeIfStalled(group, FOLLOWER, () -> stalls++);
 
+    assertThat(stalls).isOne();
     assertThat(timers).hasSize(1);
     timers.take().run();
     assertThat(sent.take().request()).isInstanceOf(InstallSnapshotRequest.class);
@@ -93,7 +95,7 @@ class ForgottenReplicatorsTest {
     assertThat(sent.take().request()).isInstanceOf(AppendEntriesRequest.class);
     timers.clear();
 
-    ForgottenReplicators.resumeIfStalled(group, FOLLOWER);
+    ForgottenReplicators.resumeIfStalled(group, FOLLOWER, () -> stalls++);
 
     assertThat(List.of(sent, timers)).allMatch(BlockingQueue::isEmpty);
   }

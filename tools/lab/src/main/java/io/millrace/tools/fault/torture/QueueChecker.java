@@ -147,11 +147,18 @@ public final class QueueChecker {
 
   /** Runs all checks on a drained queue, given the high watermark of each partition. */
   public synchronized void verify(List<Long> highWatermarks) {
+    List<RecordId> jobs = new ArrayList<>();
     for (int partition = 0; partition < highWatermarks.size(); partition++) {
       for (long offset = 0; offset < highWatermarks.get(partition); offset++) {
-        checkFinished(new RecordId(partition, offset));
+        jobs.add(new RecordId(partition, offset));
       }
     }
+    verifyJobs(jobs);
+  }
+
+  /** Like {@link #verify}, for a queue in which only the given records had to be delivered. */
+  public synchronized void verifyJobs(List<RecordId> jobs) {
+    jobs.forEach(this::checkFinished);
     leases.values().forEach(this::checkDeliveries);
     if (queue.ordered()) {
       var byKey =

@@ -18,15 +18,15 @@ import java.util.Map;
  * {@link #verify}. Transactions may interleave in any way, because Kafka allows write cycles (G0).
  * Thread-safe.
  */
-public final class TransactionChecker {
+final class TransactionChecker {
 
   /** The reader that starts after the faults. What it finds counts as the content of the log. */
-  public static final String FINAL_READER = "the final reader";
+  static final String FINAL_READER = "the final reader";
 
   private static final long NONE = -1;
 
   /** A record, as an ack or a read describes it. */
-  public record Item(TopicPartition partition, long offset, int value) {
+  record Item(TopicPartition partition, long offset, int value) {
     @Override
     public String toString() {
       return "value " + value + " at offset " + offset + " of " + partition;
@@ -42,7 +42,7 @@ public final class TransactionChecker {
   }
 
   /** One attempt. A retry is a new transaction with new values. */
-  public static final class Transaction {
+  static final class Transaction {
     private final String client;
     private final List<Write> writes = new ArrayList<>();
     private State state = State.OPEN;
@@ -91,13 +91,13 @@ public final class TransactionChecker {
   private final List<Write> writes = new ArrayList<>();
   private final Map<Position, Long> lastOffsets = new HashMap<>();
 
-  public TransactionChecker(Checker checker, String inputTopic) {
+  TransactionChecker(Checker checker, String inputTopic) {
     this.checker = checker;
     this.inputTopic = inputTopic;
   }
 
   /** Registers a reader that must return every committed record once, in order. */
-  public synchronized void addReader(String reader) {
+  synchronized void addReader(String reader) {
     readers.add(reader);
   }
 
@@ -106,15 +106,14 @@ public final class TransactionChecker {
     copiers.add(client);
   }
 
-  public synchronized Transaction begin(String client) {
+  synchronized Transaction begin(String client) {
     var transaction = new Transaction(client);
     transactions.add(transaction);
     return transaction;
   }
 
   /** Registers a record before it is sent, as a copy or an original, and returns its value. */
-  public synchronized int write(
-      Transaction transaction, TopicPartition partition, Item originalOrNull) {
+  synchronized int write(Transaction transaction, TopicPartition partition, Item originalOrNull) {
     Write original = originalOrNull == null ? null : checkRead(transaction.client, originalOrNull);
     var write = new Write(transaction, writes.size(), partition, original);
     writes.add(write);
@@ -122,19 +121,19 @@ public final class TransactionChecker {
     return write.value;
   }
 
-  public synchronized void acked(Item item) {
+  synchronized void acked(Item item) {
     Write write = writes.get(item.value);
     write.ackedOffset = item.offset;
     checkPlace(write, item);
   }
 
   /** Notes that the client is about to commit. No reader may see the records before that. */
-  public synchronized void committing(Transaction transaction) {
+  synchronized void committing(Transaction transaction) {
     transaction.state = State.COMMITTING;
   }
 
   /** Records the outcome that the client has reported. */
-  public synchronized void ended(Transaction transaction, History.Status status) {
+  synchronized void ended(Transaction transaction, History.Status status) {
     boolean mayCommit = transaction.state == State.COMMITTING;
     if (status == History.Status.OK) {
       checker.check(mayCommit, Violation.UNFENCED, "%s committed after a takeover", transaction);
@@ -146,7 +145,7 @@ public final class TransactionChecker {
     }
   }
 
-  public synchronized void read(String reader, Item item) {
+  synchronized void read(String reader, Item item) {
     Long last = lastOffsets.put(new Position(reader, item.partition), item.offset);
     if (last != null && last >= item.offset) {
       checker.report(Violation.REREAD, reader + " got " + item + " after offset " + last);
@@ -196,7 +195,7 @@ public final class TransactionChecker {
   }
 
   /** Checks a last stable offset after every transaction has had the time to end. */
-  public void settled(TopicPartition partition, long lastStableOffset, long highWatermark) {
+  void settled(TopicPartition partition, long lastStableOffset, long highWatermark) {
     checker.check(
         lastStableOffset >= highWatermark,
         Violation.STUCK,
@@ -210,7 +209,7 @@ public final class TransactionChecker {
    * Compares the history with what the final reader has found. It changes nothing, so a caller can
    * try it with a scratch checker while the readers and copiers are still catching up.
    */
-  public synchronized void verify(Checker result) {
+  synchronized void verify(Checker result) {
     for (Transaction transaction : transactions) {
       long found = transaction.writes.stream().filter(Write::isInLog).count();
       boolean wasRead = transaction.writes.stream().anyMatch(write -> write.readOffset != NONE);

@@ -10,6 +10,13 @@ import com.lmax.disruptor.dsl.Disruptor;
 import io.millrace.broker.common.Platform;
 import io.millrace.jraft.RaftPools;
 import io.millrace.jraft.TickTimer;
+import io.netty.bootstrap.AbstractBootstrap;
+import io.netty.bootstrap.Bootstrap;
+import io.netty.channel.Channel;
+import io.netty.channel.ChannelFactory;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.Map;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RunnableFuture;
@@ -20,13 +27,13 @@ import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
 
 /**
- * What JRaft calls in the simulation, instead of the JDK's clocks, generators, threads and waits.
- * {@code RewritingClassLoader} lists the original of each method. The first parameter is the object
- * on which the original was called, unless that was static.
+ * What JRaft and the Java client call in the simulation, instead of the JDK's clocks, generators,
+ * threads and waits. {@code RewritingClassLoader} lists the original of each method. The first
+ * parameter is the object on which the original was called, unless that was static.
  */
-public final class JRaftCalls {
+public final class RedirectedCalls {
 
-  private JRaftCalls() {}
+  private RedirectedCalls() {}
 
   private static SimulatedProcess process() {
     return SimulatedProcess.current();
@@ -34,7 +41,9 @@ public final class JRaftCalls {
 
   // Time and chance
 
-  /** JRaft's static timer is created outside of any simulation, so that all find it the same. */
+  /**
+   * Static timers and clocks are created outside of any simulation, so that all find them the same.
+   */
   public static long nanoTime() {
     return Platform.current() instanceof SimulatedProcess process ? process.nanoTime() : 0;
   }
@@ -51,7 +60,38 @@ public final class JRaftCalls {
     return process().random().nextInt(origin, bound);
   }
 
-  // Threads
+  public static double nextDouble(ThreadLocalRandom unused) {
+    return process().random().nextDouble();
+  }
+
+  /**
+   * The order of the JDK's copy differs between JVMs, and decides which broker a client asks first.
+   */
+  public static <K, V> Map<K, V> copyOf(Map<K, V> map) {
+    return Collections.unmodifiableMap(new LinkedHashMap<>(map));
+  }
+
+  // Threads and sockets
+
+  public static void start(Thread thread) {
+    process().start(thread);
+  }
+
+  public static boolean prestartCoreThread(ThreadPoolExecutor unused) {
+    return true;
+  }
+
+  /** Takes the place of the client's event loop. */
+  public static final class ClientLoop extends SimulatedExecutor {
+    public ClientLoop(String threadName) {
+      super(process(), 1);
+    }
+  }
+
+  public static AbstractBootstrap<?, ?> channel(Bootstrap bootstrap, Class<?> unused) {
+    ChannelFactory<Channel> sockets = process()::newSocket;
+    return bootstrap.channelFactory(sockets);
+  }
 
   public static Executor limitedPool(int limit) {
     return new Executor() {
@@ -59,7 +99,7 @@ public final class JRaftCalls {
       public void execute(Runnable task) {
         SimulatedProcess process = process();
         SimulatedExecutor pool =
-            process.raftPools.computeIfAbsent(this, key -> new SimulatedExecutor(process, limit));
+            process.pools.computeIfAbsent(this, key -> new SimulatedExecutor(process, limit));
         long maxDelay = process.host.maxLogDelayNanos();
         if (maxDelay > 0 && this == RaftPools.ring("JRaft-LogManager-Disruptor-").pool()) {
           pool.schedule(task, process.random().nextLong(maxDelay), TimeUnit.NANOSECONDS);
@@ -74,8 +114,12 @@ public final class JRaftCalls {
     return limitedPool(maxThreads);
   }
 
-  public static void execute(ThreadPoolExecutor unused, Runnable task) {
-    process().start(task);
+  public static void execute(ThreadPoolExecutor pool, Runnable task) {
+    int threads = pool.getMaximumPoolSize() == 1 ? 1 : Integer.MAX_VALUE;
+    process()
+        .pools
+        .computeIfAbsent(pool, key -> new SimulatedExecutor(process(), threads))
+        .execute(task);
   }
 
   public static void runAt(TickTimer unused, long nanoTime, RunnableFuture<?> task) {
@@ -91,6 +135,16 @@ public final class JRaftCalls {
   }
 
   // Waiting
+
+  public static void parkNanos(Object blocker, long nanos) {
+    SimulatedProcess process = process();
+    process.waitUntil(() -> process.unparked, nanos);
+    process.unparked = false;
+  }
+
+  public static void unpark(Thread unused) {
+    process().unparked = true;
+  }
 
   public static void lock(Lock lock) {
     process().lock(lock);

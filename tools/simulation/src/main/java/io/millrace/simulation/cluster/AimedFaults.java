@@ -1,0 +1,126 @@
+package io.millrace.simulation.cluster;
+
+import io.millrace.broker.common.Mark;
+import io.millrace.inspect.Formats;
+import io.millrace.protocol.message.FsyncPolicy;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.EnumSet;
+import java.util.List;
+import java.util.Set;
+
+/**
+ * Strikes a broker just after it has reached one of the scenario's {@link Mark}s. A fault at a
+ * random time would nearly always miss such a moment. The broker is back within seconds, without
+ * the faults of its disk, and its start may be struck again.
+ */
+final class AimedFaults {
+
+  private static final int MAX_STRIKES = 12;
+  private static final int MAX_STRIKES_PER_MARK = 2;
+
+  private final Run run;
+  private final Client self;
+  private final List<Mark> struck = new ArrayList<>();
+
+  /** The marks just after which all brokers have lost power. */
+  final Set<Mark> blackouts = EnumSet.noneOf(Mark.class);
+
+  private boolean armed;
+  private boolean striking;
+
+  AimedFaults(Run run) {
+    this.run = run;
+    self = run.newClient("saboteur");
+  }
+
+  void arm() {
+    armed = true;
+  }
+
+  /** Waits for the end of the current strike, and makes no further one. */
+  void disarm(Client operator) {
+    armed = false;
+    operator.waitUntil(() -> !striking, Integer.MAX_VALUE);
+  }
+
+  int finishedStrikes() {
+    return struck.size() - (striking ? 1 : 0);
+  }
+
+  /**
+   * Runs inside the broker's task. The n-th time that a mark is reached has a chance of 1 in n, so
+   * that frequent marks do not use up the strikes.
+   */
+  void reached(SimulatedBroker broker, Mark mark, int times) {
+    if (!armed
+        || striking
+        || !run.scenario.aims().contains(mark)
+        || struck.size() == MAX_STRIKES
+        || Collections.frequency(struck, mark) == MAX_STRIKES_PER_MARK
+        || run.random.nextInt(times) > 0) {
+      return;
+    }
+    struck.add(mark);
+    striking = true;
+    run.tell("saboteur", "aims at %s, which has reached %s", broker, Formats.of(mark));
+    run.hurryClients();
+    boolean crashes = run.random.nextInt(3) > 0;
+    if (crashes && run.random.nextBoolean()) {
+      // The task that has reached the mark cannot be interrupted, except by its disk.
+      broker.host.disk().killAfter(run.random.nextInt(1, run.random.nextBoolean() ? 4 : 20));
+    }
+    self.start(
+        () -> {
+          self.sleep(run.random.nextInt(run.random.nextBoolean() ? 5 : 100));
+          if (crashes) {
+            crash(broker, mark);
+          } else {
+            depose(broker);
+          }
+          run.progress.restart();
+          striking = false;
+        });
+  }
+
+  private void crash(SimulatedBroker broker, Mark mark) {
+    List<SimulatedBroker> victims = List.of(broker);
+    if (run.random.nextInt(4) > 0 && run.faults.admitPowerLoss(broker)) {
+      if (run.fsync == FsyncPolicy.FSYNC_ALWAYS && run.random.nextInt(3) == 0) {
+        blackouts.add(mark);
+        victims = run.brokers.stream().filter(each -> each == broker || each.isAlive()).toList();
+      }
+      run.tell("saboteur", "cuts the power of %s", victims);
+      victims.forEach(SimulatedBroker::losePower);
+    } else {
+      run.tell("saboteur", "kills %s", broker);
+      broker.kill();
+    }
+    self.sleep(1 + run.random.nextInt(run.random.nextBoolean() ? 50 : 2000));
+    // Some machines boot with a wrong clock, which lasts until the next heal, and reach their peers
+    // late.
+    boolean bootsBadly = run.progress.allOthersWork(broker) && run.random.nextInt(4) == 0;
+    if (bootsBadly) {
+      run.faults.setClocks(List.of(broker), run.random);
+    }
+    victims.forEach(run.faults::startIfDown);
+    if (bootsBadly) {
+      depose(broker);
+    }
+  }
+
+  /**
+   * Cuts a broker off so that its peers take it for dead and elect new leaders at once. Until its
+   * election timeout, it believes that it still leads, and the clients can still reach it.
+   */
+  private void depose(SimulatedBroker broker) {
+    run.tell("saboteur", "puts a firewall between %s and its peers", broker);
+    run.network.addFirewall(broker.id(), run.peersOf(broker));
+    for (int i = 0; i < 3; i++) {
+      self.sleep(run.random.nextInt(300, 800));
+      run.hurryClients();
+    }
+    self.sleep(run.random.nextInt(1000));
+    run.network.removeFirewall();
+  }
+}

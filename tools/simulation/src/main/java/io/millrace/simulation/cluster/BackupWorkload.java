@@ -1,0 +1,120 @@
+package io.millrace.simulation.cluster;
+
+import io.millrace.backup.message.CapturedReplica;
+import io.millrace.backup.message.Cut;
+import io.millrace.broker.cluster.message.MetadataImage;
+import io.millrace.broker.cluster.message.TopicImage;
+import io.millrace.protocol.frame.ApiKind;
+import io.millrace.protocol.message.BackupRequest;
+import io.millrace.tools.fault.Violation;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Collectors;
+
+/** Makes cuts while all other clients work, checks each, and keeps the backup of one. */
+final class BackupWorkload {
+
+  private final Run run;
+  private Backup kept;
+  private int completeCuts;
+
+  BackupWorkload(Run run) {
+    this.run = run;
+    run.repeat(
+        "backup",
+        8000,
+        client -> {
+          while (!cut(client)) {
+            client.pause(3000);
+          }
+        });
+  }
+
+  /** Returns a random one of the complete backups. */
+  Optional<Backup> kept() {
+    return Optional.ofNullable(kept);
+  }
+
+  /** Returns whether the cut is complete. */
+  private boolean cut(Client client) {
+    List<Integer> brokers =
+        run.brokers.stream()
+            .filter(SimulatedBroker::isRunning)
+            .map(SimulatedBroker::id)
+            .collect(Collectors.toCollection(ArrayList::new));
+    Collections.rotate(brokers, run.random.nextInt(run.brokers.size()));
+    var request = BackupRequest.newBuilder().setCutId(run.random.nextLong());
+    double began = run.history.seconds();
+    // Slow steps give the other clients time to overtake the cut.
+    int maxPauseMillis = run.anyOf(List.of(3, 300));
+    for (var step : List.of(BackupRequest.Step.HOLD, BackupRequest.Step.CAPTURE)) {
+      brokers.removeIf(
+          broker -> {
+            client.sleep(run.random.nextInt(maxPauseMillis));
+            return !client.tryQuietly(
+                () -> client.call(broker, ApiKind.BACKUP, request.setStep(step)));
+          });
+    }
+    double ended = run.history.seconds();
+    Cut.Builder cut = Cut.newBuilder();
+    brokers.forEach(broker -> client.tryQuietly(() -> addPart(client, broker, request, cut)));
+    checkConsistent(cut.getReplicasList(), began);
+
+    MetadataImage metadata = cut.getMetadata().getImage();
+    int partitions =
+        metadata.getTopicsList().stream().mapToInt(TopicImage::getPartitionsCount).sum();
+    boolean complete =
+        cut.hasMetadata()
+            && metadata.getIndex() >= cut.getSeenMetadataIndex()
+            && cut.getReplicasCount() == partitions;
+    if (complete && run.random.nextInt(++completeCuts) == 0) {
+      client.tryQuietly(() -> kept = new Backup(cut.build(), began, ended).download(client));
+    }
+    return complete;
+  }
+
+  private static void addPart(
+      Client client, int broker, BackupRequest.Builder request, Cut.Builder cut) {
+    request.setStep(BackupRequest.Step.READ_CUT);
+    ByteBuffer bytes =
+        client.exchange(broker, ApiKind.BACKUP, request.setPosition(0), null).payload();
+    client.call(
+        broker,
+        ApiKind.BACKUP,
+        request.setPosition(bytes.remaining())); // Reading its end frees the cut.
+    Cut part = Client.parse(Cut.parser(), bytes);
+    long seen = Math.max(cut.getSeenMetadataIndex(), part.getSeenMetadataIndex());
+    cut.mergeFrom(part).setSeenMetadataIndex(seen);
+  }
+
+  /**
+   * There must be an instant before which all records in the cut were sent, and after which all
+   * others were acknowledged.
+   */
+  private void checkConsistent(List<CapturedReplica> replicas, double began) {
+    double earliestInstant = began;
+    List<Write> missing = new ArrayList<>();
+    for (CapturedReplica replica : replicas) {
+      for (Write write :
+          run.storedWrites().filter(each -> Backup.isOf(replica, each.partition)).toList()) {
+        if (write.offset < replica.getState().getNextOffset()) {
+          earliestInstant = Math.max(earliestInstant, write.sent);
+        } else {
+          missing.add(write);
+        }
+      }
+    }
+    for (Write write : missing) {
+      run.checker.check(
+          write.acknowledged > earliestInstant,
+          Violation.STALE,
+          "a cut from %.3f s or later lacks %s, which was acknowledged at %.3f s",
+          earliestInstant,
+          write,
+          write.acknowledged);
+    }
+  }
+}
