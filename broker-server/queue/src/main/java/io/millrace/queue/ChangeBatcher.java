@@ -71,6 +71,11 @@ final class ChangeBatcher {
     added++;
   }
 
+  /** Returns the number of changes so far, committed or not. */
+  long changeCount() {
+    return added;
+  }
+
   /** Returns whether replication is so far behind that no more changes should be made. */
   boolean isCongested() {
     return pendingBytes >= MAX_PENDING_BYTES || waiters.size() >= MAX_WAITERS;

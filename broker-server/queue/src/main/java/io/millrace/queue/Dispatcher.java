@@ -561,6 +561,32 @@ final class Dispatcher implements PartitionChooser.Candidate {
     }
   }
 
+  /**
+   * Like {@link #call}, for an operation that is meant to change the queue. If it changes nothing,
+   * no commit proves that its result is current, so a majority must confirm the leader instead:
+   *
+   * <pre>
+   * broker 1   leads an empty queue, and is isolated
+   * broker 2   is elected, and acknowledges a record
+   * broker 1   finds nothing to purge; after a success, the record would still be delivered
+   * </pre>
+   */
+  <T> CompletableFuture<T> change(Function<Dispatcher, T> operation) {
+    long before = batcher.changeCount();
+    CompletableFuture<T> result = call(operation);
+    if (batcher.changeCount() > before && !result.isCompletedExceptionally()) {
+      return result;
+    }
+    return partition
+        .confirmLeader(term)
+        .thenCompose(
+            status ->
+                status instanceof PartitionError error
+                    ? CompletableFuture.failedFuture(
+                        new RejectedException(error.code(), error.message()))
+                    : result);
+  }
+
   ErrorInfo settle(Settlement settlement) {
     if (settlement.getAction() == SettleAction.SETTLE_RELEASE
         && settlement.getOffsetsCount() == 0) {

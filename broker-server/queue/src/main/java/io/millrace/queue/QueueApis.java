@@ -390,7 +390,7 @@ public record QueueApis(
             valid ->
                 service
                     .dispatcher(queue, settlement.getPartition())
-                    .call(dispatcher -> dispatcher.settle(settlement)))
+                    .change(dispatcher -> dispatcher.settle(settlement)))
         .exceptionally(QueueApis::rejectionOf);
   }
 
@@ -472,7 +472,7 @@ public record QueueApis(
     var header = request.header(QueuePurgeRequest.parser());
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
     int partition = header.getPartition();
-    var response = call(queue, partition, Dispatcher::purge);
+    var response = change(queue, partition, Dispatcher::purge);
     response.thenAccept(done -> audit("Purged " + done.getPurged() + " records", queue, partition));
     responder.respondWhenDone(response);
   }
@@ -485,7 +485,7 @@ public record QueueApis(
   public CompletableFuture<BareResponse> reset(QueueResetRequest header) {
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
     int partition = header.getPartition();
-    var response = call(queue, partition, dispatcher -> dispatcher.reset(header.getOffset()));
+    var response = change(queue, partition, dispatcher -> dispatcher.reset(header.getOffset()));
     response.thenRun(() -> audit("Reset to offset " + header.getOffset(), queue, partition));
     return response;
   }
@@ -494,7 +494,7 @@ public record QueueApis(
     var header = request.header(QueueResolveRequest.parser());
     QueueInfo queue = queue(header.getContext().getMetadataIndex(), header.getQueue(), 0);
     var response =
-        call(
+        change(
             queue,
             header.getPartition(),
             dispatcher -> dispatcher.resolve(header.getOffset(), header.getSkip()));
@@ -526,6 +526,13 @@ public record QueueApis(
     return CompletableFuture.completedFuture(partition)
         .thenComposeAsync(
             number -> service.dispatcher(queue, number).call(operation), threadOf(queue));
+  }
+
+  private <T> CompletableFuture<T> change(
+      QueueInfo queue, int partition, Function<Dispatcher, T> operation) {
+    return CompletableFuture.completedFuture(partition)
+        .thenComposeAsync(
+            number -> service.dispatcher(queue, number).change(operation), threadOf(queue));
   }
 
   private QueueThread threadOf(QueueInfo queue) {
