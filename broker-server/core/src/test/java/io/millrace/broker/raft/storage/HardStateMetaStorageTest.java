@@ -41,6 +41,22 @@ class HardStateMetaStorageTest {
     return meta.setVotedFor(candidate);
   }
 
+  /** A replica that forgot its vote could vote again in the same term (Raft section 5.2). */
+  @Test
+  void remembersItsVoteAfterARestart() throws IOException {
+    disk.createDirectory(RAFT);
+    SmallHardState.create(disk, RAFT);
+    try (HardStateStore votes = SmallHardState.open(disk, RAFT)) {
+      assertThat(grants(open(votes), 5, X)).isTrue();
+    }
+
+    try (HardStateStore votes = SmallHardState.open(disk, RAFT)) {
+      HardStateMetaStorage restarted = open(votes);
+      assertThat(restarted.getTerm()).isEqualTo(5);
+      assertThat(restarted.getVotedFor()).isEqualTo(X);
+    }
+  }
+
   @Test
   void grantsNoVoteInUnpersistedTerm() throws IOException {
     disk.createDirectory(RAFT);
