@@ -23,7 +23,7 @@ import java.util.regex.Pattern;
 /** A native connection without retries. Requests are written in the protobuf text format. */
 public record RawSession(RawClient client) implements AutoCloseable {
 
-  static final String PASSWORD = "correct horse";
+  public static final String PASSWORD = "correct horse";
 
   public static RawSession open(ClusterFixture cluster, int broker) throws IOException {
     var client = new RawClient(HostPort.parse(cluster.addressOf(broker)).resolve());
@@ -31,7 +31,8 @@ public record RawSession(RawClient client) implements AutoCloseable {
     return new RawSession(client);
   }
 
-  static RawSession loggedIn(ClusterFixture cluster, int broker, String user) throws Exception {
+  public static RawSession loggedIn(ClusterFixture cluster, int broker, String user)
+      throws Exception {
     RawSession session = open(cluster, broker);
     assertThat(session.login(Scram.SHA_256, user, PASSWORD).getText()).isEmpty();
     return session;
