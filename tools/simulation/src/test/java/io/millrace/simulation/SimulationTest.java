@@ -3,6 +3,7 @@ package io.millrace.simulation;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.millrace.broker.common.Mark;
+import java.util.Collections;
 import java.util.Set;
 import java.util.function.LongFunction;
 import java.util.function.Predicate;
@@ -14,7 +15,8 @@ import org.junit.jupiter.api.Test;
 class SimulationTest {
 
   private static final int MAX_SEEDS = 500;
-  private static final String FLIP_TERMS = "corrupt:171:2000:recover,corrupt:279:2000:recover";
+  private static final String FLIP_TERMS =
+      repeated(4, "corrupt:171:10:recover,corrupt:279:10:recover");
   private static final Simulator SIMULATOR = Simulator.load();
 
   /** Runs a scenario that must violate no guarantee. */
@@ -22,6 +24,10 @@ class SimulationTest {
     Simulator.Result result = SIMULATOR.run(scenario, Simulator.Listener.NONE);
     assertThat(result.report().violations()).as("%s", scenario).isEmpty();
     return result;
+  }
+
+  private static String repeated(int times, String steps) {
+    return String.join(",", Collections.nCopies(times, steps));
   }
 
   private static Scenario schedule(long seed, String steps, Set<Mark> aims, Feature... features) {
@@ -88,8 +94,10 @@ class SimulationTest {
   @Test
   void replicationResumesAfterAProbeOverlapsInstallSnapshot() throws InterruptedException {
     String steps =
-        "partition:3:600:overlap,leader_transfer:1:600:recover,"
-            + "partition:3:600:overlap,leader_transfer:2:900:recover";
+        repeated(
+            3,
+            "partition:3:500:overlap,leader_transfer:1:750:recover,"
+                + "partition:3:500:overlap,leader_transfer:2:750:recover");
     checkUntil(
         reaches(Mark.STALLED_REPLICATOR),
         seed -> schedule(seed, steps, Set.of(), Feature.RETENTION));
@@ -101,7 +109,7 @@ class SimulationTest {
   @Test
   void retryAfterAnApparentDowntimeIsNotStoredTwice() throws InterruptedException {
     String outage = "clock_skew:12:1500:overlap,power_loss:3:100:recover";
-    checkUntil(reaches(Mark.LATE_RETRY), seed -> schedule(seed, outage + "," + outage, Set.of()));
+    checkUntil(reaches(Mark.LATE_RETRY), seed -> schedule(seed, repeated(2, outage), Set.of()));
   }
 
   /**

@@ -29,7 +29,7 @@ final class TopicWorkload implements Workload {
         });
     // A deletion would take unfinished jobs too.
     if (topic.has(Feature.RETENTION) && !topic.has(Feature.QUEUES) && run.random.nextBoolean()) {
-      run.repeat(topic.name + " deleter", 1000, this::deleteAll);
+      run.repeat(topic.name + " deleter", 100, this::deleteAll);
     }
     if (topic.has(Feature.GROWTH)) {
       run.repeat(topic.name + " growth", 3000, this::grow);
