@@ -15,8 +15,7 @@ import org.junit.jupiter.api.Test;
 class SimulationTest {
 
   private static final int MAX_SEEDS = 500;
-  private static final String FLIP_TERMS =
-      repeated(4, "corrupt:171:10:recover,corrupt:279:10:recover");
+
   private static final Simulator SIMULATOR = Simulator.load();
 
   /** Runs a scenario that must violate no guarantee. */
@@ -77,16 +76,19 @@ class SimulationTest {
   /** The steps hit the term of the last entry in a segment. */
   @Test
   void flippedTermDoesNotStopThePartition() throws InterruptedException {
-    checkUntil(reaches(Mark.IMPOSSIBLE_TERM), seed -> schedule(seed, FLIP_TERMS, Set.of()));
+    String steps = repeated(4, "corrupt:171:10:recover,corrupt:279:10:recover");
+    checkUntil(reaches(Mark.IMPOSSIBLE_TERM), seed -> schedule(seed, steps, Set.of()));
   }
 
-  /** A broker detects a flipped term, and all brokers lose power before it is repaired. */
+  /** A term is flipped, and all brokers lose power before it is repaired. */
   @Tag("faults")
   @Test
   void flippedTermLosesNoRecordAfterAPowerLoss() throws InterruptedException {
+    String steps = repeated(3, "corrupt:171:0:overlap,power_loss:3:10:recover");
+    // Only with fsync=always do all brokers lose power, and then none has an unsynced tail.
     checkUntil(
-        result -> result.blackouts().contains(Mark.IMPOSSIBLE_TERM),
-        seed -> schedule(seed, FLIP_TERMS, Set.of(Mark.IMPOSSIBLE_TERM)));
+        reaches(Mark.IMPOSSIBLE_TERM).and(reaches(Mark.UNSYNCED_TAIL).negate()),
+        seed -> schedule(seed, steps, Set.of()));
   }
 
   /** A new leader truncates its log while its first probe of broker 1 is held up. */

@@ -83,6 +83,7 @@ final class Resync {
         TermCheck.firstImpossibleEntry(
             target.log(), target.checkpoints().newestIndex(), target.state().term());
     if (impossible.isPresent()) {
+      Probe.mark(Mark.IMPOSSIBLE_TERM);
       long index = impossible.getAsLong();
       LOG.warn(
           "{}: entry {} cannot have term {}; removing it", name, index, target.log().termAt(index));
