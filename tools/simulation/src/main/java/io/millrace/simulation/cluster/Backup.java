@@ -13,6 +13,7 @@ import io.millrace.broker.cluster.metadata.ReplicaId;
 import io.millrace.broker.common.Uuids;
 import io.millrace.broker.replica.repair.CopiedBatches;
 import io.millrace.broker.state.message.TimeEntry;
+import io.millrace.common.MillraceException;
 import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.batch.BatchReader;
 import io.millrace.protocol.batch.ControlBatch;
