@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Enumeration;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.regex.Pattern;
 import org.objectweb.asm.ClassReader;
@@ -38,7 +39,29 @@ final class RewritingClassLoader extends ClassLoader {
 
   private static final String TARGET = "io/millrace/simulation/platform/RedirectedCalls";
 
-  private static final String CLIENT_LOOP = "io/millrace/client/internal/util/TicksEventLoop";
+  /** What the client creates instead. It iterates over tables whose keys have identity hashes. */
+  private static final Map<String, String> REPLACED_IN_CLIENT =
+      Map.of(
+          "io/millrace/client/internal/util/TicksEventLoop",
+          TARGET + "$ClientLoop",
+          "java/util/HashMap",
+          "java/util/LinkedHashMap",
+          "java/util/IdentityHashMap",
+          "java/util/LinkedHashMap",
+          "java/util/HashSet",
+          "java/util/LinkedHashSet");
+
+  private static final Set<String> REDIRECTED_IN_CLIENT =
+      Set.of(
+          "Math.random",
+          "UUID.randomUUID",
+          "SecureRandom.nextLong",
+          "CompletableFuture.get",
+          "CompletableFuture.join",
+          "ReentrantLock.newCondition",
+          "Condition.awaitNanos",
+          "Condition.signal",
+          "Condition.signalAll");
 
   private static final Set<String> REDIRECTED =
       Set.of(
@@ -86,7 +109,10 @@ final class RewritingClassLoader extends ClassLoader {
       if (in == null) {
         throw new ClassNotFoundException(name);
       }
-      byte[] bytes = rewritten ? rewrite(in.readAllBytes()) : in.readAllBytes();
+      byte[] bytes =
+          rewritten
+              ? rewrite(in.readAllBytes(), name.startsWith("io.millrace.client."))
+              : in.readAllBytes();
       return defineClass(name, bytes, 0, bytes.length);
     } catch (IOException e) {
       throw new ClassNotFoundException(name, e);
@@ -108,14 +134,15 @@ final class RewritingClassLoader extends ClassLoader {
     return Collections.enumeration(visible);
   }
 
-  private static byte[] rewrite(byte[] original) {
+  private static byte[] rewrite(byte[] original, boolean inClient) {
     var writer = new ClassWriter(0);
     var visitor =
         new ClassVisitor(Opcodes.ASM9, writer) {
           @Override
           public MethodVisitor visitMethod(
               int access, String name, String type, String signature, String[] exceptions) {
-            return new Redirector(super.visitMethod(access, name, type, signature, exceptions));
+            return new Redirector(
+                super.visitMethod(access, name, type, signature, exceptions), inClient);
           }
         };
     new ClassReader(original).accept(visitor, 0);
@@ -124,12 +151,15 @@ final class RewritingClassLoader extends ClassLoader {
 
   /** Turns {@code latch.await()} into {@code RedirectedCalls.await(latch)}, and so on. */
   private static final class Redirector extends MethodVisitor {
-    Redirector(MethodVisitor next) {
+    private final boolean inClient;
+
+    Redirector(MethodVisitor next, boolean inClient) {
       super(Opcodes.ASM9, next);
+      this.inClient = inClient;
     }
 
-    private static String replaced(String type) {
-      return type.equals(CLIENT_LOOP) ? TARGET + "$ClientLoop" : type;
+    private String replaced(String type) {
+      return inClient ? REPLACED_IN_CLIENT.getOrDefault(type, type) : type;
     }
 
     @Override
@@ -140,12 +170,16 @@ final class RewritingClassLoader extends ClassLoader {
     @Override
     public void visitMethodInsn(
         int opcode, String owner, String name, String type, boolean isInterface) {
-      if (REDIRECTED.contains(owner.substring(owner.lastIndexOf('/') + 1) + "." + name)) {
+      String method = owner.substring(owner.lastIndexOf('/') + 1) + "." + name;
+      boolean isInitOrSuper = opcode == Opcodes.INVOKESPECIAL;
+      if (REDIRECTED.contains(method)
+          || (inClient && !isInitOrSuper && REDIRECTED_IN_CLIENT.contains(method))) {
         String staticType =
             opcode == Opcodes.INVOKESTATIC ? type : "(L" + owner + ";" + type.substring(1);
         super.visitMethodInsn(Opcodes.INVOKESTATIC, TARGET, name, staticType, false);
       } else {
-        super.visitMethodInsn(opcode, replaced(owner), name, type, isInterface);
+        super.visitMethodInsn(
+            opcode, isInitOrSuper ? replaced(owner) : owner, name, type, isInterface);
       }
     }
   }

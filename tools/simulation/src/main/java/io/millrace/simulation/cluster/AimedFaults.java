@@ -19,6 +19,24 @@ final class AimedFaults {
   private static final int MAX_STRIKES = 12;
   private static final int MAX_STRIKES_PER_MARK = 2;
 
+  private enum Strike {
+    CRASH,
+    CASCADE,
+    DEPOSE,
+    /** Stretches the moment, so that other requests fall into it. */
+    SLOW_DOWN
+  }
+
+  /** Half of the strikes are crashes, because those have the most variants. */
+  private static final List<Strike> STRIKES =
+      List.of(
+          Strike.CRASH,
+          Strike.CRASH,
+          Strike.CRASH,
+          Strike.CASCADE,
+          Strike.DEPOSE,
+          Strike.SLOW_DOWN);
+
   private final Run run;
   private final Client self;
   private final List<Mark> struck = new ArrayList<>();
@@ -65,22 +83,43 @@ final class AimedFaults {
     striking = true;
     run.tell("saboteur", "aims at %s, which has reached %s", broker, Formats.of(mark));
     run.hurryClients();
-    boolean crashes = run.random.nextInt(3) > 0;
-    if (crashes && run.random.nextBoolean()) {
-      // The task that has reached the mark cannot be interrupted, except by its disk.
-      broker.host.disk().killAfter(run.random.nextInt(1, run.random.nextBoolean() ? 4 : 20));
+    Strike strike = run.anyOf(STRIKES);
+    // The task that has reached the mark cannot be interrupted, except by its disk and its links.
+    if (strike == Strike.CRASH) {
+      disturbDisk(broker);
+    } else if (strike == Strike.SLOW_DOWN) {
+      delayPeers(broker, 250);
     }
     self.start(
         () -> {
-          self.sleep(run.random.nextInt(run.random.nextBoolean() ? 5 : 100));
-          if (crashes) {
-            crash(broker, mark);
-          } else {
-            depose(broker);
+          sleepEither(5, 100);
+          switch (strike) {
+            case CRASH -> crash(broker, mark);
+            case CASCADE -> cascade(broker);
+            case DEPOSE -> depose(broker);
+            case SLOW_DOWN -> {
+              keepClientsBusy();
+              delayPeers(broker, 0);
+            }
           }
           run.progress.restart();
           striking = false;
         });
+  }
+
+  private void disturbDisk(SimulatedBroker broker) {
+    int choice = run.random.nextInt(3);
+    if (choice == 0) {
+      broker.host.disk().killAfter(run.random.nextInt(1, run.random.nextBoolean() ? 4 : 20));
+    } else if (choice == 1 && broker.isRunning() && run.faults.admitPowerLoss(broker)) {
+      run.tell("saboteur", "will fail the next fsync of %s", broker);
+      broker.host.disk().failSync(1);
+    }
+  }
+
+  private void delayPeers(SimulatedBroker broker, int maxMillis) {
+    run.tell("saboteur", "delays what %s sends to its peers by up to %d ms", broker, maxMillis);
+    run.peersOf(broker).forEach(peer -> run.network.delay(broker.id(), peer, maxMillis));
   }
 
   private void crash(SimulatedBroker broker, Mark mark) {
@@ -96,7 +135,7 @@ final class AimedFaults {
       run.tell("saboteur", "kills %s", broker);
       broker.kill();
     }
-    self.sleep(1 + run.random.nextInt(run.random.nextBoolean() ? 50 : 2000));
+    sleepEither(50, 2000);
     // Some machines boot with a wrong clock, which lasts until the next heal, and reach their peers
     // late.
     boolean bootsBadly = run.progress.allOthersWork(broker) && run.random.nextInt(4) == 0;
@@ -110,17 +149,50 @@ final class AimedFaults {
   }
 
   /**
+   * Takes all brokers down, one after another, and starts them in the same order. So those that
+   * know the least are alone for a while.
+   */
+  private void cascade(SimulatedBroker first) {
+    var victims = new ArrayList<>(run.brokers);
+    Collections.rotate(victims, -victims.indexOf(first));
+    victims.removeIf(each -> !each.isAlive());
+    for (SimulatedBroker victim : victims) {
+      if (run.random.nextBoolean() && run.faults.admitPowerLoss(victim)) {
+        run.tell("saboteur", "cuts the power of %s", victim);
+        victim.losePower();
+      } else {
+        run.tell("saboteur", "kills %s", victim);
+        victim.kill();
+      }
+      sleepEither(300, 1000);
+    }
+    for (SimulatedBroker victim : victims) {
+      sleepEither(1000, 4000);
+      run.faults.startIfDown(victim);
+    }
+  }
+
+  /**
    * Cuts a broker off so that its peers take it for dead and elect new leaders at once. Until its
    * election timeout, it believes that it still leads, and the clients can still reach it.
    */
   private void depose(SimulatedBroker broker) {
     run.tell("saboteur", "puts a firewall between %s and its peers", broker);
     run.network.addFirewall(broker.id(), run.peersOf(broker));
+    keepClientsBusy();
+    self.sleep(run.random.nextInt(1000));
+    run.network.removeFirewall();
+  }
+
+  private void keepClientsBusy() {
     for (int i = 0; i < 3; i++) {
       self.sleep(run.random.nextInt(300, 800));
       run.hurryClients();
     }
-    self.sleep(run.random.nextInt(1000));
-    run.network.removeFirewall();
+  }
+
+  /** Sleeps for a random time up to one of two limits. */
+  private void sleepEither(int shortMillis, int longMillis) {
+    self.sleep(1 + run.random.nextInt(run.random.nextBoolean() ? shortMillis : longMillis));
   }
 }

@@ -77,13 +77,16 @@ final class Backup {
         && replica.getTopicId().endsWith(partition.topic.id().substring(Long.BYTES));
   }
 
+  static String raftGroupOf(CapturedReplica replica) {
+    return ReplicaId.raftGroupName(Uuids.of(replica.getTopicId()), replica.getPartition());
+  }
+
   /** Copies the partitions, or throws {@link MillraceException}. */
   Backup download(Client client) {
     for (CapturedReplica replica : cut.getReplicasList()) {
       var request =
           BackupRequest.newBuilder()
-              .setRaftGroup(
-                  ReplicaId.raftGroupName(Uuids.of(replica.getTopicId()), replica.getPartition()))
+              .setRaftGroup(raftGroupOf(replica))
               .setLastIndex(replica.getLastIndex())
               .setLastTerm(replica.getLastTerm());
       var entries =

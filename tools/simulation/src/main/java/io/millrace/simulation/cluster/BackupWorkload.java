@@ -19,7 +19,9 @@ final class BackupWorkload {
 
   private final Run run;
   private Backup kept;
-  private int completeCuts;
+
+  /** The kinds of marks that the brokers reached during its cut, plus a fraction to break ties. */
+  private double keptActivity;
 
   BackupWorkload(Run run) {
     this.run = run;
@@ -33,7 +35,7 @@ final class BackupWorkload {
         });
   }
 
-  /** Returns a random one of the complete backups. */
+  /** Returns the backup during whose cut the most happened. Its restore has the most to finish. */
   Optional<Backup> kept() {
     return Optional.ofNullable(kept);
   }
@@ -48,6 +50,7 @@ final class BackupWorkload {
     Collections.rotate(brokers, run.random.nextInt(run.brokers.size()));
     var request = BackupRequest.newBuilder().setCutId(run.random.nextLong());
     double began = run.history.seconds();
+
     // Slow steps give the other clients time to overtake the cut.
     int maxPauseMillis = run.anyOf(List.of(3, 300));
     for (var step : List.of(BackupRequest.Step.HOLD, BackupRequest.Step.CAPTURE)) {
@@ -59,9 +62,11 @@ final class BackupWorkload {
           });
     }
     double ended = run.history.seconds();
+    double activity = run.marksSince(began) + run.random.nextDouble();
     Cut.Builder cut = Cut.newBuilder();
     brokers.forEach(broker -> client.tryQuietly(() -> addPart(client, broker, request, cut)));
     checkConsistent(cut.getReplicasList(), began);
+    cut.getReplicasList().forEach(replica -> checkCurrent(replica, began));
 
     MetadataImage metadata = cut.getMetadata().getImage();
     int partitions =
@@ -70,8 +75,12 @@ final class BackupWorkload {
         cut.hasMetadata()
             && metadata.getIndex() >= cut.getSeenMetadataIndex()
             && cut.getReplicasCount() == partitions;
-    if (complete && run.random.nextInt(++completeCuts) == 0) {
-      client.tryQuietly(() -> kept = new Backup(cut.build(), began, ended).download(client));
+    if (complete && activity > keptActivity) {
+      client.tryQuietly(
+          () -> {
+            kept = new Backup(cut.build(), began, ended).download(client);
+            keptActivity = activity;
+          });
     }
     return complete;
   }
@@ -88,6 +97,18 @@ final class BackupWorkload {
     Cut part = Client.parse(Cut.parser(), bytes);
     long seen = Math.max(cut.getSeenMetadataIndex(), part.getSeenMetadataIndex());
     cut.mergeFrom(part).setSeenMetadataIndex(seen);
+  }
+
+  /** A deposed leader may lack records, even if no client happens to have written one. */
+  private void checkCurrent(CapturedReplica replica, double began) {
+    double deposed = run.invariants.deposedAt(Backup.raftGroupOf(replica), replica.getBroker());
+    run.checker.check(
+        deposed >= began,
+        Violation.STALE,
+        "a cut from %.3f s has a partition from broker %d, which was deposed at %.3f s",
+        began,
+        replica.getBroker(),
+        deposed);
   }
 
   /**

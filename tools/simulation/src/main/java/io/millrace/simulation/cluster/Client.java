@@ -4,6 +4,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import com.google.protobuf.Parser;
 import io.millrace.broker.common.RejectedException;
+import io.millrace.client.MillraceClient;
 import io.millrace.common.ErrorCode;
 import io.millrace.common.MillraceException;
 import io.millrace.inspect.Formats;
@@ -81,12 +82,25 @@ final class Client {
   private final Map<Integer, Connection> connections = new HashMap<>();
   private final Map<Object, Integer> leaders = new HashMap<>();
   private Client twin;
+  private MillraceClient shipped;
   private boolean woken;
 
   Client(Run run, String name, SimulatedProcess process) {
     this.run = run;
     this.name = name;
     this.process = process;
+  }
+
+  /** Returns the shipped Java client of this process. Only this process may use it. */
+  MillraceClient shipped() {
+    if (shipped == null) {
+      shipped =
+          MillraceClient.connect(
+              run.brokers.stream()
+                  .map(broker -> SimulatedBroker.addressOf(broker.id()))
+                  .toArray(String[]::new));
+    }
+    return shipped;
   }
 
   void sleep(long millis) {

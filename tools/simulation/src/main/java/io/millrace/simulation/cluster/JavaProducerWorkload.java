@@ -1,6 +1,5 @@
 package io.millrace.simulation.cluster;
 
-import io.millrace.client.MillraceClient;
 import io.millrace.client.internal.produce.Murmur2;
 import io.millrace.client.producer.Producer;
 import io.millrace.client.producer.ProducerRecord;
@@ -34,11 +33,7 @@ final class JavaProducerWorkload implements Workload {
 
   private void produce(Client client) {
     if (producer == null) {
-      String[] bootstrap =
-          run.brokers.stream()
-              .map(broker -> SimulatedBroker.addressOf(broker.id()))
-              .toArray(String[]::new);
-      producer = MillraceClient.connect(bootstrap).producer();
+      producer = client.shipped().producer();
     }
     Map<Write, CompletableFuture<Boolean>> sends = new LinkedHashMap<>();
     for (int count = run.random.nextInt(1, 7); count > 0; count--) {

@@ -205,7 +205,7 @@ final class PartitionModel {
         unknown);
   }
 
-  private boolean mayBeCompacted(Write write, double time) {
+  boolean mayBeCompacted(Write write, double time) {
     if (!topic.has(Feature.COMPACTION)) {
       return false;
     }

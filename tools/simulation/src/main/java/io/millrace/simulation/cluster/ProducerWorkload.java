@@ -68,6 +68,7 @@ final class ProducerWorkload implements Workload {
     for (int each : List.of(key, run.random.nextInt(3 * topic.keys))) {
       if (each < topic.keys && partitionOf(each) == partitionOf(key)) {
         Write write = Write.random(run, partitionOf(key), each, transaction);
+        write.routedWith = partitionCount;
         write.predecessor = lastOfKey.get(each);
         writes.add(write);
       }

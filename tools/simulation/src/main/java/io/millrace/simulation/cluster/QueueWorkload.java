@@ -1,7 +1,11 @@
 package io.millrace.simulation.cluster;
 
 import io.millrace.client.admin.QueueSpec;
+import io.millrace.client.internal.util.Futures;
+import io.millrace.client.queue.QueueConsumerConfig;
+import io.millrace.client.queue.QueueRecord;
 import io.millrace.common.DeadLetterNames;
+import io.millrace.common.FailureHeaderNames;
 import io.millrace.common.MillraceException;
 import io.millrace.protocol.batch.RecordView;
 import io.millrace.protocol.frame.ApiKind;
@@ -23,6 +27,8 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
 
 /**
  * A queue whose workers extend, ack, retry and reject jobs, sometimes too late. The jobs may have a
@@ -31,7 +37,6 @@ import java.util.Set;
 final class QueueWorkload implements Workload {
 
   private static final int LEASE_MILLIS = 2000;
-  private static final int MAX_ATTEMPTS = 1000;
 
   private final Run run;
   private final Topic topic;
@@ -43,6 +48,9 @@ final class QueueWorkload implements Workload {
 
   private final Map<Write, Double> acked = new HashMap<>();
 
+  /** The confirmed retries of each job. Each has used up an attempt. */
+  private final Map<Write, Integer> retries = new HashMap<>();
+
   /** The jobs that may have been finished before the restored backup. */
   private Set<Write> optional = Set.of();
 
@@ -52,11 +60,14 @@ final class QueueWorkload implements Workload {
   QueueWorkload(Run run, Topic topic, Client operator) {
     this.run = run;
     this.topic = topic;
+    boolean ordered = run.random.nextBoolean();
+    // The check of key order needs to know when a job has ended, so ordered ones never run out.
+    int maxAttempts = ordered ? 1000 : run.random.nextInt(2, 5);
     queue =
         QueueSpec.builder(topic.name + "-queue", topic.name)
-            .ordered(run.random.nextBoolean())
+            .ordered(ordered)
             .lease(Duration.ofMillis(LEASE_MILLIS))
-            .maxAttempts(MAX_ATTEMPTS)
+            .maxAttempts(maxAttempts)
             .build();
     ttlMillis = run.random.nextBoolean() ? Duration.ofHours(1).toMillis() : 0;
     checker = newChecker();
@@ -65,13 +76,15 @@ final class QueueWorkload implements Workload {
         .getSettingsBuilder()
         .setOrdered(queue.ordered())
         .setLeaseMillis(LEASE_MILLIS)
-        .setMaxAttempts(MAX_ATTEMPTS)
+        .setMaxAttempts(maxAttempts)
         .setMaxBackoffMillis(1000)
         .setTtlMillis(ttlMillis);
     operator.askCoordinator(ApiKind.QUEUE_CREATE, create);
-    for (int worker = 1; worker <= 2; worker++) {
-      run.repeat(topic.name + " worker " + worker, 400, this::work);
-    }
+    run.repeat(topic.name + " worker 1", 400, this::work);
+    run.repeat(
+        topic.name + " worker 2",
+        400,
+        run.random.nextInt(3) == 0 ? this::workWithJavaClient : this::work);
   }
 
   private QueueChecker newChecker() {
@@ -82,21 +95,53 @@ final class QueueWorkload implements Workload {
     return ttlMillis > 0 && !run.faults.isTimeKnowable();
   }
 
-  private record Job(Write write, long leaseId, QueueChecker.Lease lease) {}
+  /** {@code settler} performs an action, or throws {@link MillraceException}. */
+  private record Job(Write write, QueueChecker.Lease lease, Consumer<Action> settler) {}
 
   private void work(Client client) {
-    for (Job job : receive(client, run.anyOf(topic.partitions()), run.random.nextInt(1, 4))) {
-      if (run.random.nextInt(4) == 0) {
-        settle(client, job, Action.EXTEND);
+    receive(client, run.anyOf(topic.partitions()), run.random.nextInt(1, 4))
+        .forEach(job -> process(client, job));
+  }
+
+  /** Runs a consumer of the shipped client for a few seconds. */
+  private void workWithJavaClient(Client client) {
+    double opened = run.history.seconds();
+    var consumer =
+        client
+            .shipped()
+            .queueConsumer(QueueConsumerConfig.builder(queue.name()).waitForQueue(true).build());
+    while (run.history.seconds() < opened + 5) {
+      for (var job : consumer.poll(Duration.ofSeconds(1))) {
+        Write write =
+            topic.partition(job.record().partition()).received(Write.viewOf(job.record()));
+        process(client, received(write, opened, action -> Futures.await(call(job, action))));
       }
-      client.sleep(run.random.nextInt(run.random.nextInt(30) == 0 ? 2 * LEASE_MILLIS : 50));
-      settle(
-          client,
-          job,
-          run.random.nextInt(4) > 0
-              ? Action.ACK
-              : run.anyOf(List.of(Action.RETRY, Action.RELEASE, Action.REJECT)));
     }
+    consumer.close(Duration.ofSeconds(1));
+  }
+
+  private CompletableFuture<Void> call(QueueRecord<?, ?> job, Action action) {
+    return switch (action) {
+      case EXTEND -> job.extend(queue.lease());
+      case ACK -> job.ack();
+      case RETRY -> job.retry();
+      case RELEASE -> job.release();
+      case REJECT -> job.reject("rejected at random");
+    };
+  }
+
+  private void process(Client client, Job job) {
+    if (run.random.nextInt(4) == 0) {
+      settle(client, job, Action.EXTEND);
+    }
+    client.sleep(run.random.nextInt(run.random.nextInt(30) == 0 ? 2 * LEASE_MILLIS : 50));
+    // Some jobs fail most of the time, so that they run out of attempts.
+    boolean fails = job.write.id % 16 == 0 && run.random.nextInt(4) > 0;
+    Action usual =
+        run.random.nextInt(4) > 0
+            ? Action.ACK
+            : run.anyOf(List.of(Action.RETRY, Action.RELEASE, Action.REJECT));
+    settle(client, job, fails ? Action.RETRY : usual);
   }
 
   private List<Job> receive(Client client, PartitionModel partition, int maxRecords) {
@@ -125,50 +170,60 @@ final class QueueWorkload implements Workload {
         "a worker got %d jobs instead of %d",
         records.size(),
         maxRecords);
-    List<Job> jobs = new ArrayList<>();
-    for (RecordView record : records) {
-      Write write = partition.received(record);
-      run.checker.check(
-          acked.getOrDefault(write, Write.NEVER) > invoked,
-          Violation.REDELIVERED,
-          "%s was delivered after its ack",
-          write);
-      // The checker compares the jobs of one partition. This also follows a key that has moved.
-      run.checker.check(
-          !queue.ordered()
-              || write.predecessor == null
-              || mayBeFinished.containsKey(write.predecessor)
-              || mayHaveExpired(),
-          Violation.REORDERED,
-          "a worker got %s before %s",
-          write,
-          write.predecessor);
-      double due = write.sent + write.delayMillis / 1000.0;
-      jobs.add(
-          new Job(
-              write,
-              request.getLease(),
-              checker.received(
-                  idOf(write), write.key + " in " + partition, due, run.history.seconds())));
-    }
-    return jobs;
+    return records.stream()
+        .map(partition::received)
+        .map(
+            write ->
+                received(write, invoked, action -> send(client, write, request.getLease(), action)))
+        .toList();
+  }
+
+  /** Checks a job that a worker has asked for at the time {@code invoked} or later. */
+  private Job received(Write write, double invoked, Consumer<Action> settler) {
+    run.checker.check(
+        acked.getOrDefault(write, Write.NEVER) > invoked,
+        Violation.REDELIVERED,
+        "%s was delivered after its ack",
+        write);
+    // The checker compares the jobs of one partition. This also follows a key that has moved.
+    run.checker.check(
+        !queue.ordered()
+            || write.predecessor == null
+            || mayBeFinished.containsKey(write.predecessor)
+            || mayHaveExpired(),
+        Violation.REORDERED,
+        "a worker got %s before %s",
+        write,
+        write.predecessor);
+    double due = write.sent + write.delayMillis / 1000.0;
+    return new Job(
+        write,
+        checker.received(
+            idOf(write), write.key + " in " + write.partition, due, run.history.seconds()),
+        settler);
   }
 
   private static RecordId idOf(Write write) {
     return new RecordId(write.partition.number, write.offset);
   }
 
-  private void settle(Client client, Job job, Action action) {
-    Write write = job.write;
+  private void send(Client client, Write write, long lease, Action action) {
     var request = QueueSettleRequest.newBuilder().setQueue(queue.name());
     request
         .addSettlementsBuilder()
         .setPartition(write.partition.number)
-        .setLease(job.leaseId)
+        .setLease(lease)
         .setAction(SettleAction.valueOf("SETTLE_" + action))
         .addOffsetsBuilder()
         .setFirst(write.offset)
         .setEnd(write.offset + 1);
+    QueueSettleResponse response =
+        client.call(client.leaderOf(write.partition), ApiKind.QUEUE_SETTLE, request);
+    Client.check(response.getResults(0));
+  }
+
+  private void settle(Client client, Job job, Action action) {
+    Write write = job.write;
     double invoked = run.history.seconds();
     long invokedNanos = run.events.now();
     checker.invoked(job.lease, action, invoked);
@@ -177,11 +232,16 @@ final class QueueWorkload implements Workload {
     }
     MillraceException error = null;
     try {
-      QueueSettleResponse response =
-          client.call(client.leaderOf(write.partition), ApiKind.QUEUE_SETTLE, request);
-      Client.check(response.getResults(0));
+      job.settler.accept(action);
       if (action == Action.ACK) {
         acked.putIfAbsent(write, run.history.seconds());
+      } else if (action == Action.RETRY) {
+        run.checker.check(
+            retries.merge(write, 1, Integer::sum) <= queue.maxAttempts(),
+            Violation.REDELIVERED,
+            "%s has had more than %d attempts",
+            write,
+            queue.maxAttempts());
       }
     } catch (MillraceException e) {
       error = e;
@@ -200,7 +260,13 @@ final class QueueWorkload implements Workload {
     long end = client.latest(deadLetters);
     for (long position = 0; position < end; ) {
       Client.Fetched fetched = client.fetch(deadLetters, position);
-      fetched.records().forEach(letter -> checker.deadLettered(idOf(Write.of(run, letter)), 0));
+      fetched
+          .records()
+          .forEach(
+              letter ->
+                  checker.deadLettered(
+                      idOf(Write.of(run, letter)),
+                      Write.numberIn(letter, FailureHeaderNames.ATTEMPTS)));
       position = fetched.next();
     }
     if (!mayHaveExpired()) {
@@ -242,6 +308,7 @@ final class QueueWorkload implements Workload {
   public void rollBack(Backup backup) {
     acked.values().removeIf(time -> time >= backup.began());
     mayBeFinished.values().removeIf(time -> time > backup.ended());
+    retries.clear();
     optional = Set.copyOf(mayBeFinished.keySet());
     checker = newChecker();
   }

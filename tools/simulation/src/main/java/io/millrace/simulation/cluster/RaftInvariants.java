@@ -4,8 +4,6 @@ import com.google.protobuf.ByteString;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Probe;
 import io.millrace.protocol.batch.BatchHeader;
-import io.millrace.protocol.batch.ControlBatch;
-import io.millrace.simulation.platform.Host;
 import io.millrace.tools.fault.Violation;
 import java.nio.ByteBuffer;
 import java.util.HashMap;
@@ -26,12 +24,12 @@ final class RaftInvariants {
    */
   private static final int STATE_INTERVAL = 8;
 
-  private static final long LOG_TIME_TOLERANCE_MILLIS = 1000;
-
   private record Entry(long term, int checksum) {}
 
-  private static final class Group {
-    final Map<Long, String> leaderByTerm = new HashMap<>();
+  private final class Group {
+    final LogInvariants log = new LogInvariants(run);
+    final NavigableMap<Long, String> leaderByTerm = new TreeMap<>();
+    final Map<Integer, Double> deposedByBroker = new HashMap<>();
     final Map<Long, Entry> committed = new HashMap<>();
     final Map<Long, Integer> stateHashes = new HashMap<>();
     final Map<String, Promises> replicas = new HashMap<>();
@@ -53,6 +51,11 @@ final class RaftInvariants {
   /** Returns the probe for a new process of a broker. */
   Probe probeOf(SimulatedBroker broker) {
     return new BrokerProbe(broker);
+  }
+
+  /** Returns when a broker last got a successor as a group's leader, or NEVER if it leads again. */
+  double deposedAt(String group, int broker) {
+    return group(group).deposedByBroker.getOrDefault(broker, Write.NEVER);
   }
 
   /** Forgets a cluster that has lost all of its disks. */
@@ -142,6 +145,11 @@ final class RaftInvariants {
           group,
           "is a second leader of term %d",
           term);
+      var deposed = group(group).deposedByBroker;
+      if (term == group(group).leaderByTerm.lastKey()) {
+        deposed.replaceAll((other, time) -> Math.min(time, run.history.seconds()));
+      }
+      deposed.put(broker.id(), Write.NEVER);
     }
 
     @Override
@@ -153,18 +161,15 @@ final class RaftInvariants {
 
     @Override
     public void applies(String group, long index, long term, ByteBuffer batch) {
+      if (!group(group).committed.containsKey(index)) {
+        group(group).log.committed(batch.slice());
+      }
       var entry = new Entry(term, BatchHeader.crc(batch, batch.position()));
       check(
           agrees(group(group).committed, index, entry),
           group,
           "applies another entry %d than was committed",
           index);
-      long ahead = ControlBatch.logTimeOf(batch.slice()) - Host.trueWallMillisAt(run.events.now());
-      check(
-          ahead <= LOG_TIME_TOLERANCE_MILLIS || !run.faults.isTimeKnowable(),
-          group,
-          "applies a log time that is %d ms ahead of the elapsed time",
-          ahead);
     }
 
     @Override

@@ -92,6 +92,7 @@ final class Run {
 
   private final Simulator.Listener listener;
   private final Map<Mark, Integer> reached = new EnumMap<>(Mark.class);
+  private final Map<Mark, Double> lastReached = new EnumMap<>(Mark.class);
   private final List<Workload> workloads = new ArrayList<>();
   private final List<Client> clients = new ArrayList<>();
   private int busyClients;
@@ -192,7 +193,10 @@ final class Run {
       workloads.add(new JavaProducerWorkload(this, topic));
     }
     if (topic.has(Feature.GROUPS)) {
-      workloads.add(new GroupWorkload(this, topic));
+      workloads.add(
+          random.nextInt(3) == 0
+              ? new JavaConsumerWorkload(this, topic)
+              : new GroupWorkload(this, topic));
     }
     if (topic.has(Feature.QUEUES)) {
       workloads.add(new QueueWorkload(this, topic, operator));
@@ -254,8 +258,8 @@ final class Run {
   // For the workloads
 
   /** Repeats an action of a new client, with random pauses. Each repetition counts as progress. */
-  void repeat(String name, int maxPauseMillis, Consumer<Client> action) {
-    startClient(
+  Client repeat(String name, int maxPauseMillis, Consumer<Client> action) {
+    return startClient(
         name,
         client -> {
           while (!ended) {
@@ -293,9 +297,10 @@ final class Run {
     return history.seconds() < hurryUntil;
   }
 
-  private void startClient(String name, Consumer<Client> main) {
+  private Client startClient(String name, Consumer<Client> main) {
     Client client = newClient(name);
     client.start(() -> main.accept(client));
+    return client;
   }
 
   Client newClient(String name) {
@@ -328,6 +333,11 @@ final class Run {
         .filter(write -> write.offset >= 0);
   }
 
+  /** Returns how many kinds of marks the brokers have reached since a time. */
+  long marksSince(double seconds) {
+    return lastReached.values().stream().filter(time -> time >= seconds).count();
+  }
+
   <T> T anyOf(List<T> values) {
     return values.get(random.nextInt(values.size()));
   }
@@ -346,6 +356,7 @@ final class Run {
     if (mark != Mark.JOURNAL_COMMIT) {
       listener.tell(history.seconds(), broker.toString(), Formats.of(mark), ROUTINE.contains(mark));
     }
+    lastReached.put(mark, history.seconds());
     aimedFaults.reached(broker, mark, reached.merge(mark, 1, Integer::sum));
   }
 

@@ -25,6 +25,11 @@ final class TransactionalProducer {
   private Transaction open;
   private Producer producer;
 
+  /** The last transaction that was ended or abandoned, or null. */
+  private Past past;
+
+  private record Past(Transaction transaction, TransactionRef epoch, Producer producer) {}
+
   TransactionalProducer(Run run, String id) {
     this.run = run;
     this.id = id;
@@ -46,15 +51,35 @@ final class TransactionalProducer {
     if (open == null) {
       begin(client);
     }
-    Topic topic =
-        run.anyOf(run.topics.stream().filter(each -> each.has(Feature.TRANSACTIONS)).toList());
-    Write write =
-        Write.random(run, run.anyOf(topic.partitions()), run.random.nextInt(topic.keys), open);
     try {
-      producer.batchOf(List.of(write), 0).send(client);
+      producer.batchOf(List.of(anyWrite(open)), 0).send(client);
+      if (past != null && run.random.nextInt(5) == 0) {
+        sendLateRequests(client);
+      }
       then.accept(epoch, open);
     } catch (MillraceException e) {
       failed(e);
+    }
+  }
+
+  private Write anyWrite(Transaction transaction) {
+    Topic topic =
+        run.anyOf(run.topics.stream().filter(each -> each.has(Feature.TRANSACTIONS)).toList());
+    return Write.random(
+        run, run.anyOf(topic.partitions()), run.random.nextInt(topic.keys), transaction);
+  }
+
+  /** A record and an End of the past transaction arrive during the open one (KIP-890). */
+  private void sendLateRequests(Client client) {
+    Write neverCommitted = anyWrite(new Transaction(run));
+    past.producer
+        .batchOf(List.of(neverCommitted), 0)
+        .sendAhead(client, client.leaderOf(neverCommitted.partition));
+    boolean commit = run.random.nextBoolean();
+    var end = TransactionEndRequest.newBuilder().setTransaction(past.epoch).setCommit(commit);
+    if (client.tryQuietly(
+        () -> client.call(client.leaderOf(Client.COORDINATOR), ApiKind.TRANSACTION_END, end))) {
+      past.transaction.resolve(commit, commit ? "has committed late" : "has aborted late", id);
     }
   }
 
@@ -77,6 +102,7 @@ final class TransactionalProducer {
     if (open == null) {
       return;
     }
+    past = new Past(open, epoch, producer);
     if (run.random.nextInt(15) == 0) {
       crash();
       return;

@@ -1,5 +1,6 @@
 package io.millrace.simulation.cluster;
 
+import io.millrace.client.consumer.ConsumerRecord;
 import io.millrace.common.Header;
 import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.batch.RecordView;
@@ -36,6 +37,9 @@ final class Write {
   /** Whether its producer may send it to another partition, because the topic has grown. */
   boolean mayBeRerouted;
 
+  /** The partition count with which its key was routed, or 0 if that is unknown. */
+  int routedWith;
+
   int delayMillis;
   double acknowledged = NEVER;
 
@@ -66,12 +70,22 @@ final class Write {
   }
 
   static Write of(Run run, RecordView record) {
+    return run.writes.get(numberIn(record, ID_HEADER));
+  }
+
+  static int numberIn(RecordView record, String headerName) {
     Header header =
         record.headers().stream()
-            .filter(each -> each.key().equals(ID_HEADER))
+            .filter(each -> each.key().equals(headerName))
             .findFirst()
             .orElseThrow();
-    return run.writes.get(Integer.parseInt(new String(header.value(), StandardCharsets.US_ASCII)));
+    return Integer.parseInt(new String(header.value(), StandardCharsets.US_ASCII));
+  }
+
+  /** Returns a record of the Java client in the form that the checks take. */
+  static RecordView viewOf(ConsumerRecord<byte[], byte[]> record) {
+    return new RecordView(
+        record.offset(), record.timestampMillis(), record.key(), record.value(), record.headers());
   }
 
   static byte[] keyBytes(int key) {

@@ -14,17 +14,24 @@ import io.netty.bootstrap.AbstractBootstrap;
 import io.netty.bootstrap.Bootstrap;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFactory;
+import java.security.SecureRandom;
 import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RunnableFuture;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.stream.IntStream;
 
 /**
  * What JRaft and the Java client call in the simulation, instead of the JDK's clocks, generators,
@@ -62,6 +69,18 @@ public final class RedirectedCalls {
 
   public static double nextDouble(ThreadLocalRandom unused) {
     return process().random().nextDouble();
+  }
+
+  public static long nextLong(SecureRandom unused) {
+    return process().random().nextLong();
+  }
+
+  public static double random() {
+    return process().random().nextDouble();
+  }
+
+  public static UUID randomUUID() {
+    return process().randomUuid();
   }
 
   /**
@@ -138,12 +157,46 @@ public final class RedirectedCalls {
 
   public static void parkNanos(Object blocker, long nanos) {
     SimulatedProcess process = process();
-    process.waitUntil(() -> process.unparked, nanos);
-    process.unparked = false;
+    long before = process.wakeups;
+    process.waitUntil(() -> process.wakeups > before, nanos);
   }
 
   public static void unpark(Thread unused) {
-    process().unparked = true;
+    process().wakeups++;
+  }
+
+  public static Condition newCondition(ReentrantLock lock) {
+    Condition condition = lock.newCondition();
+    process().conditions.put(condition, lock);
+    return condition;
+  }
+
+  public static long awaitNanos(Condition condition, long nanos) {
+    ReentrantLock lock = process().conditions.get(condition);
+    long start = nanoTime();
+    int holds = lock.getHoldCount();
+    IntStream.range(0, holds).forEach(hold -> lock.unlock());
+    parkNanos(condition, nanos);
+    IntStream.range(0, holds).forEach(hold -> lock(lock));
+    return nanos - (nanoTime() - start);
+  }
+
+  public static void signal(Condition unused) {
+    process().wakeups++;
+  }
+
+  public static void signalAll(Condition unused) {
+    process().wakeups++;
+  }
+
+  public static <T> T get(CompletableFuture<T> future)
+      throws InterruptedException, ExecutionException {
+    return process().get(future);
+  }
+
+  public static <T> T get(CompletableFuture<T> future, long timeout, TimeUnit unit)
+      throws InterruptedException, ExecutionException, TimeoutException {
+    return process().get(future, unit.toNanos(timeout));
   }
 
   public static void lock(Lock lock) {
@@ -156,6 +209,10 @@ public final class RedirectedCalls {
 
   public static void await(CountDownLatch latch) {
     process().waitUntil(() -> latch.getCount() == 0);
+  }
+
+  public static boolean await(CountDownLatch latch, long timeout, TimeUnit unit) {
+    return process().waitUntil(() -> latch.getCount() == 0, unit.toNanos(timeout));
   }
 
   public static void await(CountDownEvent event) {
@@ -182,6 +239,10 @@ public final class RedirectedCalls {
         .waitUntil(
             () -> disruptor.getRingBuffer().remainingCapacity() == disruptor.getBufferSize());
     disruptor.shutdown();
+  }
+
+  public static <T> T join(CompletableFuture<T> future) {
+    return process().join(future);
   }
 
   /** JRaft's own join at a shutdown would hold the node's monitor. The replica joins it too. */

@@ -21,7 +21,9 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.random.RandomGenerator;
@@ -67,8 +69,11 @@ public final class SimulatedProcess implements Platform {
   /** Stands in for real pools. JRaft's are static, but each process needs its own. */
   final Map<Object, SimulatedExecutor> pools = new IdentityHashMap<>();
 
-  /** The permit of the one thread that may park, which is the sender of a Java producer. */
-  boolean unparked;
+  /** The lock of each condition that the Java client has created. */
+  final Map<Condition, ReentrantLock> conditions = new IdentityHashMap<>();
+
+  /** Counts unparks and signals. Each wakes all waiters, who must allow for spurious wakeups. */
+  long wakeups;
 
   private final Probe probe;
   private final Consumer<Throwable> onFailure;

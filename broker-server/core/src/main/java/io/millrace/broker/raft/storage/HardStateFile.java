@@ -124,12 +124,8 @@ public final class HardStateFile implements AutoCloseable {
   }
 
   private static boolean onlyZeros(ByteBuffer all, int from) {
-    for (int i = from; i < all.limit(); i++) {
-      if (all.get(i) != 0) {
-        return false;
-      }
-    }
-    return true;
+    int length = all.limit() - from;
+    return all.slice(from, length).equals(ByteBuffer.allocate(length));
   }
 
   static ByteBuffer encode(List<GroupRecord> records) {
