@@ -1,5 +1,6 @@
 package io.millrace.simulation.cluster;
 
+import java.util.function.Consumer;
 import io.millrace.backup.message.CapturedReplica;
 import io.millrace.backup.message.Cut;
 import io.millrace.broker.cluster.message.MetadataImage;
@@ -20,7 +21,7 @@ final class BackupWorkload {
   private final Run run;
   private Backup kept;
 
-  /** The kinds of marks that the brokers reached during its cut, plus a fraction to break ties. */
+  /** The records whose outcome was decided during its cut, plus a fraction that breaks ties. */
   private double keptActivity;
 
   BackupWorkload(Run run) {
@@ -49,20 +50,21 @@ final class BackupWorkload {
             .collect(Collectors.toCollection(ArrayList::new));
     Collections.rotate(brokers, run.random.nextInt(run.brokers.size()));
     var request = BackupRequest.newBuilder().setCutId(run.random.nextLong());
-    double began = run.history.seconds();
+    List<Write> undecided = run.storedWrites().filter(write -> !write.transaction.isCommitted()).toList();
 
     // Slow steps give the other clients time to overtake the cut.
     int maxPauseMillis = run.anyOf(List.of(3, 300));
-    for (var step : List.of(BackupRequest.Step.HOLD, BackupRequest.Step.CAPTURE)) {
-      brokers.removeIf(
+    Consumer<BackupRequest.Step> askAll = step -> brokers.removeIf(
           broker -> {
             client.sleep(run.random.nextInt(maxPauseMillis));
             return !client.tryQuietly(
                 () -> client.call(broker, ApiKind.BACKUP, request.setStep(step)));
           });
-    }
-    double ended = run.history.seconds();
-    double activity = run.marksSince(began) + run.random.nextDouble();
+ askAll.accept(BackupRequest.Step.HOLD);
+ double began = run.history.seconds();
+ askAll.accept(BackupRequest.Step.CAPTURE);
+ double ended = run.history.seconds();
+    double activity = undecided.stream().filter(write -> write.transaction.mayHaveCommittedBy(began)).count() + run.random.nextDouble();
     Cut.Builder cut = Cut.newBuilder();
     brokers.forEach(broker -> client.tryQuietly(() -> addPart(client, broker, request, cut)));
     checkConsistent(cut.getReplicasList(), began);

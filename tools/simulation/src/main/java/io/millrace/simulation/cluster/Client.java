@@ -252,7 +252,10 @@ final class Client {
     return leaders.computeIfAbsent(target, unknown -> run.anyOf(run.brokers).id());
   }
 
-  /** A stale partition count needs a new route, which only the caller can choose. */
+  /** Has the next request for a target try this broker first. */
+ void beginAt(int broker, Object target) { leaders.put(target, broker); }
+
+ /** A stale partition count needs a new route, which only the caller can choose. */
   private static boolean isWorthRetrying(ErrorCode code) {
     return (code.retriable() || NOT_KNOWN_YET.contains(code))
         && code != ErrorCode.STALE_PARTITION_COUNT;

@@ -58,7 +58,10 @@ final class PartitionModel {
     return stored.isEmpty() ? 0 : stored.lastKey() + 1;
   }
 
-  long logStart() {
+  /** Returns the offset after the last record that is known to be readable. */
+ long stableEnd() { return stableEnd; }
+
+ long logStart() {
     return logStart;
   }
 

@@ -1,5 +1,6 @@
 package io.millrace.simulation.cluster;
 
+import io.millrace.tools.fault.torture.Step;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Probe;
 import io.millrace.broker.io.SimulatedDisk;
@@ -92,7 +93,7 @@ final class Run {
 
   private final Simulator.Listener listener;
   private final Map<Mark, Integer> reached = new EnumMap<>(Mark.class);
-  private final Map<Mark, Double> lastReached = new EnumMap<>(Mark.class);
+  
   private final List<Workload> workloads = new ArrayList<>();
   private final List<Client> clients = new ArrayList<>();
   private int busyClients;
@@ -224,6 +225,9 @@ final class Run {
     topics.forEach(topic -> topic.rollBack(backup));
     faults.rebuild(operator);
     backup.restore(operator, this::replicasOf);
+ if (random.nextInt(3) == 0) {
+   faults.perform(new Step(Fault.POWER_LOSS, random.nextInt(1000), 0, Step.Then.HEAL), operator);
+ }
     faults.recover(operator);
     topics.forEach(topic -> topic.refresh(operator));
     workloads.forEach(workload -> workload.rollBack(backup));
@@ -333,10 +337,7 @@ final class Run {
         .filter(write -> write.offset >= 0);
   }
 
-  /** Returns how many kinds of marks the brokers have reached since a time. */
-  long marksSince(double seconds) {
-    return lastReached.values().stream().filter(time -> time >= seconds).count();
-  }
+  
 
   <T> T anyOf(List<T> values) {
     return values.get(random.nextInt(values.size()));
@@ -356,7 +357,7 @@ final class Run {
     if (mark != Mark.JOURNAL_COMMIT) {
       listener.tell(history.seconds(), broker.toString(), Formats.of(mark), ROUTINE.contains(mark));
     }
-    lastReached.put(mark, history.seconds());
+    
     aimedFaults.reached(broker, mark, reached.merge(mark, 1, Integer::sum));
   }
 

@@ -23,10 +23,7 @@ final class TopicWorkload implements Workload {
     run.repeat(topic.name + " rereader", 2500, this::reread);
     run.askEachBroker(
         topic.name + " lookup",
-        (client, broker) -> {
-          PartitionModel partition = anyPartition();
-          partition.checkLatest(() -> client.latestAt(broker, partition));
-        });
+        this::lookUp);
     // A deletion would take unfinished jobs too.
     if (topic.has(Feature.RETENTION) && !topic.has(Feature.QUEUES) && run.random.nextBoolean()) {
       run.repeat(topic.name + " deleter", 100, this::deleteAll);
@@ -53,6 +50,18 @@ final class TopicWorkload implements Workload {
       positions[partition.number] = fetched.next();
     } while (positions[partition.number] < end);
     return count;
+  }
+
+  /** A deposed leader must neither report an old end, nor reject the new one as too high. */
+  private void lookUp(Client client, int broker) {
+    PartitionModel partition = anyPartition();
+    if (run.random.nextInt(3) > 0) {
+      partition.checkLatest(() -> client.latestAt(broker, partition));
+    } else {
+      long position = partition.stableEnd();
+      client.beginAt(broker, partition);
+      partition.fetched(position, client.fetch(partition, position));
+    }
   }
 
   private void reread(Client client) {
