@@ -19,6 +19,8 @@ import io.millrace.broker.cluster.metadata.MetadataState;
 import io.millrace.broker.cluster.metadata.TopicEntry;
 import io.millrace.broker.common.EventLog;
 import io.millrace.broker.common.FatalErrorHandler;
+import io.millrace.broker.common.Mark;
+import io.millrace.broker.common.Probe;
 import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.common.Uuids;
 import io.millrace.common.ErrorCode;
@@ -168,6 +170,7 @@ record RestoreApi(BrokerServices broker, Uploads uploads) implements RequestHand
     }
     MetadataCommand command = metadata.publishCommand(plan);
     RestoredMetadata.tryOut(command, state);
+    Probe.mark(Mark.RESTORE);
     return commit(command)
         .thenApply(
             published -> {

@@ -129,7 +129,7 @@ public record Scenario(long seed, Set<Feature> features, List<Step> steps, Set<M
                 join(steps, format));
   }
 
-  private static String nameOf(Enum<?> value) {
+  static String nameOf(Enum<?> value) {
     return value.name().toLowerCase(Locale.ROOT);
   }
 

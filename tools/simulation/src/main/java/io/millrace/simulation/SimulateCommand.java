@@ -14,8 +14,10 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.EnumMap;
 import java.util.EnumSet;
+import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Random;
 import java.util.Set;
@@ -56,8 +58,9 @@ public final class SimulateCommand extends Subcommand {
       split = ",",
       arity = "0..1",
       description =
-          "Any of ${COMPLETION-CANDIDATES}. Give no value for none. Default: chosen by the seed")
-  private Set<Feature> features;
+          "Any of ${COMPLETION-CANDIDATES}. Give no value for none. Default: chosen by the seed",
+      completionCandidates = FeatureNames.class)
+  private List<String> features;
 
   @Option(
       names = "--steps",
@@ -75,8 +78,9 @@ public final class SimulateCommand extends Subcommand {
       split = ",",
       arity = "0..1",
       description =
-          "The moments at which further faults strike: any of ${COMPLETION-CANDIDATES}. Give no value for none. Default: chosen by the seed, or none with --steps")
-  private Set<Mark> aims;
+          "The moments at which further faults strike: any of ${COMPLETION-CANDIDATES}. Give no value for none. Default: chosen by the seed, or none with --steps",
+      completionCandidates = MarkNames.class)
+  private List<String> aims;
 
   @Option(
       names = "--details",
@@ -95,6 +99,7 @@ public final class SimulateCommand extends Subcommand {
   private int done;
   private double simulatedSeconds;
   private long faults;
+  private long strikes;
   private long operations;
   private long hash;
 
@@ -146,8 +151,7 @@ public final class SimulateCommand extends Subcommand {
 
   /** A healthy cluster reaches the journal's steps too. Only a power loss puts them to the test. */
   private boolean isCovered(Mark mark) {
-    boolean isJournalStep =
-        EnumSet.range(Mark.JOURNAL_CREATION, Mark.JOURNAL_DELETION).contains(mark);
+    boolean isJournalStep = mark.name().startsWith("JOURNAL_");
     return isJournalStep ? blackouts.contains(mark) : reached.containsKey(mark);
   }
 
@@ -156,9 +160,44 @@ public final class SimulateCommand extends Subcommand {
     Set<Mark> defaultAims = steps == null ? chosen.aims() : Set.of();
     return new Scenario(
         number,
-        features == null ? chosen.features() : features,
+        features == null ? chosen.features() : parse(Feature.class, "--features", features),
         steps == null ? chosen.steps() : steps.stream().map(Scenario::parseStep).toList(),
-        aims == null ? defaultAims : aims);
+        aims == null ? defaultAims : parse(Mark.class, "--aim", aims));
+  }
+
+  /**
+   * Picocli would take a misspelled optional value for another argument, and not name the choices.
+   */
+  private static <E extends Enum<E>> Set<E> parse(
+      Class<E> type, String option, List<String> names) {
+    Set<E> values = EnumSet.noneOf(type);
+    for (String name : names) {
+      int ordinal = namesOf(type).indexOf(name.toLowerCase(Locale.ROOT).replace('-', '_'));
+      if (ordinal < 0) {
+        throw new UsageException(
+            "%s has no value '%s'; use any of %s", option, name, namesOf(type));
+      }
+      values.add(type.getEnumConstants()[ordinal]);
+    }
+    return values;
+  }
+
+  private static List<String> namesOf(Class<? extends Enum<?>> type) {
+    return Stream.of(type.getEnumConstants()).map(Scenario::nameOf).toList();
+  }
+
+  static final class FeatureNames implements Iterable<String> {
+    @Override
+    public Iterator<String> iterator() {
+      return namesOf(Feature.class).iterator();
+    }
+  }
+
+  static final class MarkNames implements Iterable<String> {
+    @Override
+    public Iterator<String> iterator() {
+      return namesOf(Mark.class).iterator();
+    }
   }
 
   private void tell(double seconds, String source, String text, boolean detail) {
@@ -171,6 +210,7 @@ public final class SimulateCommand extends Subcommand {
     done++;
     simulatedSeconds += result.report().seconds();
     faults += result.report().faultCount();
+    strikes += result.strikes();
     operations += result.report().operationCount();
     hash = 31 * hash + result.hash();
     result.reached().forEach((mark, count) -> reached.merge(mark, count, Integer::sum));
@@ -185,10 +225,13 @@ public final class SimulateCommand extends Subcommand {
     fields.put("simulatedMillis", Math.round(simulatedSeconds * 1000));
     fields.put("elapsedMillis", elapsed.nanos() / 1_000_000);
     fields.put("faults", faults);
+    fields.put("aimedFaults", strikes);
     fields.put("operations", operations);
     fields.put(
         "marks",
-        reached.keySet().stream().map(mark -> Formats.of(mark) + " " + reached.get(mark)).toList());
+        reached.keySet().stream()
+            .map(mark -> Scenario.nameOf(mark) + " " + reached.get(mark))
+            .toList());
     fields.put("hash", "%016x".formatted(hash));
     fields.put("replayLast", scenario.toString());
     fields.put("violations", last.violations());

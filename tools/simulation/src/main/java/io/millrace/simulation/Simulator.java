@@ -13,6 +13,7 @@ public interface Simulator {
    *
    * @param hash covers the time of every event, and what the clients saw
    * @param reached how often the brokers reached each mark
+   * @param strikes the number of faults that were aimed at marks
    * @param blackouts the marks just after which all brokers lost power
    * @param slowLinkBytes the bytes that crossed a link while its bandwidth was limited
    */
@@ -20,6 +21,7 @@ public interface Simulator {
       Report report,
       long hash,
       Map<Mark, Integer> reached,
+      int strikes,
       Set<Mark> blackouts,
       long slowLinkBytes) {}
 

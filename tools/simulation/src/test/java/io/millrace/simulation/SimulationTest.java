@@ -127,6 +127,16 @@ class SimulationTest {
     assertThat(result.slowLinkBytes()).isBetween(missing, missing * 12 / 10);
   }
 
+  /** These runs are long enough for the timers that fire only once a minute. */
+  @Tag("faults")
+  @Test
+  void defaultSeedsReplayExactly() throws InterruptedException {
+    for (long seed = 1; seed <= 10; seed++) {
+      Scenario scenario = Scenario.of(seed);
+      assertThat(check(scenario).hash()).as("%s", scenario).isEqualTo(check(scenario).hash());
+    }
+  }
+
   @Test
   void replaysExactly() throws InterruptedException {
     var scenario =

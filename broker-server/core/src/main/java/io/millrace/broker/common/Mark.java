@@ -26,6 +26,8 @@ public enum Mark {
   TRANSACTION_MARKER,
   /** A broker holds its entries for a backup. */
   CUT,
+  /** The metadata leader is about to publish the topics of a restore. */
+  RESTORE,
   /** A retry is recognized while producers are kept beyond their idle time. */
   LATE_RETRY,
   WRONG_CLOCK,
@@ -48,7 +50,7 @@ public enum Mark {
   RESYNC_FROM_SCRATCH,
   REPAIR_COMPLETE,
 
-  // The journal. Each step is marked before it begins.
+  // The journal. A name that begins with JOURNAL_ is a step, which is marked before it begins.
   JOURNAL_CREATION,
   JOURNAL_COMMIT,
   JOURNAL_FLUSH,

@@ -1,6 +1,5 @@
 package io.millrace.simulation.cluster;
 
-import java.util.function.Consumer;
 import io.millrace.backup.message.CapturedReplica;
 import io.millrace.backup.message.Cut;
 import io.millrace.broker.cluster.message.MetadataImage;
@@ -13,6 +12,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
 /** Makes cuts while all other clients work, checks each, and keeps the backup of one. */
@@ -50,21 +50,26 @@ final class BackupWorkload {
             .collect(Collectors.toCollection(ArrayList::new));
     Collections.rotate(brokers, run.random.nextInt(run.brokers.size()));
     var request = BackupRequest.newBuilder().setCutId(run.random.nextLong());
-    List<Write> undecided = run.storedWrites().filter(write -> !write.transaction.isCommitted()).toList();
+    List<Write> undecided =
+        run.storedWrites().filter(write -> !write.transaction.isCommitted()).toList();
 
     // Slow steps give the other clients time to overtake the cut.
     int maxPauseMillis = run.anyOf(List.of(3, 300));
-    Consumer<BackupRequest.Step> askAll = step -> brokers.removeIf(
-          broker -> {
-            client.sleep(run.random.nextInt(maxPauseMillis));
-            return !client.tryQuietly(
-                () -> client.call(broker, ApiKind.BACKUP, request.setStep(step)));
-          });
- askAll.accept(BackupRequest.Step.HOLD);
- double began = run.history.seconds();
- askAll.accept(BackupRequest.Step.CAPTURE);
- double ended = run.history.seconds();
-    double activity = undecided.stream().filter(write -> write.transaction.mayHaveCommittedBy(began)).count() + run.random.nextDouble();
+    Consumer<BackupRequest.Step> askAll =
+        step ->
+            brokers.removeIf(
+                broker -> {
+                  client.sleep(run.random.nextInt(maxPauseMillis));
+                  return !client.tryQuietly(
+                      () -> client.call(broker, ApiKind.BACKUP, request.setStep(step)));
+                });
+    askAll.accept(BackupRequest.Step.HOLD);
+    double began = run.history.seconds();
+    askAll.accept(BackupRequest.Step.CAPTURE);
+    double ended = run.history.seconds();
+    double activity =
+        undecided.stream().filter(write -> write.transaction.mayHaveCommittedBy(began)).count()
+            + run.random.nextDouble();
     Cut.Builder cut = Cut.newBuilder();
     brokers.forEach(broker -> client.tryQuietly(() -> addPart(client, broker, request, cut)));
     checkConsistent(cut.getReplicasList(), began);

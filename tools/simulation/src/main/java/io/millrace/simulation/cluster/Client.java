@@ -191,6 +191,9 @@ final class Client {
       requests.run();
       return true;
     } catch (MillraceException e) {
+      if (e.code() == ErrorCode.MALFORMED_REQUEST) {
+        throw e; // No fault explains it, and the workload would silently test nothing.
+      }
       run.tellDetail(name, "could not: " + e.getMessage());
       return false;
     }
@@ -253,9 +256,11 @@ final class Client {
   }
 
   /** Has the next request for a target try this broker first. */
- void beginAt(int broker, Object target) { leaders.put(target, broker); }
+  void beginAt(int broker, Object target) {
+    leaders.put(target, broker);
+  }
 
- /** A stale partition count needs a new route, which only the caller can choose. */
+  /** A stale partition count needs a new route, which only the caller can choose. */
   private static boolean isWorthRetrying(ErrorCode code) {
     return (code.retriable() || NOT_KNOWN_YET.contains(code))
         && code != ErrorCode.STALE_PARTITION_COUNT;

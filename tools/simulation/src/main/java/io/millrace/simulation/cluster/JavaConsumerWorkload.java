@@ -46,6 +46,8 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
     }
   }
 
+  private record Loss(int partition, long records, double reported) {}
+
   private final Run run;
   private final Topic topic;
   private final Client client;
@@ -59,9 +61,10 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
   /** The transactions that have acknowledged each record. Only one of them may commit. */
   private final Map<Write, List<Transaction>> attempts = new HashMap<>();
 
-  // By partition: where the group began, and the records that it was told it had lost since.
+  /** The offset at which the group began in each partition. */
   private final Map<Integer, Long> firstOffsets = new HashMap<>();
-  private final long[] reportedLost = new long[Topic.MAX_PARTITIONS];
+
+  private final List<Loss> reportedLosses = new ArrayList<>();
 
   private TransactionalProducer<byte[], byte[]> output;
 
@@ -90,7 +93,13 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
 
   @Override
   public void onRecordsLost(TopicPartition partition, long records) {
-    reportedLost[partition.partition()] += records;
+    run.checker.check(
+        topic.has(Feature.RETENTION),
+        Violation.LOST,
+        "the group has lost %d records of %s",
+        records,
+        partition);
+    reportedLosses.add(new Loss(partition.partition(), records, run.history.seconds()));
   }
 
   private void step() {
@@ -140,7 +149,7 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
     run.checker.check(
         acked.size() <= PREFETCH,
         Violation.CREDIT_EXCEEDED,
-        "a member held %d records with a prefetch limit of %d",
+        "a member held at least %d records with a prefetch limit of %d",
         acked.size(),
         PREFETCH);
     return acked;
@@ -195,7 +204,10 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
   private void attempted(Write input, Write result) {
     processed.putIfAbsent(input, result.sent);
     List<Transaction> earlier = attempts.computeIfAbsent(input, absent -> new ArrayList<>());
-    if (result.transaction.isCommitted()) {
+    if (earlier.stream().anyMatch(Transaction::isCommitted)) {
+      result.transaction.resolve(false, "was processed by an earlier transaction", input);
+    } else if (result.transaction.isCommitted()) {
+      committed.putIfAbsent(input, run.history.seconds());
       earlier.forEach(each -> each.resolve(false, "was processed by a later transaction", input));
     }
     earlier.add(result.transaction);
@@ -210,13 +222,19 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
   }
 
   private void drain() {
-    while (topic.partitions().stream()
-        .anyMatch(each -> unprocessed(each) > reportedLost[each.number])) {
+    while (topic.partitions().stream().anyMatch(each -> unprocessed(each) > reportedLost(each))) {
       for (Member member : members) {
         poll(member);
         acknowledge(member, List.copyOf(member.held));
       }
     }
+  }
+
+  private long reportedLost(PartitionModel partition) {
+    return reportedLosses.stream()
+        .filter(loss -> loss.partition == partition.number)
+        .mapToLong(Loss::records)
+        .sum();
   }
 
   private long unprocessed(PartitionModel partition) {
@@ -231,6 +249,7 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
   public void rollBack(Backup backup) {
     processed.values().removeIf(time -> time > backup.ended());
     committed.values().removeIf(time -> time >= backup.began());
+    reportedLosses.removeIf(loss -> loss.reported > backup.ended());
     restored = run.history.seconds();
   }
 }

@@ -59,9 +59,11 @@ final class PartitionModel {
   }
 
   /** Returns the offset after the last record that is known to be readable. */
- long stableEnd() { return stableEnd; }
+  long stableEnd() {
+    return stableEnd;
+  }
 
- long logStart() {
+  long logStart() {
     return logStart;
   }
 

@@ -92,7 +92,10 @@ final class RaftInvariants {
       run.reached(broker, mark);
     }
 
-    /** A follower may truncate an entry that another leader commits later (Raft figure 8). */
+    /**
+     * A follower may truncate an entry that another leader commits later (Raft figure 8). The mark
+     * does not name the group, so this is done for all groups of the broker.
+     */
     private void releaseUncommitted(String group, String replica) {
       promisesOf(group, replica)
           .termByAcknowledgedIndex

@@ -1,6 +1,5 @@
 package io.millrace.simulation.cluster;
 
-import io.millrace.tools.fault.torture.Step;
 import io.millrace.broker.common.Mark;
 import io.millrace.broker.common.Probe;
 import io.millrace.broker.io.SimulatedDisk;
@@ -17,6 +16,7 @@ import io.millrace.tools.fault.Violation;
 import io.millrace.tools.fault.torture.Checker;
 import io.millrace.tools.fault.torture.Fault;
 import io.millrace.tools.fault.torture.History;
+import io.millrace.tools.fault.torture.Step;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.nio.file.Path;
@@ -93,7 +93,7 @@ final class Run {
 
   private final Simulator.Listener listener;
   private final Map<Mark, Integer> reached = new EnumMap<>(Mark.class);
-  
+
   private final List<Workload> workloads = new ArrayList<>();
   private final List<Client> clients = new ArrayList<>();
   private int busyClients;
@@ -136,6 +136,7 @@ final class Run {
         history.report(checker.violations()),
         events.hash(),
         reached,
+        aimedFaults.finishedStrikes(),
         aimedFaults.blackouts,
         network.slowLinkBytes());
   }
@@ -225,9 +226,9 @@ final class Run {
     topics.forEach(topic -> topic.rollBack(backup));
     faults.rebuild(operator);
     backup.restore(operator, this::replicasOf);
- if (random.nextInt(3) == 0) {
-   faults.perform(new Step(Fault.POWER_LOSS, random.nextInt(1000), 0, Step.Then.HEAL), operator);
- }
+    if (random.nextInt(3) == 0) {
+      faults.perform(new Step(Fault.POWER_LOSS, random.nextInt(1000), 0, Step.Then.HEAL), operator);
+    }
     faults.recover(operator);
     topics.forEach(topic -> topic.refresh(operator));
     workloads.forEach(workload -> workload.rollBack(backup));
@@ -337,8 +338,6 @@ final class Run {
         .filter(write -> write.offset >= 0);
   }
 
-  
-
   <T> T anyOf(List<T> values) {
     return values.get(random.nextInt(values.size()));
   }
@@ -357,7 +356,7 @@ final class Run {
     if (mark != Mark.JOURNAL_COMMIT) {
       listener.tell(history.seconds(), broker.toString(), Formats.of(mark), ROUTINE.contains(mark));
     }
-    
+
     aimedFaults.reached(broker, mark, reached.merge(mark, 1, Integer::sum));
   }
 

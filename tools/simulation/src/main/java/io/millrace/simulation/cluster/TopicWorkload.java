@@ -21,9 +21,7 @@ final class TopicWorkload implements Workload {
     this.topic = topic;
     run.repeat(topic.name + " reader", 800, client -> catchUp(client, anyPartition()));
     run.repeat(topic.name + " rereader", 2500, this::reread);
-    run.askEachBroker(
-        topic.name + " lookup",
-        this::lookUp);
+    run.askEachBroker(topic.name + " lookup", this::lookUp);
     // A deletion would take unfinished jobs too.
     if (topic.has(Feature.RETENTION) && !topic.has(Feature.QUEUES) && run.random.nextBoolean()) {
       run.repeat(topic.name + " deleter", 100, this::deleteAll);
