@@ -99,6 +99,7 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
         "the group has lost %d records of %s",
         records,
         partition);
+    run.tellDetail(config.group(), "has lost " + records + " records of " + partition);
     reportedLosses.add(new Loss(partition.partition(), records, run.history.seconds()));
   }
 
@@ -249,7 +250,8 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
   public void rollBack(Backup backup) {
     processed.values().removeIf(time -> time > backup.ended());
     committed.values().removeIf(time -> time >= backup.began());
-    reportedLosses.removeIf(loss -> loss.reported > backup.ended());
+    // The members have rejoined in the background, and may have reported new losses already.
+    reportedLosses.removeIf(loss -> loss.reported > backup.ended() && loss.reported < run.rebuilt);
     restored = run.history.seconds();
   }
 }

@@ -91,6 +91,9 @@ final class Run {
   /** Every record that was sent, by its id. */
   final List<Write> writes = new ArrayList<>();
 
+  /** When all disks were replaced for a restore. */
+  double rebuilt = Write.NEVER;
+
   private final Simulator.Listener listener;
   private final Map<Mark, Integer> reached = new EnumMap<>(Mark.class);
 
@@ -223,6 +226,7 @@ final class Run {
   /** Loses the cluster and restores it. The same clients then go on with what they hold. */
   private void restore(Backup backup, Client operator) {
     tell("operator", "replaces all disks, and restores the backup from %.3f s", backup.began());
+    rebuilt = history.seconds();
     topics.forEach(topic -> topic.rollBack(backup));
     faults.rebuild(operator);
     backup.restore(operator, this::replicasOf);
