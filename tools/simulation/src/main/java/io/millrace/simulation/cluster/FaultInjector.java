@@ -20,8 +20,10 @@ import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeSet;
@@ -312,8 +314,11 @@ final class FaultInjector {
 
   private void destroyData(
       Fault fault, SimulatedBroker broker, RandomGenerator random, Client operator) {
-    if (fault == Fault.CORRUPT && hasJournal(broker) && run.random.nextBoolean()) {
-      stop(broker, operator); // After a kill, the journal's replay would undo most flips.
+    boolean cutsSegment = fault == Fault.CORRUPT && run.random.nextInt(4) == 0;
+    // A file system is repaired while it is unmounted. After a kill, the journal would undo most
+    // flips.
+    if (cutsSegment || (fault == Fault.CORRUPT && hasJournal(broker) && run.random.nextBoolean())) {
+      stop(broker, operator);
     }
     broker.kill();
     operator.sleep(1); // Its tasks unwind.
@@ -321,6 +326,8 @@ final class FaultInjector {
     if (fault == Fault.WIPE) {
       tell("kills %s and replaces its disk", broker);
       broker.replaceDisk(List.of());
+    } else if (cutsSegment) {
+      cutSegment(broker);
     } else if (run.random.nextInt(3) == 0 && hasJournal(broker)) {
       corruptJournal(broker);
     } else {
@@ -337,8 +344,34 @@ final class FaultInjector {
     Path journal = DataLayout.journal(SimulatedBroker.DATA);
     broker.host.reboot(run.random);
     int position = run.random.nextInt(broker.host.disk().content(journal).length);
-    tell("cuts the power of %s and flips a bit in byte %d of its journal", broker, position);
-    broker.host.disk().flip(journal, position, 0);
+    if (run.random.nextBoolean()) {
+      tell("cuts the power of %s and flips a bit in byte %d of its journal", broker, position);
+      broker.host.disk().flip(journal, position, 0);
+    } else {
+      tell("cuts the power of %s and removes its journal", broker);
+      broker.host.disk().lose(journal);
+    }
+  }
+
+  /** Removes a segment or its last batch, as a file system's repair may. No checksum shows that. */
+  private void cutSegment(SimulatedBroker broker) {
+    var segment = run.anyOf(segmentsOf(broker));
+    if (run.random.nextBoolean()) {
+      tell("removes %s from %s", segment.getKey(), broker);
+      broker.host.disk().lose(segment.getKey());
+    } else {
+      tell("removes the last batch of %s from %s", segment.getKey(), broker);
+      ByteBuffer bytes = segment.getValue();
+      broker.host.disk().put(segment.getKey(), Arrays.copyOf(bytes.array(), lastBatchOf(bytes)));
+    }
+  }
+
+  private static List<Map.Entry<Path, ByteBuffer>> segmentsOf(SimulatedBroker broker) {
+    return broker.host.disk().allContent().entrySet().stream()
+        .filter(
+            file ->
+                SegmentName.isLog(file.getKey()) && file.getValue().remaining() >= BatchHeader.SIZE)
+        .toList();
   }
 
   /** Half of the flips hit the few bytes of a segment's last batch that its checksum leaves out. */
@@ -348,14 +381,8 @@ final class FaultInjector {
         broker.host.disk().allContent().entrySet().stream()
             .filter(file -> file.getValue().hasRemaining())
             .toList();
-    var segments =
-        files.stream()
-            .filter(
-                file ->
-                    SegmentName.isLog(file.getKey())
-                        && file.getValue().remaining() >= BatchHeader.SIZE)
-            .toList();
-    var file = run.anyOf(inLastBatch ? segments : files);
+
+    var file = run.anyOf(inLastBatch ? segmentsOf(broker) : files);
     int position =
         inLastBatch
             ? lastBatchOf(file.getValue()) + random.nextInt(BatchHeader.CRC_OFFSET)

@@ -23,6 +23,12 @@ final class LogInvariants {
   /** In seconds of the run. Null until the first TIME entry. */
   private Double logTime;
 
+  /**
+   * The most by which a record's log time was before its send. A cluster may count too little of a
+   * downtime, but must not make up for that once it has stamped a record.
+   */
+  private double maxLag;
+
   /** The partition count of the last barrier. */
   private int partitionCount;
 
@@ -59,14 +65,14 @@ final class LogInvariants {
         write.routedWith,
         partitionCount);
     if (logTime != null && run.faults.isTimeKnowable()) {
+      double gained = logTime - run.history.seconds() + maxLag;
       run.checker.check(
-          logTime > write.sent - TOLERANCE_SECONDS
-              && logTime < run.history.seconds() + TOLERANCE_SECONDS,
+          gained < TOLERANCE_SECONDS,
           Violation.INVARIANT,
-          "%s was sent at %.3f s, but its log time is %.3f s",
-          write,
-          write.sent,
-          logTime);
+          "log time has gained %.3f s before %s, so earlier records age too fast",
+          gained,
+          write);
+      maxLag = Math.max(maxLag, write.sent - logTime);
     }
   }
 }
