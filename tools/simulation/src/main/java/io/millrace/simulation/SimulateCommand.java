@@ -37,6 +37,10 @@ public final class SimulateCommand extends Subcommand {
   /** The number of seeds after which a mark that was not reached is no longer bad luck. */
   private static final int SEEDS_FOR_ALL_MARKS = 2000;
 
+  /** About one seed in a thousand reaches these. Each has a regression schedule that demands it. */
+  private static final Set<Mark> TOO_RARE =
+      EnumSet.of(Mark.STALLED_REPLICATOR, Mark.LATE_RETRY, Mark.IMPOSSIBLE_TERM);
+
   @Option(
       names = "--seed",
       paramLabel = "N",
@@ -143,6 +147,7 @@ public final class SimulateCommand extends Subcommand {
     List<Mark> missed =
         Stream.of(Mark.values())
             .filter(mark -> done >= SEEDS_FOR_ALL_MARKS && !isCovered(mark))
+            .filter(mark -> !TOO_RARE.contains(mark))
             .toList();
     if (steps == null && features == null && aims == null && !missed.isEmpty()) {
       throw new CommandException("no seed covered %s, so that code is untested", missed);
