@@ -201,11 +201,13 @@ final class PeerRpcClient implements RpcClient {
         group.heartbeatResponses().received(brokerId, response instanceof AppendEntriesResponse);
       }
       callback.complete(response, error);
+      PeerId follower = PeerIds.parse(heartbeat.getPeerId());
       if (response instanceof AppendEntriesResponse answer) {
-        PeerId follower = PeerIds.parse(heartbeat.getPeerId());
         ForgottenReplicators.resumeIfStalled(
             replicators, follower, () -> Probe.mark(Mark.STALLED_REPLICATOR));
         group.quietFollowers().responded(replicators, follower, heartbeat, answer);
+      } else {
+        ForgottenReplicators.rememberInstallSnapshot(replicators, follower);
       }
     };
   }

@@ -2,11 +2,13 @@ package com.alipay.sofa.jraft.core;
 
 import static io.millrace.jraft.Fakes.fake;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.alipay.sofa.jraft.ReplicatorGroup;
 import com.alipay.sofa.jraft.Status;
 import com.alipay.sofa.jraft.entity.PeerId;
 import com.alipay.sofa.jraft.entity.RaftOutter.SnapshotMeta;
+import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.rpc.RaftClientService;
 import com.alipay.sofa.jraft.rpc.RpcRequests.AppendEntriesRequest;
@@ -88,6 +90,29 @@ class ForgottenReplicatorsTest {
     assertThat(timers).hasSize(1);
     timers.take().run();
     assertThat(sent.take().request()).isInstanceOf(InstallSnapshotRequest.class);
+  }
+
+  @Test
+  void beginsNoSecondInstallSnapshotAfterAFailedHeartbeat() throws InterruptedException {
+    sent.take(); // The first probe.
+    timers.take().run();
+    Sent heartbeat = sent.take();
+    firstIndex = 121;
+    heartbeat.respond(rejection());
+    assertThat(sent.take().request()).isInstanceOf(InstallSnapshotRequest.class);
+    timers.take().run();
+    sent.take().callback().run(new Status(RaftError.ENOENT, "the replica does not run"));
+    Runnable probe =
+        () ->
+            Replicator.continueSending(
+                group.getReplicator(FOLLOWER), RaftError.ETIMEDOUT.getNumber());
+    // If this fails after an upgrade, JRaft has fixed the bug.
+    assertThatThrownBy(probe::run).hasMessageContaining("already has a snapshot reader");
+
+    ForgottenReplicators.rememberInstallSnapshot(group, FOLLOWER);
+    probe.run();
+
+    assertThat(sent).isEmpty();
   }
 
   @Test
