@@ -11,6 +11,7 @@ import com.alipay.sofa.jraft.entity.EnumOutter.EntryType;
 import com.alipay.sofa.jraft.entity.LogEntry;
 import com.alipay.sofa.jraft.entity.LogId;
 import com.alipay.sofa.jraft.entity.PeerId;
+import com.alipay.sofa.jraft.error.LogEntryCorruptedException;
 import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.option.RaftOptions;
 import com.alipay.sofa.jraft.rpc.RaftClientService;
@@ -185,6 +186,18 @@ class FlowControlTest {
     assertThat(budget.usedBytes()).isZero();
   }
 
+  @Test
+  void sendsNothingFromAnUnreadableEntryOn() {
+    Group group = new Group(0);
+    group.unreadable = 2;
+
+    group.append(3);
+    time.advance(10_000);
+
+    assertThat(group.stored).isOne();
+    assertThat(budget.usedBytes()).isZero();
+  }
+
   private RateThrottler limitOf(long bytesPerSecond) {
     return new RateThrottler(bytesPerSecond, () -> time.nowMillis() * 1_000_000, null);
   }
@@ -221,6 +234,7 @@ class FlowControlTest {
     long committed;
     long sent;
     long stored;
+    long unreadable;
     boolean hung;
     boolean down;
     boolean rejectNext;
@@ -283,7 +297,16 @@ class FlowControlTest {
     }
 
     private LogEntry entryAt(long index) {
-      var entry = new LogEntry(EntryType.ENTRY_TYPE_DATA);
+      var entry =
+          new LogEntry(EntryType.ENTRY_TYPE_DATA) {
+            @Override
+            public ByteBuffer getData() {
+              if (index == unreadable) {
+                throw new LogEntryCorruptedException("cannot be read");
+              }
+              return super.getData();
+            }
+          };
       entry.setId(new LogId(index, 1));
       entry.setData(data);
       return index <= last ? entry : null;

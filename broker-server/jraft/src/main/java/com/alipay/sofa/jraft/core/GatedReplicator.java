@@ -1,6 +1,7 @@
 package com.alipay.sofa.jraft.core;
 
 import com.alipay.sofa.jraft.entity.LogEntry;
+import com.alipay.sofa.jraft.error.LogEntryCorruptedException;
 import com.alipay.sofa.jraft.storage.LogManager;
 import com.alipay.sofa.jraft.util.ThreadId;
 import java.lang.reflect.InvocationHandler;
@@ -91,7 +92,7 @@ public final class GatedReplicator {
       if (method.getName().equals("getEntry")) {
         long index = (Long) arguments[0];
         LogEntry entry = log.getEntry(index); // The storage reads its data only on demand.
-        denied = entry != null && !mayRead.test(index);
+        denied = entry != null && !(mayRead.test(index) && isReadable(entry));
         return denied ? null : entry;
       }
       if (denied && method.getName().equals("wait")) {
@@ -102,6 +103,16 @@ public final class GatedReplicator {
         return method.invoke(log, arguments);
       } catch (InvocationTargetException e) {
         throw e.getCause();
+      }
+    }
+
+    /** Reads the data. If that fails, the storage has reported why, and the replica is stopping. */
+    private static boolean isReadable(LogEntry entry) {
+      try {
+        entry.getData();
+        return true;
+      } catch (LogEntryCorruptedException e) {
+        return false;
       }
     }
   }
