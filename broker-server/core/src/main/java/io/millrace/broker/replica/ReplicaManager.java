@@ -400,6 +400,7 @@ public final class ReplicaManager implements AutoCloseable {
         hardState.saveSyncFailure(slot.spec.groupId(), log.recoveryPoint());
         if (!syncsBeforeAck && stateOf(slot).isHealthy()) {
           hardState.saveHealth(slot.spec.groupId(), StoredHealth.STORED_SUSPECT, reason);
+          saveLastEntry(slot, log);
         }
       } catch (IOException e) {
         // The store keeps the flag in memory, where ReplicaLoader will find it.
@@ -409,7 +410,7 @@ public final class ReplicaManager implements AutoCloseable {
     restartOrRepair(slot);
   }
 
-  /** Lets a replica that is only too far behind resync without a leader. */
+  /** Records how far a replica may have acknowledged, so that it can resync without a leader. */
   private void saveLastEntry(ReplicaSlot slot, PartitionLog log) {
     try {
       long term = ReplicaSource.lastTerm(context.disk(), log);

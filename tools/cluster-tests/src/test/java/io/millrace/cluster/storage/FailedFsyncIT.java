@@ -70,6 +70,36 @@ class FailedFsyncIT {
     }
   }
 
+  /** Only one voter is left, so there is no leader to copy from. But that voter has a newer log. */
+  @Test
+  void replicaResyncsWithoutALeaderAfterAFailedFsync() throws Exception {
+    try (ClusterFixture cluster = produceTwenty(FsyncPolicy.INTERVAL)) {
+      cluster.moveLeader(TOPIC, 0, 1);
+      SimulatedDisk disk = disks.get(VICTIM);
+      disk.beforeSync(
+          path -> {
+            if (failing.test(path)) {
+              disk.failNextSyncOf(path);
+            }
+          });
+      produceTwenty(cluster);
+      await(
+          cluster, "under repair", r -> r.getHealth() != ReplicaHealth.HEALTH_OK && r.hasResync());
+      cluster.kill(VICTIM);
+      produceTwenty(cluster);
+      cluster.kill(1);
+
+      disk.beforeSync(path -> {});
+      disk.restart();
+      cluster.start(VICTIM);
+
+      await(
+          cluster,
+          "repaired",
+          r -> r.getHealth() == ReplicaHealth.HEALTH_OK && r.getLogEndOffset() == 60);
+    }
+  }
+
   @Test
   void failedFsyncDuringShutdownMakesItUnclean() throws Exception {
     try (ClusterFixture cluster = produceTwenty(FsyncPolicy.OS)) {

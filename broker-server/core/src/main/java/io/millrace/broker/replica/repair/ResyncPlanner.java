@@ -24,8 +24,9 @@ import org.jspecify.annotations.Nullable;
  *       leader lacks its successor's entries. A replica therefore reports that it leads only after
  *       a majority has confirmed it, in a round that began after this replica stopped.
  *   <li><b>A voter with a more up-to-date log</b> (section 5.4.1) than this replica had when it
- *       stopped. That is known only if it stopped because it was too far behind. Such a replica
- *       cannot wait for a leader, because the leader may have lost its majority with it.
+ *       stopped. That is known only if it stopped because it was too far behind, or because an
+ *       fsync failed. Such a replica cannot wait for a leader, because the leader may have lost its
+ *       majority with it.
  *   <li><b>The most up-to-date log</b> of all, if too few replicas vote to elect a leader and all
  *       of them have responded. A log that lost its tail is a prefix of its former self, so that
  *       log holds every surviving committed entry. If a log has lost more than its tail, the
