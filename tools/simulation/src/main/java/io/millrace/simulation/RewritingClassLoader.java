@@ -53,6 +53,7 @@ final class RewritingClassLoader extends ClassLoader {
 
   private static final Set<String> REDIRECTED_IN_CLIENT =
       Set.of(
+          "ConcurrentHashMap.newKeySet",
           "Math.random",
           "UUID.randomUUID",
           "SecureRandom.nextLong",
@@ -176,7 +177,13 @@ final class RewritingClassLoader extends ClassLoader {
           || (inClient && !isInitOrSuper && REDIRECTED_IN_CLIENT.contains(method))) {
         String staticType =
             opcode == Opcodes.INVOKESTATIC ? type : "(L" + owner + ";" + type.substring(1);
-        super.visitMethodInsn(Opcodes.INVOKESTATIC, TARGET, name, staticType, false);
+        // The client uses a concurrent key set only as a Set.
+        super.visitMethodInsn(
+            Opcodes.INVOKESTATIC,
+            TARGET,
+            name,
+            staticType.replace("concurrent/ConcurrentHashMap$KeySetView", "Set"),
+            false);
       } else {
         super.visitMethodInsn(
             opcode, isInitOrSuper ? replaced(owner) : owner, name, type, isInterface);

@@ -73,10 +73,12 @@ class SimulationTest {
             schedule(seed, "kill:0:8000:heal,bridge:1:45000:heal", Set.of(), Feature.RETENTION));
   }
 
-  /** The steps hit the term of the last entry in a segment. */
+  /** The steps hit the term of the last entry in a segment, and then force an election. */
   @Test
   void flippedTermDoesNotStopThePartition() throws InterruptedException {
-    String steps = repeated(4, "corrupt:171:10:recover,corrupt:279:10:recover");
+    String steps =
+        repeated(
+            4, "corrupt:171:0:overlap,kill:0:0:recover,corrupt:279:0:overlap,kill:1:0:recover");
     checkUntil(reaches(Mark.IMPOSSIBLE_TERM), seed -> schedule(seed, steps, Set.of()));
   }
 
@@ -98,8 +100,8 @@ class SimulationTest {
     String steps =
         repeated(
             3,
-            "partition:3:500:overlap,leader_transfer:1:750:recover,"
-                + "partition:3:500:overlap,leader_transfer:2:750:recover");
+            "partition:3:300:overlap,leader_transfer:1:950:recover,"
+                + "partition:3:300:overlap,leader_transfer:2:950:recover");
     checkUntil(
         reaches(Mark.STALLED_REPLICATOR),
         seed -> schedule(seed, steps, Set.of(), Feature.RETENTION));

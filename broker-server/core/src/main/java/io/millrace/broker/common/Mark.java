@@ -13,7 +13,7 @@ public enum Mark {
   ELECTION,
   /** A follower is about to remove entries that conflict with its leader's. */
   TRUNCATION,
-  /** A leader finds that JRaft has stopped sending to a follower. */
+  /** A leader resumes replication to a follower that JRaft has stopped sending to. */
   STALLED_REPLICATOR,
   SILENT_CONNECTION,
 

@@ -18,8 +18,10 @@ import java.security.SecureRandom;
 import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArraySet;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
@@ -88,6 +90,11 @@ public final class RedirectedCalls {
    */
   public static <K, V> Map<K, V> copyOf(Map<K, V> map) {
     return Collections.unmodifiableMap(new LinkedHashMap<>(map));
+  }
+
+  /** Keeps the order of insertion. The order of identity hashes differs between runs. */
+  public static <T> Set<T> newKeySet() {
+    return new CopyOnWriteArraySet<>();
   }
 
   // Threads and sockets
