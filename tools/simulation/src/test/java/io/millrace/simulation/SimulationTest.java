@@ -74,6 +74,7 @@ class SimulationTest {
   }
 
   /** The steps hit the term of the last entry in a segment, and then force an election. */
+  @Tag("faults")
   @Test
   void flippedTermDoesNotStopThePartition() throws InterruptedException {
     String steps =
