@@ -163,7 +163,7 @@ final class Backup {
             .run(copy);
       }
     }
-    askLeader.apply(RestoreRequest.Step.PUBLISH);
+    var unused = askLeader.apply(RestoreRequest.Step.PUBLISH);
   }
 
   private record Upload(Client client, int broker, RestoreRequest.Builder request) {
