@@ -68,6 +68,21 @@ class ClusterClockTest {
   }
 
   @Test
+  void delayedPingDoesNotShortenTheDowntime() {
+    long stopped = own - MINUTE;
+    clock.resume(new Reading(stopped, stopped, 0, true), -1);
+    var delayed = new Reading(own, stopped, MINUTE, false);
+    pass(7000);
+
+    clock.updatePeer(2, delayed);
+    assertThat(clock.read().pendingDowntimeMillis()).as("what peers hear").isEqualTo(MINUTE);
+    clock.updatePeer(2, new Reading(own, stopped + 7000, MINUTE, false));
+    clock.acceptDowntime();
+
+    assertThat(clock.elapsedMillis()).isEqualTo(own);
+  }
+
+  @Test
   void roundingErrorOfAPeerIsNotAdopted() {
     clock.updatePeer(2, new Reading(own, own + 1, 0, true));
     assertThat(clock.elapsedMillis()).isEqualTo(own);
