@@ -86,6 +86,11 @@ record PeerLog(
     return compacted.getStartOffset() < offset && offset <= compacted.getEndOffset();
   }
 
+  /** Returns whether this log ends with the given entry, or is newer. */
+  boolean isAsUpToDateAs(long otherLastTerm, long otherLastIndex) {
+    return lastTerm != otherLastTerm ? lastTerm > otherLastTerm : lastIndex >= otherLastIndex;
+  }
+
   /** Returns whether this log is more up to date than another (Raft section 5.4.1). */
   boolean isNewerThan(long otherLastTerm, long otherLastIndex) {
     return lastTerm != otherLastTerm ? lastTerm > otherLastTerm : lastIndex > otherLastIndex;

@@ -23,10 +23,10 @@ import org.jspecify.annotations.Nullable;
  *       Completeness, Raft section 5.4) and all entries it ever sent to this replica. A deposed
  *       leader lacks its successor's entries. A replica therefore reports that it leads only after
  *       a majority has confirmed it, in a round that began after this replica stopped.
- *   <li><b>A voter with a more up-to-date log</b> (section 5.4.1) than this replica had when it
- *       stopped. That is known only if it stopped because it was too far behind, or because an
- *       fsync failed. Such a replica cannot wait for a leader, because the leader may have lost its
- *       majority with it.
+ *   <li><b>A voter whose log is at least as up to date</b> (section 5.4.1) as this replica's was
+ *       when it stopped. That is known only if it stopped because it was too far behind, or because
+ *       an fsync failed. Such a replica cannot wait for a leader, because the leader may have lost
+ *       its majority with it.
  *   <li><b>The most up-to-date log</b> of all, if too few replicas vote to elect a leader and all
  *       of them have responded. A log that lost its tail is a prefix of its former self, so that
  *       log holds every surviving committed entry. If a log has lost more than its tail, the
@@ -87,7 +87,7 @@ final class ResyncPlanner {
     PeerLog bestVoter = voting.stream().max(BY_LAST_ENTRY).orElse(null);
     if (stoppedAt != null
         && bestVoter != null
-        && bestVoter.isNewerThan(stoppedAt.getTerm(), stoppedAt.getIndex())) {
+        && bestVoter.isAsUpToDateAs(stoppedAt.getTerm(), stoppedAt.getIndex())) {
       return new Choice(bestVoter, false, "");
     }
     int voters = otherVoters.size() + 1;

@@ -121,7 +121,7 @@ class ResyncPlannerTest {
   }
 
   @Example
-  void replicaThatWasOnlyBehindCopiesFromAnyVoterThatIsAhead() {
+  void replicaThatWasOnlyBehindCopiesFromAnyVoterThatHasItsLastEntry() {
     LastEntry stoppedAt = LastEntry.newBuilder().setIndex(9).setTerm(2).build();
     // An earlier attempt has already emptied the local log.
     var behind = new ResyncPlanner.LocalLog(1, true, 1, 0, 0, absent(1).terms(), stoppedAt);
@@ -133,6 +133,8 @@ class ResyncPlannerTest {
         .as("the two voters may not reach each other")
         .isEqualTo(ahead);
     assertThat(choose(behind, OTHERS, List.of(corrupt, ahead)).source()).isEqualTo(ahead);
+    PeerLog level = peer(3, true, true, 0, 9, 2);
+    assertThat(choose(behind, OTHERS, List.of(corrupt, level)).source()).isEqualTo(level);
     assertThat(choose(behind, OTHERS, List.of(corrupt, peer(3, true, true, 0, 8, 2))).source())
         .as("entry 9 may be committed")
         .isNull();
