@@ -34,6 +34,10 @@ public record Scenario(long seed, Set<Feature> features, List<Step> steps, Set<M
   /** A fault that lasts this long shows whether the rest of the cluster keeps working. */
   public static final int LASTING_MILLIS = 45_000;
 
+  /** Corruption has the most variants, so it is chosen three times as often as another fault. */
+  private static final List<Fault> WEIGHTED_FAULTS =
+      Stream.concat(FAULTS.stream(), Stream.of(Fault.CORRUPT, Fault.CORRUPT)).toList();
+
   private static final int STEPS = 10;
 
   /** Choices that differ by this much pick the same one of three or five brokers. */
@@ -56,7 +60,10 @@ public record Scenario(long seed, Set<Feature> features, List<Step> steps, Set<M
             .filter(each -> random.nextBoolean())
             .collect(Collectors.toSet());
     List<Fault> faults =
-        random.ints(random.nextInt(2, 8), 0, FAULTS.size()).mapToObj(FAULTS::get).toList();
+        random
+            .ints(random.nextInt(2, 8), 0, WEIGHTED_FAULTS.size())
+            .mapToObj(WEIGHTED_FAULTS::get)
+            .toList();
     boolean restless = random.nextInt(3) == 0;
     int victim = random.nextInt(SAME_BROKER);
     List<Step> steps = new ArrayList<>();

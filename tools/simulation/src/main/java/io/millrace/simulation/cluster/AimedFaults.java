@@ -156,6 +156,7 @@ final class AimedFaults {
     var victims = new ArrayList<>(run.brokers);
     Collections.rotate(victims, -victims.indexOf(first));
     victims.removeIf(each -> !each.isAlive());
+    boolean isSlow = run.random.nextInt(3) == 0; // Timeouts then expire between the failures.
     for (SimulatedBroker victim : victims) {
       if (run.random.nextBoolean() && run.faults.admitPowerLoss(victim)) {
         run.tell("saboteur", "cuts the power of %s", victim);
@@ -164,7 +165,11 @@ final class AimedFaults {
         run.tell("saboteur", "kills %s", victim);
         victim.kill();
       }
-      sleepEither(300, 1000);
+      if (isSlow) {
+        self.sleep(run.random.nextInt(8000));
+      } else {
+        sleepEither(300, 1000);
+      }
     }
     for (SimulatedBroker victim : victims) {
       sleepEither(1000, 4000);

@@ -106,7 +106,10 @@ final class BackupWorkload {
     cut.mergeFrom(part).setSeenMetadataIndex(seen);
   }
 
-  /** A deposed leader may lack records, even if no client happens to have written one. */
+  /**
+   * Checks that a captured leader had no successor when the cut began. Comparing the records would
+   * show that only if a client happened to write to the successor.
+   */
   private void checkCurrent(CapturedReplica replica, double began) {
     double deposed = run.invariants.deposedAt(Backup.raftGroupOf(replica), replica.getBroker());
     run.checker.check(

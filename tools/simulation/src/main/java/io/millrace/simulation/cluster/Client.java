@@ -24,6 +24,9 @@ import io.millrace.protocol.message.ListOffsetsRequest;
 import io.millrace.protocol.message.ListOffsetsResponse;
 import io.millrace.protocol.message.MetadataRequest;
 import io.millrace.protocol.message.MetadataResponse;
+import io.millrace.protocol.message.OffsetFetchRequest;
+import io.millrace.protocol.message.OffsetFetchResponse;
+import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.protocol.message.OffsetKind;
 import io.millrace.protocol.message.OffsetRange;
 import io.millrace.protocol.message.RequestContext;
@@ -304,6 +307,15 @@ final class Client {
           check(response.getTopics(0).getError());
           return response.getTopics(0);
         });
+  }
+
+  /** Asks one broker for the committed progress of a group. */
+  OffsetFetchResult committed(int broker, String group, PartitionModel partition) {
+    var request = OffsetFetchRequest.newBuilder().setGroup(group);
+    request.addPartitionsBuilder().setTopicId(partition.topic.id()).setPartition(partition.number);
+    OffsetFetchResponse response = call(broker, ApiKind.OFFSET_FETCH, request);
+    check(response.getResults(0).getError());
+    return response.getResults(0);
   }
 
   /** Looks up the latest offset, beginning at a random broker. */

@@ -1,9 +1,6 @@
 package io.millrace.simulation.cluster;
 
-import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.SimulatedDisk;
-import io.millrace.broker.log.segment.SegmentName;
-import io.millrace.protocol.batch.BatchHeader;
 import io.millrace.protocol.frame.ApiKind;
 import io.millrace.protocol.message.FaultsAction;
 import io.millrace.protocol.message.FlowFaults;
@@ -16,14 +13,10 @@ import io.millrace.protocol.message.TopicChanges;
 import io.millrace.simulation.platform.SimulatedNetwork;
 import io.millrace.tools.fault.torture.Fault;
 import io.millrace.tools.fault.torture.Step;
-import java.nio.ByteBuffer;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.TreeSet;
@@ -159,7 +152,13 @@ final class FaultInjector {
       case CLIENT_DELAY, CLIENT_RESET, CLIENT_BLACK_HOLE -> disturbClients(fault, id);
       case SLOW_FSYNC, FAILED_FSYNC, FULL_DISK -> disturbDisk(fault, broker, random);
       case WIPE, CORRUPT -> {
-        destroyData(fault, broker, random, operator);
+        if (fault == Fault.WIPE) {
+          killAndWait(broker, operator);
+          tell("replaces the disk of %s", broker);
+          broker.replaceDisk(List.of());
+        } else {
+          corrupt(broker, random, operator);
+        }
         if (random.nextBoolean()) {
           run.aimedFaults.arm();
           start(List.of(broker), operator); // Its repair then overlaps with the other faults.
@@ -221,6 +220,7 @@ final class FaultInjector {
     if (!operator.waitUntil(() -> !broker.isAlive(), MAX_START_OR_STOP_MILLIS)) {
       throw new IllegalStateException(broker + " does not shut down");
     }
+    operator.sleep(1); // Its tasks unwind.
   }
 
   /** A host without power does not even refuse connections. */
@@ -312,94 +312,32 @@ final class FaultInjector {
     }
   }
 
-  private void destroyData(
-      Fault fault, SimulatedBroker broker, RandomGenerator random, Client operator) {
-    boolean cutsSegment = fault == Fault.CORRUPT && run.random.nextInt(4) == 0;
-    // A file system is repaired while it is unmounted. After a kill, the journal would undo most
-    // flips.
-    if (cutsSegment || (fault == Fault.CORRUPT && hasJournal(broker) && run.random.nextBoolean())) {
-      stop(broker, operator);
-    }
+  private void killAndWait(SimulatedBroker broker, Client operator) {
+    tell("kills %s", broker);
     broker.kill();
     operator.sleep(1); // Its tasks unwind.
+  }
+
+  private void corrupt(SimulatedBroker broker, RandomGenerator random, Client operator) {
+    var corruption = new Corruption(run, broker);
+    boolean truncates = run.random.nextInt(4) == 0;
+    // A broker can miss a batch only if it has fsynced that batch, as a clean stop does. And after
+    // a
+    // kill, the journal would undo most flips.
+    if (truncates
+        ? run.fsync != FsyncPolicy.FSYNC_ALWAYS
+        : corruption.hasJournal() && run.random.nextBoolean()) {
+      stop(broker, operator);
+    } else {
+      killAndWait(broker, operator);
+    }
     broker.hasCorruptDisk = true;
-    if (fault == Fault.WIPE) {
-      tell("kills %s and replaces its disk", broker);
-      broker.replaceDisk(List.of());
-    } else if (cutsSegment) {
-      cutSegment(broker);
-    } else if (run.random.nextInt(3) == 0 && hasJournal(broker)) {
-      corruptJournal(broker);
+    if (truncates) {
+      corruption.truncateSegments();
+    } else if (corruption.hasJournal() && run.random.nextInt(3) > 0) {
+      corruption.damageJournal();
     } else {
-      flipBit(broker, random);
-    }
-  }
-
-  private static boolean hasJournal(SimulatedBroker broker) {
-    return broker.host.disk().exists(DataLayout.journalMarker(SimulatedBroker.DATA));
-  }
-
-  /** The journal is needed only after a power loss. */
-  private void corruptJournal(SimulatedBroker broker) {
-    Path journal = DataLayout.journal(SimulatedBroker.DATA);
-    broker.host.reboot(run.random);
-    int position = run.random.nextInt(broker.host.disk().content(journal).length);
-    if (run.random.nextBoolean()) {
-      tell("cuts the power of %s and flips a bit in byte %d of its journal", broker, position);
-      broker.host.disk().flip(journal, position, 0);
-    } else {
-      tell("cuts the power of %s and removes its journal", broker);
-      broker.host.disk().lose(journal);
-    }
-  }
-
-  /** Removes a segment or its last batch, as a file system's repair may. No checksum shows that. */
-  private void cutSegment(SimulatedBroker broker) {
-    var segment = run.anyOf(segmentsOf(broker));
-    if (run.random.nextBoolean()) {
-      tell("removes %s from %s", segment.getKey(), broker);
-      broker.host.disk().lose(segment.getKey());
-    } else {
-      tell("removes the last batch of %s from %s", segment.getKey(), broker);
-      ByteBuffer bytes = segment.getValue();
-      broker.host.disk().put(segment.getKey(), Arrays.copyOf(bytes.array(), lastBatchOf(bytes)));
-    }
-  }
-
-  private static List<Map.Entry<Path, ByteBuffer>> segmentsOf(SimulatedBroker broker) {
-    return broker.host.disk().allContent().entrySet().stream()
-        .filter(
-            file ->
-                SegmentName.isLog(file.getKey()) && file.getValue().remaining() >= BatchHeader.SIZE)
-        .toList();
-  }
-
-  /** Half of the flips hit the few bytes of a segment's last batch that its checksum leaves out. */
-  private void flipBit(SimulatedBroker broker, RandomGenerator random) {
-    boolean inLastBatch = random.nextBoolean();
-    var files =
-        broker.host.disk().allContent().entrySet().stream()
-            .filter(file -> file.getValue().hasRemaining())
-            .toList();
-
-    var file = run.anyOf(inLastBatch ? segmentsOf(broker) : files);
-    int position =
-        inLastBatch
-            ? lastBatchOf(file.getValue()) + random.nextInt(BatchHeader.CRC_OFFSET)
-            : random.nextInt(file.getValue().remaining());
-    tell("kills %s and flips a bit in byte %d of %s", broker, position, file.getKey());
-    broker.host.disk().flip(file.getKey(), position, random.nextInt(Byte.SIZE));
-  }
-
-  /** Returns the position of the last complete batch header. */
-  private static int lastBatchOf(ByteBuffer segment) {
-    int position = 0;
-    while (true) {
-      long next = position + BatchHeader.sizeInBytes(segment, position);
-      if (next <= position || next + BatchHeader.SIZE > segment.limit()) {
-        return position;
-      }
-      position = (int) next;
+      corruption.flipBit(random);
     }
   }
 

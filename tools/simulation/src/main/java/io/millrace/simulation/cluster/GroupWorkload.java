@@ -15,8 +15,6 @@ import io.millrace.protocol.message.FetchRequest;
 import io.millrace.protocol.message.GroupHeartbeatRequest;
 import io.millrace.protocol.message.GroupHeartbeatResponse;
 import io.millrace.protocol.message.HeartbeatKind;
-import io.millrace.protocol.message.OffsetFetchRequest;
-import io.millrace.protocol.message.OffsetFetchResponse;
 import io.millrace.protocol.message.StartPolicy;
 import io.millrace.simulation.Feature;
 import io.millrace.tools.fault.Violation;
@@ -272,11 +270,7 @@ final class GroupWorkload implements Workload {
   private void lookUp(Client client, int broker) {
     PartitionModel partition = run.anyOf(topic.partitions());
     long before = progress.get(partition.number).committed();
-    var request = OffsetFetchRequest.newBuilder().setGroup(group);
-    request.addPartitionsBuilder().setTopicId(topic.id()).setPartition(partition.number);
-    OffsetFetchResponse response = client.call(broker, ApiKind.OFFSET_FETCH, request);
-    Client.check(response.getResults(0).getError());
-    checkOffset(partition, before, response.getResults(0).getOffset());
+    checkOffset(partition, before, client.committed(broker, group, partition).getOffset());
   }
 
   private void checkOffset(PartitionModel partition, long atLeast, long offset) {

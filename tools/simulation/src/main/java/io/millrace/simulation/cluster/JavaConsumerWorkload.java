@@ -16,6 +16,7 @@ import io.millrace.client.producer.TransactionalProducer;
 import io.millrace.client.serialization.Serdes;
 import io.millrace.common.MillraceException;
 import io.millrace.common.TopicPartition;
+import io.millrace.protocol.message.OffsetFetchResult;
 import io.millrace.simulation.Feature;
 import io.millrace.tools.fault.Violation;
 import io.millrace.tools.fault.torture.History;
@@ -81,6 +82,7 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
             .dataLossPolicy(DataLossPolicy.SKIP)
             .prefetch(PREFETCH)
             .sessionTimeout(TIMEOUT)
+            .commitInterval(Duration.ofMillis(run.anyOf(List.of(0, 20, 1000))))
             .rebalanceListener(this)
             .build();
     client = run.repeat(topic.name + " Java consumer", 800, self -> step());
@@ -118,8 +120,30 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
       List<Write> acked = acknowledge(member, finished);
       if (run.random.nextInt(3) == 0 && client.tryQuietly(() -> member.consumer.commit(TIMEOUT))) {
         acked.forEach(write -> committed.putIfAbsent(write, run.history.seconds()));
+        acked.stream().filter(write -> isOfThisCluster(write, member)).forEach(this::checkStored);
       }
     }
+  }
+
+  private boolean isOfThisCluster(Write write, Member member) {
+    return Math.max(write.sent, member.joined) >= restored;
+  }
+
+  /** Checks that the leader has the commit of a record, before a later commit hides its loss. */
+  private void checkStored(Write write) {
+    OffsetFetchResult stored =
+        client.retry(
+            "offset-fetch",
+            write.partition,
+            broker -> client.committed(broker, config.group(), write.partition));
+    run.checker.check(
+        write.offset < Math.max(stored.getOffset(), stored.getLogStartOffset())
+            || stored.getProcessedList().stream()
+                .anyMatch(
+                    range -> range.getFirst() <= write.offset && write.offset < range.getEnd()),
+        Violation.REWOUND,
+        "the commit of %s was confirmed, but is not stored",
+        write);
   }
 
   private void poll(Member member) {
@@ -127,7 +151,7 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
       member.held.add(record);
       Write write = writeOf(record);
       run.tellDetail(config.group(), "polls " + write);
-      if (Math.max(write.sent, member.joined) >= restored) {
+      if (isOfThisCluster(write, member)) {
         topic.partition(record.partition()).received(Write.viewOf(record));
       }
       run.checker.check(
@@ -142,11 +166,17 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
     return Write.of(run, Write.viewOf(record));
   }
 
-  /** Returns the records that were still pending. Those of a lost partition are not. */
+  /** Acknowledges records, and returns those whose partition the member still owned. */
   private List<Write> acknowledge(Member member, List<ConsumerRecord<byte[], byte[]>> records) {
-    List<Write> acked = records.stream().filter(member.consumer::ack).map(this::writeOf).toList();
+    List<Write> acked = new ArrayList<>();
+    for (var record : records) {
+      client.sleep(run.random.nextInt(5)); // Background commits fall between the acks.
+      if (member.consumer.ack(record)) {
+        acked.add(writeOf(record));
+        processed.putIfAbsent(writeOf(record), run.history.seconds());
+      }
+    }
     member.drop(records);
-    acked.forEach(write -> processed.putIfAbsent(write, run.history.seconds()));
     run.checker.check(
         acked.size() <= PREFETCH,
         Violation.CREDIT_EXCEEDED,
@@ -156,7 +186,10 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
     return acked;
   }
 
-  /** Acknowledges the records together with one result. After an abort, they stay held. */
+  /**
+   * Acknowledges the records and sends one result, in a transaction. If that aborts, the member
+   * keeps the records for another attempt.
+   */
   private void transact(Member member, List<ConsumerRecord<byte[], byte[]>> records) {
     if (output == null) {
       var settings =
@@ -173,9 +206,8 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
     var transaction = new Transaction(run);
     Write result = Write.random(run, topic.partition(0), 0, transaction);
     var record =
-        ProducerRecord.of(topic.name, 0, Write.keyBytes(result.key), result.value())
-            .withTimestamp(0)
-            .withHeaders(result.headers());
+        result.complete(
+            ProducerRecord.of(topic.name, 0, Write.keyBytes(result.key), result.value()));
     long invoked = run.events.now();
     MillraceException error = null;
     try {
@@ -214,7 +246,10 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
     earlier.add(result.transaction);
   }
 
-  /** Stalls if the group has skipped a record without being told. */
+  /**
+   * Consumes until each record is processed or reported as lost. If the group has skipped one, this
+   * never ends, and the progress check reports a stall.
+   */
   @Override
   public void verify(Client operator) {
     var drained = CompletableFuture.runAsync(this::drain, client::start);

@@ -23,7 +23,6 @@ final class JavaProducerWorkload implements Workload {
   private final Topic topic;
   private final Map<Integer, Write> lastOfKey = new HashMap<>();
   private Producer<byte[], byte[]> producer;
-  private boolean restored;
 
   JavaProducerWorkload(Run run, Topic topic) {
     this.run = run;
@@ -61,11 +60,8 @@ final class JavaProducerWorkload implements Workload {
   /** The future says whether the record was acknowledged. */
   private CompletableFuture<Boolean> send(Client client, Write write) {
     long invoked = run.events.now();
-    // Brokers whose clocks are slow would reject the current time as too far ahead.
     var record =
-        ProducerRecord.of(topic.name, Write.keyBytes(write.key), write.value())
-            .withTimestamp(0)
-            .withHeaders(write.headers());
+        write.complete(ProducerRecord.of(topic.name, Write.keyBytes(write.key), write.value()));
     return producer
         .send(record)
         .handle(
@@ -74,7 +70,7 @@ final class JavaProducerWorkload implements Workload {
               if (error == null) {
                 topic.partition(ack.partition()).acknowledged(write, ack.offset());
                 write.transaction.resolve(true, "was acknowledged", write);
-              } else if (!(restored && error.code() == ErrorCode.UNKNOWN_TOPIC)) {
+              } else if (!(run.rebuilt != Write.NEVER && error.code() == ErrorCode.UNKNOWN_TOPIC)) {
                 Client.expect(error, ErrorCode.NOT_SENT_IN_TIME, ErrorCode.DELIVERY_TIMEOUT);
               }
               if (client.record("send", write.toString(), invoked, error) == History.Status.FAIL) {
@@ -87,6 +83,5 @@ final class JavaProducerWorkload implements Workload {
   @Override
   public void rollBack(Backup backup) {
     lastOfKey.clear();
-    restored = true;
   }
 }

@@ -15,19 +15,16 @@ import java.nio.ByteBuffer;
  */
 final class LogInvariants {
 
-  /** Log time is written once a second, and the brokers' clocks agree to within another second. */
-  private static final double TOLERANCE_SECONDS = 2;
+  /** The brokers' clocks agree to within a second. */
+  private static final double MAX_LEAD_SECONDS = 1;
+
+  /** Log time may lag by another second, because it is written only once a second. */
+  private static final double MAX_LAG_SECONDS = 2;
 
   private final Run run;
 
   /** In seconds of the run. Null until the first TIME entry. */
   private Double logTime;
-
-  /**
-   * The most by which a record's log time was before its send. A cluster may count too little of a
-   * downtime, but must not make up for that once it has stamped a record.
-   */
-  private double maxLag;
 
   /** The partition count of the last barrier. */
   private int partitionCount;
@@ -41,6 +38,12 @@ final class LogInvariants {
     int type = ControlBatch.typeOf(entry);
     if (type == ControlType.TIME.code()) {
       logTime = (ControlBatch.logTimeOf(entry) - Host.trueWallMillisAt(0)) / 1000.0;
+      double ahead = logTime - run.history.seconds();
+      run.checker.check(
+          ahead <= MAX_LEAD_SECONDS || !run.faults.isTimeKnowable(),
+          Violation.INVARIANT,
+          "a log time is %.3f s ahead of the elapsed time",
+          ahead);
     } else if (type == ControlType.BARRIER.code()) {
       partitionCount = barrierOf(entry).getPartitionCount();
     } else if (type == ControlBatch.NO_TYPE) {
@@ -65,14 +68,13 @@ final class LogInvariants {
         write.routedWith,
         partitionCount);
     if (logTime != null && run.faults.isTimeKnowable()) {
-      double gained = logTime - run.history.seconds() + maxLag;
       run.checker.check(
-          gained < TOLERANCE_SECONDS,
+          write.sent - logTime < MAX_LAG_SECONDS,
           Violation.INVARIANT,
-          "log time has gained %.3f s before %s, so earlier records age too fast",
-          gained,
-          write);
-      maxLag = Math.max(maxLag, write.sent - logTime);
+          "%s was sent at %.3f s, but its log time is %.3f s",
+          write,
+          write.sent,
+          logTime);
     }
   }
 }

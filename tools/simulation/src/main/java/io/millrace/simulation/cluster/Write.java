@@ -1,6 +1,7 @@
 package io.millrace.simulation.cluster;
 
 import io.millrace.client.consumer.ConsumerRecord;
+import io.millrace.client.producer.ProducerRecord;
 import io.millrace.common.Header;
 import io.millrace.common.QueueHeaders;
 import io.millrace.protocol.batch.RecordView;
@@ -109,6 +110,12 @@ final class Write {
     byte[] value = new byte[valueBytes];
     Arrays.fill(value, (byte) id);
     return value;
+  }
+
+  /** Gives a record of the Java client the headers of this one, and a timestamp. */
+  ProducerRecord<byte[], byte[]> complete(ProducerRecord<byte[], byte[]> record) {
+    // Brokers whose clocks are slow would reject the current time as too far ahead.
+    return record.withTimestamp(0).withHeaders(headers());
   }
 
   List<Header> headers() {
