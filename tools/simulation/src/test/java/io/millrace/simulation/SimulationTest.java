@@ -135,9 +135,21 @@ class SimulationTest {
   @Test
   void defaultSeedsReplayExactly() throws InterruptedException {
     for (long seed = 1; seed <= 10; seed++) {
-      Scenario scenario = Scenario.of(seed);
-      assertThat(check(scenario).hash()).as("%s", scenario).isEqualTo(check(scenario).hash());
+      assertReplays(Scenario.of(seed));
     }
+  }
+
+  /** Only a few seeds close a Java queue consumer that has several requests in flight. */
+  @Tag("faults")
+  @Test
+  void queueConsumersReplayExactly() throws InterruptedException {
+    for (long seed = 1; seed <= 30; seed++) {
+      assertReplays(schedule(seed, "kill:0:15000:heal", Set.of(), Feature.QUEUES));
+    }
+  }
+
+  private static void assertReplays(Scenario scenario) throws InterruptedException {
+    assertThat(check(scenario).hash()).as("%s", scenario).isEqualTo(check(scenario).hash());
   }
 
   @Test
@@ -149,7 +161,7 @@ class SimulationTest {
             Set.of(Mark.JOURNAL_REPLAY),
             Feature.values());
 
-    assertThat(check(scenario).hash()).isEqualTo(check(scenario).hash());
+    assertReplays(scenario);
     assertThat(scenario.toString())
         .endsWith("--steps power_loss:0:2000:heal,rolling_restart:0:1000:heal");
   }
