@@ -192,8 +192,9 @@ class KafkaShareGroupsIT {
       var record = take(consumer, 1).get(0);
       assertThat(record.topic()).isEqualTo(topic);
       consumer.acknowledge(record, AcknowledgeType.REJECT);
+      // Otherwise the next poll keeps it for a fetch from that leader, which may never be sent.
+      consumer.commitSync();
     }
-    consumer.commitSync();
     String queue = name + "@" + second.topic();
     await().until(() -> client.admin().queues().describe(queue).get().counts().deadLettered() == 1);
     assertThat(client.admin().listTopics().get()).contains(second.topic() + "." + name + ".dlq");
