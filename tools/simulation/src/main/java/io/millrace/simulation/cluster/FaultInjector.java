@@ -321,9 +321,8 @@ final class FaultInjector {
   private void corrupt(SimulatedBroker broker, RandomGenerator random, Client operator) {
     var corruption = new Corruption(run, broker);
     boolean truncates = run.random.nextInt(4) == 0;
-    // A broker can miss a batch only if it has fsynced that batch, as a clean stop does. And after
-    // a
-    // kill, the journal would undo most flips.
+    // A broker notices a missing batch only if it has fsynced it, which a clean stop ensures.
+    // A clean stop also deletes the journal, whose replay would undo most bit flips.
     if (truncates
         ? run.fsync != FsyncPolicy.FSYNC_ALWAYS
         : corruption.hasJournal() && run.random.nextBoolean()) {
