@@ -470,7 +470,17 @@ class CommandsIT {
         .filteredOn(
             row -> row.get("millrace").getAsDouble() > 0 && row.get("kafka").getAsDouble() > 0)
         .map(row -> row.get("metric").getAsString())
-        .contains("recordsPerSecond", "ackP50Millis", "endToEndP99Millis", "joinMillis");
+        .contains(
+            "recordsPerSecond",
+            "ackP50Millis",
+            "ackP999Millis",
+            "ackMaxMillis",
+            "endToEndP99Millis",
+            "joinMillis");
+    assertThat(report.resolve("latency.svg"))
+        .content()
+        .containsOnlyOnce("Slowest ack")
+        .containsPattern("<polyline points='\\d+,\\d+ ");
     assertThat(JsonParser.parseString(Files.readString(report.resolve("results.json"))))
         .isEqualTo(rows);
     assertThat(cluster.succeed("topic", "list").out()).doesNotContain("bench-compare");

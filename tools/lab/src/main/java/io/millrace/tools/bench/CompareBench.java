@@ -41,6 +41,13 @@ import picocli.CommandLine.Option;
 final class CompareBench extends ClientCommand {
   private static final Duration SIGNAL_GRACE = Duration.ofSeconds(30);
 
+  /** Long enough to include journal flushes, checkpoints, segment rolls and retention. */
+  private static final Duration LATENCY_RUN = Duration.ofMinutes(2);
+
+  /** Short, because a run at peak writes hundreds of megabytes per second. */
+  private static final Duration THROUGHPUT_RUN = Duration.ofSeconds(5);
+
+  private final LatencyPlot plot = new LatencyPlot();
   private final List<Comparison> finished = new ArrayList<>();
   private volatile boolean stopped;
 
@@ -67,11 +74,14 @@ final class CompareBench extends ClientCommand {
       description = "Kafka's local processes. Compares their CPU time with the cluster in --home.")
   private List<Long> kafkaPids = List.of();
 
-  @Option(names = "--pairs", paramLabel = "N", description = "Runs per side. Default: 5")
-  private int pairs = 5;
+  @Option(names = "--pairs", paramLabel = "N", description = "Runs per side. Default: 3")
+  private int pairs = 3;
 
-  @Option(names = "--duration", paramLabel = "TIME", description = "Time per run. Default: 5s")
-  private Duration duration = Duration.ofSeconds(5);
+  @Option(
+      names = "--duration",
+      paramLabel = "TIME",
+      description = "Time per run. Default: 2m at a fixed rate, otherwise 5s")
+  private Duration duration;
 
   @Option(
       names = "--warm-up",
@@ -82,13 +92,16 @@ final class CompareBench extends ClientCommand {
   @Option(
       names = "--report",
       paramLabel = "DIR",
-      description = "Directory for results.json, which is updated after each scenario.")
+      description =
+          "Directory for results.json and latency.svg, which are updated after each scenario.")
   private Path report;
 
   @Override
   protected void run() throws IOException, InterruptedException {
     Quantities.requireAtLeast("--pairs", pairs, 1);
-    Quantities.requireAtLeast("--duration", duration, Duration.ofMillis(100));
+    if (duration != null) {
+      Quantities.requireAtLeast("--duration", duration, Duration.ofMillis(100));
+    }
     try {
       compareAll(scenarioOptions.scenarios(), producerOptions.config(requestTimeout()));
     } catch (KafkaException e) {
@@ -118,9 +131,9 @@ final class CompareBench extends ClientCommand {
         try (var theirs = new Contender(kafka, kafkaMeter, scenario, config, this::checkSignal);
             var ours =
                 new Contender(millrace, millraceMeter, scenario, config, this::checkSignal)) {
-          warmUp(ours, theirs);
+          warmUp(scenario, ours, theirs);
           finished.add(measure(scenario, ours, theirs));
-          writeReport();
+          writeReport(scenario, ours, theirs);
         }
       }
     }
@@ -148,15 +161,16 @@ final class CompareBench extends ClientCommand {
   }
 
   /** Discards one pair, or as many as the warm-up takes if this is the first scenario. */
-  private void warmUp(Contender millrace, Contender kafka) throws InterruptedException {
+  private void warmUp(Scenario scenario, Contender millrace, Contender kafka)
+      throws InterruptedException {
     millrace.prepare();
     kafka.prepare();
     Progress progress = progress();
     Stopwatch elapsed = Stopwatch.start();
     do {
       progress.show("warming up: %s", elapsed);
-      millrace.run(duration);
-      kafka.run(duration);
+      millrace.run(durationOf(scenario));
+      kafka.run(durationOf(scenario));
     } while (finished.isEmpty() && !elapsed.hasElapsed(warmUp));
     progress.clear();
   }
@@ -170,15 +184,20 @@ final class CompareBench extends ClientCommand {
       progress.show("pair %d of %d", pair, pairs);
       // The order alternates, so that a trend such as JIT compilation favors neither side.
       if (pair % 2 == 1) {
-        ours.add(millrace.run(duration));
-        theirs.add(kafka.run(duration));
+        ours.add(millrace.run(durationOf(scenario)));
+        theirs.add(kafka.run(durationOf(scenario)));
       } else {
-        theirs.add(kafka.run(duration));
-        ours.add(millrace.run(duration));
+        theirs.add(kafka.run(durationOf(scenario)));
+        ours.add(millrace.run(durationOf(scenario)));
       }
     }
     progress.clear();
     return new Comparison(scenario, new Comparison.Runs(ours), new Comparison.Runs(theirs));
+  }
+
+  private Duration durationOf(Scenario scenario) {
+    return Objects.requireNonNullElse(
+        duration, scenario.hasFixedRate() ? LATENCY_RUN : THROUGHPUT_RUN);
   }
 
   private void checkSignal() {
@@ -193,12 +212,17 @@ final class CompareBench extends ClientCommand {
     output.rows(Output.Rows.from(rows));
   }
 
-  private void writeReport() throws IOException {
+  private void writeReport(Scenario scenario, Contender millrace, Contender kafka)
+      throws IOException {
     if (report == null) {
       return;
     }
     var json = new ByteArrayOutputStream();
     print(new Output(Output.Format.json, new PrintStream(json, false, UTF_8)));
     Files.write(report.resolve("results.json"), json.toByteArray());
+    if (scenario.hasFixedRate()) {
+      plot.add(scenario, millrace.latenciesOfLast(pairs), kafka.latenciesOfLast(pairs));
+      Files.writeString(report.resolve("latency.svg"), plot.svg(durationOf(scenario)));
+    }
   }
 }

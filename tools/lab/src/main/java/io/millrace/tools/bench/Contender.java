@@ -3,6 +3,8 @@ package io.millrace.tools.bench;
 import io.millrace.client.producer.ProducerConfig;
 import io.millrace.tools.cli.Stopwatch;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
 import java.util.UUID;
@@ -25,6 +27,7 @@ final class Contender implements AutoCloseable {
   private final ProducerConfig config;
   private final Trial trial;
   private final CommitLoad commits;
+  private final List<LatencySeries> latencies = new ArrayList<>();
 
   /** Creates the topic. {@code checkSignal} is called often, and throws to end the run. */
   Contender(
@@ -64,6 +67,11 @@ final class Contender implements AutoCloseable {
     return scenario.backlog() > 0 ? readBacklog() : stream(duration);
   }
 
+  /** Returns the latency over time of the last runs. The scenario must have a fixed rate. */
+  List<LatencySeries> latenciesOfLast(int runs) {
+    return List.copyOf(latencies.subList(latencies.size() - runs, latencies.size()));
+  }
+
   private Map<Metric, Double> commit(Duration duration) throws InterruptedException {
     CpuMeter.Sample start = meter.sample();
     Histogram micros = commits.run(duration);
@@ -79,6 +87,11 @@ final class Contender implements AutoCloseable {
   private Map<Metric, Double> stream(Duration duration) throws InterruptedException {
     OptionalLong roundsBefore = driver.rounds(topic);
     CpuMeter.Sample start = meter.sample();
+    if (scenario.hasFixedRate()) {
+      var series = new LatencySeries(System.nanoTime(), duration);
+      latencies.add(series);
+      trial.recordInto(series);
+    }
     Trial.Phase run = trial.send(Long.MAX_VALUE, duration, scenario.rate());
     Map<Metric, Double> metrics = meter.since(start, run.records());
     if (roundsBefore.isPresent()) {
@@ -88,9 +101,11 @@ final class Contender implements AutoCloseable {
         metrics.put(Metric.ROUND_CPU, metrics.get(Metric.BROKER_CPU) * run.records() / rounds);
       }
     }
-    if (scenario.rate() != Scenario.PEAK) { // At peak, latency only reflects the buffer size.
+    if (scenario.hasFixedRate()) { // At peak, latency only reflects the buffer size.
       metrics.put(Metric.ACK_P50, run.latencyMicros().getValueAtPercentile(50) / 1e3);
       metrics.put(Metric.ACK_P99, run.latencyMicros().getValueAtPercentile(99) / 1e3);
+      metrics.put(Metric.ACK_P999, run.latencyMicros().getValueAtPercentile(99.9) / 1e3);
+      metrics.put(Metric.ACK_MAX, run.latencyMicros().getMaxValue() / 1e3);
       if (scenario.consumed()) {
         metrics.put(Metric.END_TO_END_P50, run.endToEndMicros().getValueAtPercentile(50) / 1e3);
         metrics.put(Metric.END_TO_END_P99, run.endToEndMicros().getValueAtPercentile(99) / 1e3);

@@ -46,10 +46,15 @@ final class KafkaDriver implements Driver, AutoCloseable {
 
   @Override
   public void createTopic(String topic, Scenario scenario) throws InterruptedException {
-    var configs =
-        Map.of(
-            "min.insync.replicas", String.valueOf(scenario.replicas() / 2 + 1),
-            "flush.messages", String.valueOf(scenario.fsync() ? 1 : Long.MAX_VALUE));
+    Map<String, String> configs = new HashMap<>();
+    configs.put("min.insync.replicas", String.valueOf(scenario.replicas() / 2 + 1));
+    configs.put(
+        "flush.messages",
+        String.valueOf(scenario.fsync() == Scenario.Fsync.on ? 1 : Long.MAX_VALUE));
+    if (scenario.hasFixedRate()) {
+      configs.put("segment.bytes", String.valueOf(scenario.segmentBytes()));
+      configs.put("retention.bytes", String.valueOf(scenario.segmentBytes()));
+    }
     var spec = new NewTopic(topic, scenario.partitions(), (short) scenario.replicas());
     Calls.await(admin.createTopics(List.of(spec.configs(configs))).all(), requestTimeout);
   }

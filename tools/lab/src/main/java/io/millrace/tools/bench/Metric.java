@@ -14,6 +14,10 @@ enum Metric {
   ACK_P50("ackP50Millis"),
   /** Ack latency, p99, in ms. */
   ACK_P99("ackP99Millis"),
+  /** Ack latency, p99.9, in ms. */
+  ACK_P999("ackP999Millis"),
+  /** The slowest ack, in ms. */
+  ACK_MAX("ackMaxMillis"),
   /** End-to-end latency, p50, in ms. */
   END_TO_END_P50("endToEndP50Millis"),
   /** End-to-end latency, p99, in ms. */

@@ -26,13 +26,15 @@ record MillraceDriver(MillraceClient client, Duration requestTimeout) implements
 
   @Override
   public void createTopic(String topic, Scenario scenario) throws InterruptedException {
-    TopicSpec spec =
+    TopicSpec.Builder spec =
         TopicSpec.builder(topic)
             .partitions(scenario.partitions())
             .replicas(scenario.replicas())
-            .fsync(scenario.fsync() ? FsyncPolicy.ALWAYS : FsyncPolicy.OS)
-            .build();
-    Topics.ensure(client.admin(), topic, brokers -> spec, requestTimeout);
+            .fsync(scenario.fsync() == Scenario.Fsync.off ? FsyncPolicy.OS : FsyncPolicy.ALWAYS);
+    if (scenario.hasFixedRate()) {
+      spec.segmentBytes(scenario.segmentBytes()).retentionBytes(scenario.segmentBytes());
+    }
+    Topics.ensure(client.admin(), topic, brokers -> spec.build(), requestTimeout);
   }
 
   @Override

@@ -17,10 +17,43 @@ record Scenario(
     int partitions,
     int replicas,
     boolean keyed,
-    boolean fsync,
+    Fsync fsync,
     boolean consumed,
     int transactions) {
   static final int PEAK = 0;
+
+  /** The smallest segment of Kafka, and the smallest retention size of Millrace. */
+  private static final long MIN_SEGMENT_BYTES = 1 << 20;
+
+  private static final long MAX_SEGMENT_BYTES = 1 << 30;
+
+  /** Which brokers fsync before the ack. */
+  enum Fsync {
+    off("no fsync"),
+    on("fsync"),
+    /** Each system has its default. */
+    millrace("only Millrace fsyncs");
+
+    private final String description;
+
+    Fsync(String description) {
+      this.description = description;
+    }
+  }
+
+  /** Returns whether records are sent on a schedule. Only then is their latency measured. */
+  boolean hasFixedRate() {
+    return rate != PEAK;
+  }
+
+  /**
+   * Returns the segment size and retention size for a fixed rate. It is a minute of a partition's
+   * records, so that a run includes segment rolls and deletions.
+   */
+  long segmentBytes() {
+    long perMinute = 60L * rate * valueBytes / partitions;
+    return Math.max(MIN_SEGMENT_BYTES, Math.min(MAX_SEGMENT_BYTES, perMinute));
+  }
 
   @Override
   public String toString() {
@@ -34,6 +67,6 @@ record Scenario(
         Formats.bytes(valueBytes),
         Formats.count(partitions, "partition"),
         keyed ? "keyed" : "keyless",
-        (fsync ? "fsync" : "no fsync") + (consumed ? "" : ", producer only"));
+        fsync.description + (consumed ? "" : ", producer only"));
   }
 }

@@ -21,8 +21,8 @@ final class ScenarioOptions {
       split = ",",
       paramLabel = "RATE",
       description =
-          "Records per second; peak for no limit; or backlog, which a new consumer group reads. Default: 2000,10000")
-  private List<String> rates = List.of("2000", "10000");
+          "Records per second; peak for no limit; or backlog, which a new consumer group reads. Default: 2000")
+  private List<String> rates = List.of("2000");
 
   @Option(
       names = "--transactions",
@@ -39,15 +39,16 @@ final class ScenarioOptions {
       names = "--keys",
       split = ",",
       paramLabel = "on|off",
-      description = "Whether records have keys. Default: on,off")
-  private List<Toggle> keys = List.of(Toggle.on, Toggle.off);
+      description = "Whether records have keys. Default: on")
+  private List<Toggle> keys = List.of(Toggle.on);
 
   @Option(
       names = "--fsync",
       split = ",",
-      paramLabel = "on|off",
-      description = "Whether brokers fsync before the ack. Default: off,on")
-  private List<Toggle> fsyncs = List.of(Toggle.off, Toggle.on);
+      paramLabel = "on|off|millrace",
+      description =
+          "Whether both systems fsync before the ack, neither, or only Millrace, as they do by default. Default: millrace")
+  private List<Scenario.Fsync> fsyncs = List.of(Scenario.Fsync.millrace);
 
   @Option(
       names = "--consumer",
@@ -79,7 +80,7 @@ final class ScenarioOptions {
     List<Scenario> scenarios = new ArrayList<>();
     for (int partitions : partitionCounts) {
       Quantities.requireAtLeast("--partitions", partitions, 1);
-      for (Toggle fsync : fsyncs) {
+      for (Scenario.Fsync fsync : fsyncs) {
         for (int producers : producerCounts) {
           Quantities.requireInRange("--transactions", producers, 1, MAX_PRODUCERS);
           scenarios.add(
@@ -90,7 +91,7 @@ final class ScenarioOptions {
                   partitions,
                   replicas,
                   false,
-                  fsync == Toggle.on,
+                  fsync,
                   false,
                   producers));
         }
@@ -102,7 +103,7 @@ final class ScenarioOptions {
     return scenarios;
   }
 
-  private Scenario scenario(String rate, int partitions, Toggle keyed, Toggle fsync) {
+  private Scenario scenario(String rate, int partitions, Toggle keyed, Scenario.Fsync fsync) {
     boolean fixed = rate.matches("[1-9]\\d{0,8}");
     if (!fixed && !rate.equals("peak") && !rate.equals("backlog")) {
       throw new UsageException("--rate '%s' is not a positive integer, peak or backlog", rate);
@@ -114,7 +115,7 @@ final class ScenarioOptions {
         partitions,
         replicas,
         keyed == Toggle.on,
-        fsync == Toggle.on,
+        fsync,
         consumer == Toggle.on || rate.equals("backlog"),
         0);
   }

@@ -62,6 +62,7 @@ final class Trial implements AutoCloseable {
   private long sent;
   private long readBytes;
   private Future<Void> consumer;
+  private volatile LatencySeries series;
   private volatile Throwable sendError;
   private volatile boolean closed;
 
@@ -87,6 +88,11 @@ final class Trial implements AutoCloseable {
   /** From now on, a record is in flight until this consumer has it. */
   void consumeInBackground(Supplier<Driver.Receiver> receivers) {
     consumer = Threads.start("millrace-bench-consumer", () -> consume(receivers));
+  }
+
+  /** From now on, the latency of each ack is also recorded in this series. */
+  void recordInto(LatencySeries series) {
+    this.series = series;
   }
 
   long acked() {
@@ -187,7 +193,11 @@ final class Trial implements AutoCloseable {
 
   private void onAck(long dueNanos, Throwable error) {
     if (error == null) {
-      latencyMicros.recordValue((System.nanoTime() - dueNanos) / 1_000);
+      long nanos = System.nanoTime() - dueNanos;
+      latencyMicros.recordValue(nanos / 1_000);
+      if (series != null) {
+        series.record(dueNanos, nanos);
+      }
       acked.incrementAndGet();
     } else {
       sendError = error;

@@ -8,7 +8,8 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 class ComparisonTest {
-  private static final Scenario SCENARIO = new Scenario(1_000, 0, 100, 12, 3, true, false, true, 0);
+  private static final Scenario SCENARIO =
+      new Scenario(1_000, 0, 100, 12, 3, true, Scenario.Fsync.off, true, 0);
 
   private static Comparison.Runs runs(double throughput, Double... latencies) {
     return new Comparison.Runs(
