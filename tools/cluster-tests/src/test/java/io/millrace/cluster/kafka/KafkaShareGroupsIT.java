@@ -192,7 +192,8 @@ class KafkaShareGroupsIT {
       var record = take(consumer, 1).get(0);
       assertThat(record.topic()).isEqualTo(topic);
       consumer.acknowledge(record, AcknowledgeType.REJECT);
-      // Otherwise the next poll keeps it for a fetch from that leader, which may never be sent.
+      // Sends the acknowledgement now. Kafka's client would keep it for its next fetch from that
+      // leader, which it may never send.
       consumer.commitSync();
     }
     String queue = name + "@" + second.topic();

@@ -34,7 +34,10 @@ final class Corruption {
     return disk.exists(DataLayout.journalMarker(SimulatedBroker.DATA));
   }
 
-  /** Also cuts the power, because the journal is needed only after a power loss. */
+  /**
+   * Cuts the power, and then flips a bit in the journal or removes it. Without a power loss, the
+   * broker would not need the journal.
+   */
   void damageJournal() {
     Path journal = DataLayout.journal(SimulatedBroker.DATA);
     broker.host.reboot(run.random);
@@ -87,7 +90,10 @@ final class Corruption {
     }
   }
 
-  /** Half of the flips hit the few bytes of a segment's last batch that its checksum leaves out. */
+  /**
+   * Flips one bit in a file. Half of the flips hit the few bytes of a segment's last batch that its
+   * checksum leaves out.
+   */
   void flipBit(RandomGenerator random) {
     boolean inLastBatch = random.nextBoolean();
     Path file = run.anyOf(inLastBatch ? segments() : filesOfAtLeast(1).toList());

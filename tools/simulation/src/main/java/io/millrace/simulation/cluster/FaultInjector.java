@@ -153,9 +153,7 @@ final class FaultInjector {
       case SLOW_FSYNC, FAILED_FSYNC, FULL_DISK -> disturbDisk(fault, broker, random);
       case WIPE, CORRUPT -> {
         if (fault == Fault.WIPE) {
-          killAndWait(broker, operator);
-          tell("replaces the disk of %s", broker);
-          broker.replaceDisk(List.of());
+          wipe(broker, operator);
         } else {
           corrupt(broker, random, operator);
         }
@@ -220,7 +218,6 @@ final class FaultInjector {
     if (!operator.waitUntil(() -> !broker.isAlive(), MAX_START_OR_STOP_MILLIS)) {
       throw new IllegalStateException(broker + " does not shut down");
     }
-    operator.sleep(1); // Its tasks unwind.
   }
 
   /** A host without power does not even refuse connections. */
@@ -318,15 +315,24 @@ final class FaultInjector {
     operator.sleep(1); // Its tasks unwind.
   }
 
+  private void wipe(SimulatedBroker broker, Client operator) {
+    killAndWait(broker, operator);
+    tell("replaces the disk of %s", broker);
+    broker.replaceDisk(List.of());
+  }
+
   private void corrupt(SimulatedBroker broker, RandomGenerator random, Client operator) {
     var corruption = new Corruption(run, broker);
     boolean truncates = run.random.nextInt(4) == 0;
     // A broker notices a missing batch only if it has fsynced it, which a clean stop ensures.
     // A clean stop also deletes the journal, whose replay would undo most bit flips.
-    if (truncates
-        ? run.fsync != FsyncPolicy.FSYNC_ALWAYS
-        : corruption.hasJournal() && run.random.nextBoolean()) {
+    boolean stopsCleanly =
+        truncates
+            ? run.fsync != FsyncPolicy.FSYNC_ALWAYS
+            : corruption.hasJournal() && run.random.nextBoolean();
+    if (stopsCleanly) {
       stop(broker, operator);
+      operator.sleep(1); // Its tasks unwind.
     } else {
       killAndWait(broker, operator);
     }

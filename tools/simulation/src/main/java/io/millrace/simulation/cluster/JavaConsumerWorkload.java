@@ -23,9 +23,11 @@ import io.millrace.tools.fault.torture.History;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Collectors;
 
 /**
  * A group of the shipped Java client's consumers, which join and leave. They acknowledge records
@@ -120,7 +122,13 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
       List<Write> acked = acknowledge(member, finished);
       if (run.random.nextInt(3) == 0 && client.tryQuietly(() -> member.consumer.commit(TIMEOUT))) {
         acked.forEach(write -> committed.putIfAbsent(write, run.history.seconds()));
-        acked.stream().filter(write -> isOfThisCluster(write, member)).forEach(this::checkStored);
+        acked.stream()
+            .filter(write -> isOfThisCluster(write, member))
+            .collect(
+                Collectors.groupingBy(
+                    write -> write.partition, LinkedHashMap::new, Collectors.toList()))
+            .values()
+            .forEach(this::checkStored);
       }
     }
   }
@@ -129,13 +137,21 @@ final class JavaConsumerWorkload implements Workload, RebalanceListener {
     return Math.max(write.sent, member.joined) >= restored;
   }
 
-  /** Checks that the leader has the commit of a record, before a later commit hides its loss. */
-  private void checkStored(Write write) {
+  /**
+   * Fetches the group's offsets in one partition, and checks that they include these records. It
+   * does so right after their commit, because a later commit would hide its loss.
+   */
+  private void checkStored(List<Write> writes) {
+    var partition = writes.get(0).partition;
     OffsetFetchResult stored =
         client.retry(
             "offset-fetch",
-            write.partition,
-            broker -> client.committed(broker, config.group(), write.partition));
+            partition,
+            broker -> client.committed(broker, config.group(), partition));
+    writes.forEach(write -> checkIncludes(stored, write));
+  }
+
+  private void checkIncludes(OffsetFetchResult stored, Write write) {
     run.checker.check(
         write.offset < Math.max(stored.getOffset(), stored.getLogStartOffset())
             || stored.getProcessedList().stream()

@@ -18,7 +18,10 @@ final class LogInvariants {
   /** The brokers' clocks agree to within a second. */
   private static final double MAX_LEAD_SECONDS = 1;
 
-  /** Log time may lag by another second, because it is written only once a second. */
+  /**
+   * How far log time may fall behind real time. That is a second more than it may lead, because it
+   * is written only once a second.
+   */
   private static final double MAX_LAG_SECONDS = 2;
 
   private final Run run;

@@ -88,7 +88,7 @@ record PeerLog(
 
   /** Returns whether this log ends with the given entry, or is newer. */
   boolean isAsUpToDateAs(long otherLastTerm, long otherLastIndex) {
-    return lastTerm != otherLastTerm ? lastTerm > otherLastTerm : lastIndex >= otherLastIndex;
+    return isNewerThan(otherLastTerm, otherLastIndex - 1);
   }
 
   /** Returns whether this log is more up to date than another (Raft section 5.4.1). */
