@@ -79,10 +79,13 @@ final class Receiver {
   /** The credit is split in two, so that one half is refilled while the other is processed. */
   static final int PIPELINE_DEPTH = 2;
 
-  private record Route(int leader, List<Integer> partitions) {}
+  /** See {@link Source#pollOrder}. */
+  static final long STICKY_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
+  record Route(int leader, List<Integer> partitions) {}
 
   /** Partitions that are polled with one request. */
-  private static final class Source {
+  static final class Source {
     final Route route;
 
     /** The highest priority that is ready. A new source is asked before lower ones are served. */
@@ -92,7 +95,8 @@ final class Receiver {
     final Set<QueuePriority> watched = EnumSet.noneOf(QueuePriority.class);
 
     int leasingRequests;
-    long lastTurnNanos;
+    long lastPollNanos;
+    long stickyUntilNanos;
     int failures;
     boolean backingOff;
     volatile MillraceException error;
@@ -101,8 +105,26 @@ final class Receiver {
       this.route = route;
     }
 
+    /**
+     * Orders sources for the next credit. The receiver sticks to one for a short time, and then the
+     * least recently polled one follows. An ack and the next lease share a Raft entry only in the
+     * same partition, so changing leaders after every record would double the entries at a prefetch
+     * of 1.
+     */
+    static Comparator<Source> pollOrder(long nowNanos) {
+      return Comparator.<Source, Boolean>comparing(source -> nowNanos >= source.stickyUntilNanos)
+          .thenComparingLong(source -> source.lastPollNanos);
+    }
+
+    void polledAt(long nowNanos) {
+      lastPollNanos = nowNanos;
+      if (nowNanos >= stickyUntilNanos) {
+        stickyUntilNanos = nowNanos + STICKY_NANOS;
+      }
+    }
+
     boolean isOverdue() {
-      return leasingRequests > 0 && Ticks.now() - lastTurnNanos > OVERDUE_NANOS;
+      return leasingRequests > 0 && Ticks.now() - lastPollNanos > OVERDUE_NANOS;
     }
   }
 
@@ -197,7 +219,7 @@ final class Receiver {
     }
   }
 
-  /** Follows leader changes, and returns the sources with the least recently polled one first. */
+  /** Follows leader changes, and returns the sources in the order in which they get credit. */
   private List<Source> updateSources() {
     TopicView topic = metadata.view().topic(queue.getTopic());
     boolean isolate = Ticks.now() < isolateUntilNanos;
@@ -212,7 +234,7 @@ final class Receiver {
     sources.keySet().retainAll(Set.copyOf(routes.values()));
     return routes.values().stream()
         .map(route -> sources.computeIfAbsent(route, Source::new))
-        .sorted(Comparator.comparingLong(source -> source.lastTurnNanos))
+        .sorted(Source.pollOrder(Ticks.now()))
         .toList();
   }
 
@@ -251,7 +273,7 @@ final class Receiver {
       source.watched.add(minPriority);
     } else {
       source.leasingRequests++;
-      source.lastTurnNanos = Ticks.now();
+      source.polledAt(Ticks.now());
       leasing.add(poll);
     }
     context
