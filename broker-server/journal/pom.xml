@@ -17,4 +17,24 @@
       <artifactId>millrace-broker</artifactId>
     </dependency>
   </dependencies>
+
+  <profiles>
+    <profile>
+      <id>test-fixtures</id>
+      <activation>
+        <property>
+          <name>!quick</name>
+        </property>
+      </activation>
+      <dependencies>
+        <dependency>
+          <groupId>io.millrace</groupId>
+          <artifactId>millrace-broker</artifactId>
+          <version>${project.version}</version>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+      </dependencies>
+    </profile>
+  </profiles>
 </project>

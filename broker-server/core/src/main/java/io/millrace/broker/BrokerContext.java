@@ -13,10 +13,12 @@ import io.millrace.broker.credentials.ServerTls;
 import io.millrace.broker.datadir.DataDirectory;
 import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.peer.NetworkFaults;
 import io.millrace.broker.time.ClockFile;
 import io.millrace.broker.time.ClusterClock;
+import io.millrace.jraft.RaftPools;
 import io.millrace.protocol.batch.BatchPermit;
 import io.millrace.protocol.message.ReachedLimit;
 import io.netty.util.Timer;
@@ -66,10 +68,12 @@ final class BrokerContext {
   /** A precise timer for short, non-blocking tasks. */
   final ThreadScheduler scheduler;
 
+  final DiskLane diskLane;
+
   /** Reads logs for clients. */
   final ExecutorService readPool;
 
-  /** Runs bulk and background disk work, such as serving a resync. */
+  /** Runs bulk disk work, such as serving a resync. */
   final ExecutorService diskPool;
 
   /** Runs operator commands, which wait for other brokers. */
@@ -110,6 +114,7 @@ final class BrokerContext {
     timer =
         executors.newTimer("timer", Math.min(MAX_TIMER_TICK_MILLIS, electionTimeoutMillis / 10));
     scheduler = new ThreadScheduler(executors, "cluster");
+    diskLane = new DiskLane(scheduler, RaftPools.backgroundWrites());
     readPool = executors.newPool("readers", 4);
     diskPool = executors.newPool("disk", 2);
     adminPool = executors.newPool("admin", 8);

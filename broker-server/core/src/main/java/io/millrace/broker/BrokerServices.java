@@ -25,6 +25,7 @@ import io.millrace.broker.datadir.LocalBroker;
 import io.millrace.broker.fetch.FetchCoordinator;
 import io.millrace.broker.growth.EmptyTopicCheck;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.limit.Quota;
 import io.millrace.broker.monitor.ClusterEvents;
@@ -319,7 +320,11 @@ public final class BrokerServices {
     return broker.context.diskSpace;
   }
 
-  /** Returns the threads for background disk work. */
+  public DiskLane diskLane() {
+    return broker.context.diskLane;
+  }
+
+  /** Returns the threads for bulk disk work that a request waits for. */
   public Executor diskPool() {
     return broker.context.diskPool;
   }

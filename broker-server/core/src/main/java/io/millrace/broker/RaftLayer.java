@@ -112,6 +112,7 @@ final class RaftLayer {
                 startQuietFollowers(settings.heartbeatMillis()),
                 settings,
                 context.diskSpace,
+                context.diskLane,
                 new SendBudgets(
                     Platform.current().maxHeapBytes(), context.scheduler, context.meters),
                 RateThrottler.ofSystem(config.get(BrokerConfig.CATCHUP_BYTES_PER_SECOND)),

@@ -59,7 +59,8 @@ public final class JournalExtension implements Extension {
     if (broker.config().get(ENABLED)) {
       background = broker.executors().newBackgroundScheduler("journal", 1);
       // A commit waits for its turn among Raft's tasks, so that the appends before it can join.
-      journal.start(() -> sizeFor(broker.diskSpace()), RaftPools.newPool(1), background);
+      journal.start(
+          () -> sizeFor(broker.diskSpace()), RaftPools.newPool(1), background, broker.diskLane());
     }
   }
 

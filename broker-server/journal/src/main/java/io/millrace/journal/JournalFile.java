@@ -117,8 +117,9 @@ final class JournalFile implements Closeable {
     return head;
   }
 
-  boolean isHalfFull() {
-    return head - tail >= capacity / 2;
+  /** Returns the fraction of the ring that is in use. */
+  double usage() {
+    return (double) (head - tail) / capacity;
   }
 
   /** Durably adds appends. Returns false, and writes nothing, if there is no room for them. */

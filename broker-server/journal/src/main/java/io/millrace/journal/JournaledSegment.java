@@ -3,6 +3,7 @@ package io.millrace.journal;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.io.ForwardingFile;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -24,6 +25,12 @@ final class JournaledSegment extends ForwardingFile {
    */
   static final int IDLE_APPENDS = 8;
 
+  /**
+   * A file is fsynced in the background once it has this many bytes that are durable only in the
+   * journal. Otherwise a flush would write half of the ring in one fsync if one partition is busy.
+   */
+  static final int WRITE_BACK_BYTES = 512 << 10;
+
   private final Journal journal;
   private final Path path;
   private final byte[] name;
@@ -34,6 +41,9 @@ final class JournaledSegment extends ForwardingFile {
 
   /** The position of the first copy since the last fsync. */
   private volatile long unsyncedFrom;
+
+  /** The fsync that was submitted for the copies since {@link #unsyncedFrom}, or null. */
+  private volatile DiskLane.Job writeBack;
 
   /**
    * The first failed fsync. The kernel reports it only once, perhaps to a flush of the journal. The
@@ -78,9 +88,26 @@ final class JournaledSegment extends ForwardingFile {
     idleAppendsLeft.set(0);
     if (!hasUnsyncedCopies) {
       unsyncedFrom = position;
+      cancelWriteBack();
     }
     hasUnsyncedCopies = true;
+    writeBackIfDue(position - unsyncedFrom);
     return journal.add(this, append);
+  }
+
+  private void writeBackIfDue(long unsyncedBytes) {
+    if (writeBack == null && unsyncedBytes >= WRITE_BACK_BYTES) {
+      writeBack = journal.lane().submit(this::syncCopiedBytes);
+    } else if (unsyncedBytes >= 2 * WRITE_BACK_BYTES) {
+      writeBack.expedite();
+    }
+  }
+
+  private void cancelWriteBack() {
+    if (writeBack != null) {
+      writeBack.dequeue();
+      writeBack = null;
+    }
   }
 
   @Override

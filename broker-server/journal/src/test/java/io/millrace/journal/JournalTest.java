@@ -5,9 +5,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
+import io.millrace.broker.cluster.ManualScheduler;
 import io.millrace.broker.datadir.DataLayout;
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
@@ -41,6 +43,7 @@ import java.util.stream.Stream;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Runs real logs on a journal and a simulated disk. The test decides when background work runs. */
@@ -72,6 +75,8 @@ class JournalTest {
     final List<TreeMap<Long, byte[]>> acked =
         Stream.generate(TreeMap<Long, byte[]>::new).limit(LOGS).toList();
     final Random random = new Random(1);
+    int blocks = BLOCKS;
+    ManualScheduler time;
     Predicate<String> affected;
     Map<String, Long> knownEnds;
     Journal journal;
@@ -83,7 +88,12 @@ class JournalTest {
 
     /** Returns a storage whose journal exists and has one entry of each log. */
     static Storage inUse(long seed) throws IOException {
+      return inUse(seed, BLOCKS);
+    }
+
+    static Storage inUse(long seed, int blocks) throws IOException {
       var storage = new Storage(seed);
+      storage.blocks = blocks;
       storage.start();
       storage.rounds(2);
       return storage;
@@ -105,7 +115,10 @@ class JournalTest {
             knownEnds = ends;
             corruptions.add(reason);
           });
-      journal.start(() -> BLOCKS * JournalFile.BLOCK_BYTES, commits::add, background::add);
+      time = new ManualScheduler();
+      var lane = new DiskLane(time, background::add);
+      journal.start(
+          () -> (long) blocks * JournalFile.BLOCK_BYTES, commits::add, background::add, lane);
     }
 
     void start() throws IOException {
@@ -178,6 +191,31 @@ class JournalTest {
         append(SMALL);
         runAll(background);
       }
+    }
+
+    /** Appends until a flush has fsynced the first file. The others then wait in the lane. */
+    void beginPacedFlush() throws IOException {
+      List<Path> synced = syncsOf(0);
+      while (synced.isEmpty()) {
+        rounds(1);
+      }
+    }
+
+    /** Collects the later fsyncs of one log. */
+    List<Path> syncsOf(int log) {
+      List<Path> synced = new ArrayList<>();
+      device.beforeSync(
+          path -> {
+            if (path.startsWith(directory(log))) {
+              synced.add(path);
+            }
+          });
+      return synced;
+    }
+
+    void drainLane() {
+      time.advance(60_000);
+      runAll(background);
     }
 
     static void runAll(Queue<Runnable> tasks) {
@@ -261,6 +299,64 @@ class JournalTest {
     synced.clear();
     storage.append(LARGE);
     assertThat(synced).isNotEmpty().doesNotContain(FILE);
+  }
+
+  @Test
+  void flushFsyncsEachFileOnceAndInItsTurn() throws Exception {
+    var storage = Storage.inUse(0, 256);
+    storage.beginPacedFlush();
+    List<Path> synced = new ArrayList<>();
+    storage.append(SMALL);
+    storage.device.beforeSync(synced::add);
+
+    storage.drainLane();
+
+    assertThat(synced)
+        .containsOnlyOnce(storage.logs[1].segmentFiles().get(0))
+        .doesNotContain(storage.logs[0].segmentFiles().get(0))
+        .endsWith(FILE);
+    storage.losePowerAndVerify();
+  }
+
+  @Test
+  void ringDoesNotFillWhileTheLaneStandsStill() throws Exception {
+    var storage = Storage.inUse(0, 256);
+    List<Path> synced = storage.syncsOf(1);
+
+    storage.rounds(200);
+
+    assertThat(synced).as("one fsync for each flush, not for each append").hasSizeBetween(3, 5);
+    storage.losePowerAndVerify();
+  }
+
+  @Test
+  void truncationReplacesAPacedFlush() throws Exception {
+    var storage = Storage.inUse(0, 256);
+    storage.beginPacedFlush();
+    storage.append(SMALL);
+
+    storage.truncateLastEntry(1);
+    storage.appendDirectly(1);
+    storage.drainLane();
+
+    storage.losePowerAndVerify();
+  }
+
+  @ParameterizedTest
+  @CsvSource({"true, 2", "false, 1"})
+  void busyFileIsFsyncedLongBeforeAFlush(boolean laneMoves, int fsyncs) throws Exception {
+    var storage = Storage.inUse(0, 16_384);
+    List<Path> synced = storage.syncsOf(1);
+    storage.logs[1].prefix().segmentLimits(4 << 20, 0);
+
+    for (int bytes = 0; bytes < JournaledSegment.WRITE_BACK_BYTES * 5 / 2; bytes += LARGE / 2) {
+      storage.append(LARGE / 2);
+      storage.time.advance(laneMoves ? 1_000 : 0);
+      Storage.runAll(storage.background);
+    }
+
+    assertThat(synced).hasSize(fsyncs);
+    storage.losePowerAndVerify();
   }
 
   @Test

@@ -35,7 +35,7 @@ public final class RaftPools {
   private static final Executor HEARTBEATS = newDedicatedPool("raft-heartbeat", 16);
   private static final Executor TIMERS = newDedicatedPool("raft-timer", 16);
   private static final Executor CATCH_UP = newDedicatedPool("raft-catch-up", 8);
-  private static final Executor CHECKPOINTS = newDedicatedPool("raft-checkpoint", 64);
+  private static final Executor BACKGROUND_WRITES = newDedicatedPool("disk-lane", 64);
 
   /** One single-threaded pool per follower broker id. */
   private static final Map<Integer, Executor> ENTRIES = new ConcurrentHashMap<>();
@@ -124,9 +124,9 @@ public final class RaftPools {
     return CATCH_UP;
   }
 
-  /** Fsyncs logs and writes their checkpoints. */
-  public static Executor checkpoints() {
-    return CHECKPOINTS;
+  /** Writes checkpoints and fsyncs segment files, at the pace that each broker sets. */
+  public static Executor backgroundWrites() {
+    return BACKGROUND_WRITES;
   }
 
   static Executor timers() {

@@ -317,7 +317,7 @@ public final class BrokerConfig {
   public static final ConfigKey<Integer> CHECKPOINT_INTERVAL_MILLIS =
       define(
           withDefault("checkpoint.interval.millis", integer(100, 3_600_000), 60_000),
-          "Maximum time before new entries are checkpointed, 100 to 3600000. Default: 60000.");
+          "Time between the checkpoints of an active replica, 100 to 3600000. Default: 60000.");
 
   public static final ConfigKey<Integer> RETENTION_CHECK_INTERVAL_MILLIS =
       define(

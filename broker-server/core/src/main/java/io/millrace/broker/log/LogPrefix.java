@@ -179,6 +179,7 @@ public final class LogPrefix {
    * @throws IllegalArgumentException if no segment starts at that entry
    */
   public void drop(long firstIndexKept) throws IOException {
+    syncer.sync(); // Outside the append lock, because it may have much to write with fsync=os.
     synchronized (state.deleteLock) {
       synchronized (state.appendLock) {
         state.checkNotFailed();
@@ -196,8 +197,9 @@ public final class LogPrefix {
       throw new IllegalArgumentException(
           "No segment of " + state.directory + " starts at entry " + firstIndexKept);
     }
-    // Fsync first, so that the recovery point lies in a segment that is kept.
-    syncer.sync();
+    if (syncer.recoveryPoint().segmentFirstIndex() < firstIndexKept) {
+      syncer.sync(); // The recovery point must lie in a segment that is kept.
+    }
     for (LogSegment segment : view.segments().subList(0, view.segments().size() - kept.size())) {
       dropped.add(new Dropped(segment, Platform.current().nanoTime()));
       readable.add(new LogView(List.of(segment), segment.end(), view.epochs()));
@@ -246,17 +248,33 @@ public final class LogPrefix {
    */
   public long deleteDropped(long delayNanos, long maxBytes, long minDelayNanos) throws IOException {
     synchronized (state.deleteLock) {
-      while (!dropped.isEmpty() && !state.closed) {
+      long left;
+      while ((left = nanosUntilDeletion(delayNanos, maxBytes, minDelayNanos)) <= 0) {
+        deleteOldest();
+      }
+      return left;
+    }
+  }
+
+  /** Like {@link #deleteDropped}, but deletes nothing. Returns 0 or less if a deletion is due. */
+  public long nanosUntilDeletion(long delayNanos, long maxBytes, long minDelayNanos) {
+    synchronized (state.deleteLock) {
+      if (dropped.isEmpty() || state.closed) {
+        return Long.MAX_VALUE;
+      }
+      long delay = droppedBytes() > maxBytes ? minDelayNanos : delayNanos;
+      return delay - (Platform.current().nanoTime() - dropped.peek().sinceNanos);
+    }
+  }
+
+  /** Deletes the oldest dropped segment, if there is one. */
+  public void deleteOldest() throws IOException {
+    synchronized (state.deleteLock) {
+      if (!dropped.isEmpty() && !state.closed) {
         state.checkNotFailed();
-        long delay = droppedBytes() > maxBytes ? minDelayNanos : delayNanos;
-        long remaining = delay - (Platform.current().nanoTime() - dropped.peek().sinceNanos);
-        if (remaining > 0) {
-          return remaining;
-        }
         delete(dropped.peek().segment);
         droppedBytes.addAndGet(-dropped.remove().segment.fileBytes());
       }
-      return Long.MAX_VALUE;
     }
   }
 

@@ -2,6 +2,7 @@ package io.millrace.broker.raft;
 
 import com.google.protobuf.ByteString;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.PendingIo;
 import io.millrace.broker.log.PartitionLog;
@@ -9,8 +10,11 @@ import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.jraft.RaftPools;
 import java.io.IOException;
-import java.util.concurrent.Executor;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Semaphore;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
@@ -22,7 +26,8 @@ import org.slf4j.LoggerFactory;
  * Writes a checkpoint of a replica's state machine after a configured number of bytes or interval.
  *
  * <p>Threading: runs on the group's state machine thread, between batches of applied entries. That
- * thread also sends the acks, so it only captures a periodic checkpoint, and another one writes it.
+ * thread also sends the acks, so it only captures a checkpoint, and the {@link DiskLane} writes it.
+ * A replica has at most two there: a periodic one, and one for retention.
  *
  * <p>Durability: the log is fsynced up to the checkpoint index first, under every fsync policy. A
  * checkpoint beyond the end of the log therefore always indicates corruption.
@@ -31,20 +36,27 @@ final class Checkpointer {
 
   private static final Logger LOG = LoggerFactory.getLogger(Checkpointer.class);
 
+  /** A checkpoint in the lane. It is {@code done} when it is written, has failed or is obsolete. */
+  private record Write(DiskLane.Job job, CompletableFuture<Void> done) {}
+
   private final ReplicaFiles files;
   private final PartitionLog log;
   private final RaftSettings settings;
   private final DiskSpace diskSpace;
   private final Supplier<ByteString> image;
   private final LongSupplier clockMillis;
-  private final Executor background;
+  private final DiskLane lane;
   private final Consumer<Exception> onFailure;
 
-  /** Held while a checkpoint is queued or being written. */
+  /** Held while a checkpoint is being written. */
   private final Semaphore writing = new Semaphore(1);
 
+  /** Shifts the intervals at random, so that the replicas of a topic are not all due together. */
+  private final long phaseMillis;
+
+  private final List<Write> unfinished = new CopyOnWriteArrayList<>();
   private volatile long writtenIndex;
-  private long lastMillis;
+  private long lastInterval;
   private long bytesSince;
   private volatile boolean stopped;
 
@@ -54,7 +66,7 @@ final class Checkpointer {
       DiskSpace diskSpace,
       Supplier<ByteString> image,
       LongSupplier clockMillis,
-      Executor background,
+      DiskLane lane,
       Consumer<Exception> onFailure) {
     this.files = files;
     this.log = files.log();
@@ -62,40 +74,58 @@ final class Checkpointer {
     this.diskSpace = diskSpace;
     this.image = image;
     this.clockMillis = clockMillis;
-    this.background = background;
+    this.lane = lane;
     this.onFailure = onFailure;
     this.writtenIndex = files.checkpoint() == null ? 0 : files.checkpoint().getIndex();
-    this.lastMillis = clockMillis.getAsLong();
+    this.phaseMillis = Platform.current().random().nextLong(settings.checkpointMillis());
+    this.lastInterval = currentInterval();
   }
 
   /** Records applied entries and starts a checkpoint if one is due. Does not block. */
   void applied(long index, long term, long bytes) {
     bytesSince += bytes;
-    boolean due =
-        bytesSince >= settings.checkpointBytes()
-            || clockMillis.getAsLong() - lastMillis >= settings.checkpointMillis();
-    if (due && hasFreeSpace() && writing.availablePermits() > 0) {
-      captureAndWrite(index, term, background);
+    boolean due = bytesSince >= settings.checkpointBytes() || currentInterval() > lastInterval;
+    if (due && hasFreeSpace()) {
+      if (unfinished.isEmpty()) {
+        submit(index, term, this::hasFreeSpace);
+      } else {
+        expedite(); // An earlier one is still waiting, which lengthens the next replay.
+      }
     }
   }
 
+  private long currentInterval() {
+    return Math.floorDiv(clockMillis.getAsLong() + phaseMillis, settings.checkpointMillis());
+  }
+
   /**
-   * Ensures that a checkpoint covers {@code index}, which must already be applied.
+   * Starts a checkpoint unless one covers {@code index}, which must already be applied. It does so
+   * even on a full disk, because the checkpoint allows segments to be deleted. Does not block.
    *
-   * @return false if no such checkpoint can be written now
+   * @return completes with false if no such checkpoint can be written now
    */
-  boolean ensureCheckpointAt(long index, long appliedIndex, long appliedTerm) {
-    if (writtenIndex < index) {
-      // Write even on a full disk: the checkpoint allows segments to be deleted.
-      writeNow(appliedIndex, appliedTerm);
-    }
+  CompletableFuture<Boolean> ensureCheckpointAt(long index, long appliedIndex, long appliedTerm) {
+    Write write = writtenIndex < index ? submit(appliedIndex, appliedTerm, () -> true) : null;
+    return write == null
+        ? CompletableFuture.completedFuture(covers(index))
+        : write.done().thenApply(ignored -> covers(index));
+  }
+
+  private boolean covers(long index) {
     return !stopped && writtenIndex >= index;
+  }
+
+  /** Starts the checkpoints that are waiting in the lane. Any thread may call this. */
+  void expedite() {
+    unfinished.forEach(write -> write.job().expedite());
   }
 
   /** Writes a checkpoint before it is due, unless the disk is full. Blocks. */
   void writeEarly(long index, long term) {
-    if (hasFreeSpace()) {
-      writeNow(index, term);
+    Checkpoint checkpoint = hasFreeSpace() ? capture(index, term) : null;
+    if (checkpoint != null) {
+      RaftPools.beforeBlocking();
+      write(checkpoint);
     }
   }
 
@@ -108,12 +138,19 @@ final class Checkpointer {
     return stopped;
   }
 
-  /** Finishes a background write, and adds a final checkpoint to shorten the next replay. */
+  /**
+   * Writes a final checkpoint to shorten the next replay. Nothing is written after this returns.
+   */
   void shutdown(long index, long term) {
-    if (!hasFreeSpace()) {
-      stop();
+    writeEarly(index, term);
+    RaftPools.beforeBlocking();
+    for (Write write : unfinished) {
+      if (write.job().dequeue()) {
+        write.done().complete(null);
+      } else {
+        Platform.current().join(write.done());
+      }
     }
-    writeNow(index, term);
   }
 
   /** The last free space is kept for retention. The next start then replays more of the log. */
@@ -121,21 +158,28 @@ final class Checkpointer {
     return diskSpace.level() != DiskSpace.Level.CRITICAL;
   }
 
-  private void writeNow(long index, long term) {
-    RaftPools.beforeBlocking();
-    captureAndWrite(index, term, Runnable::run);
-  }
-
-  private void captureAndWrite(long index, long term, Executor writer) {
+  /** Captures a checkpoint, which is written if the condition holds when its turn comes. */
+  private @Nullable Write submit(long index, long term, BooleanSupplier condition) {
     Checkpoint checkpoint = capture(index, term);
-    Platform.current().acquireUninterruptibly(writing); // Waits for the previous write.
-    if (checkpoint == null || stopped) {
-      writing.release();
-    } else {
-      lastMillis = clockMillis.getAsLong();
-      bytesSince = 0;
-      writer.execute(() -> write(checkpoint));
+    if (checkpoint == null) {
+      return null;
     }
+    var done = new CompletableFuture<Void>();
+    DiskLane.Job job =
+        lane.submit(
+            () -> {
+              try {
+                if (condition.getAsBoolean()) {
+                  write(checkpoint);
+                }
+              } finally {
+                done.complete(null);
+              }
+            });
+    var write = new Write(job, done);
+    unfinished.add(write);
+    var unused = done.thenRun(() -> unfinished.remove(write));
+    return write;
   }
 
   /** Returns null if no checkpoint can be taken at this index. */
@@ -145,6 +189,8 @@ final class Checkpointer {
     if (stopped || index <= writtenIndex || log.lastIndex() < index || log.termAt(index) != term) {
       return null;
     }
+    lastInterval = currentInterval();
+    bytesSince = 0;
     try {
       return Checkpoint.newBuilder()
           .setIndex(index)
@@ -159,9 +205,15 @@ final class Checkpointer {
   }
 
   private void write(Checkpoint checkpoint) {
+    Platform.current().acquireUninterruptibly(writing);
     PendingIo.Operation operation = log.pendingIo().begin();
     try (operation) {
-      log.sync();
+      if (stopped || checkpoint.getIndex() <= writtenIndex) {
+        return; // Checkpoints were disabled meanwhile, or a newer one has overtaken this one.
+      }
+      if (log.recoveryPoint().index() < checkpoint.getIndex()) {
+        log.sync();
+      }
       files.checkpoints().write(checkpoint);
       writtenIndex = checkpoint.getIndex();
       LOG.debug("{}: wrote checkpoint at index {}", files.name(), writtenIndex);

@@ -1,5 +1,7 @@
 package io.millrace.broker.raft;
 
+import java.util.concurrent.TimeUnit;
+
 /**
  * The delay between removing a segment from the log and deleting its files.
  *
@@ -20,5 +22,27 @@ public record DeleteDelay(long millis, long maxWaitingBytes) {
       throw new IllegalArgumentException(
           "Delete delay must not be negative: " + millis + " ms, " + maxWaitingBytes + " bytes");
     }
+  }
+
+  long nanos() {
+    return TimeUnit.MILLISECONDS.toNanos(millis);
+  }
+
+  long minNanos() {
+    return TimeUnit.MILLISECONDS.toNanos(Math.min(millis, MIN_MILLIS));
+  }
+
+  /**
+   * Returns the limits at which a deletion no longer waits for its turn on the disk: twice the
+   * delay, or one more segment. If no bytes may wait, as on a full disk, none waits for its turn.
+   */
+  DeleteDelay overdue(long segmentBytes) {
+    boolean allowsMore = limitsBytes() && maxWaitingBytes > 0;
+    return new DeleteDelay(2 * millis, maxWaitingBytes + (allowsMore ? segmentBytes : 0));
+  }
+
+  /** Returns whether the topic has a size limit, or the disk is nearly full. */
+  boolean limitsBytes() {
+    return maxWaitingBytes < Long.MAX_VALUE;
   }
 }

@@ -8,13 +8,16 @@ import com.alipay.sofa.jraft.entity.RaftOutter.SnapshotMeta;
 import com.alipay.sofa.jraft.error.RaftError;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import io.millrace.broker.common.Platform;
+import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.message.GroupConfiguration;
 import io.millrace.broker.raft.storage.CheckpointSnapshotStorage;
 import io.millrace.broker.raft.storage.CheckpointStore;
 import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.raft.storage.SegmentLogStorage;
+import io.millrace.jraft.RaftPools;
 import java.io.IOException;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.slf4j.Logger;
@@ -29,7 +32,8 @@ import org.slf4j.LoggerFactory;
  *   <li>JRaft advances its first index. Otherwise a leader would fail while reading the removed
  *       entries for a lagging follower.
  *   <li>The log drops the segments. In-flight reads can still use them.
- *   <li>The files are deleted after a delay.
+ *   <li>After a delay, the {@link DiskLane} deletes the files, one segment at a time. Those that
+ *       are {@linkplain DeleteDelay#overdue overdue} are deleted at once.
  * </ol>
  *
  * <p>JRaft truncates only up to its second-newest snapshot, or up to the newest if nothing has been
@@ -38,7 +42,7 @@ import org.slf4j.LoggerFactory;
  * snapshots, at the last removed entry and at the next one, so that JRaft's view matches the files.
  *
  * <p>Threading: {@link #advance} blocks on disk I/O. {@link #save} runs on the state machine
- * thread.
+ * thread, and does not block.
  */
 final class PrefixTruncator {
 
@@ -52,6 +56,7 @@ final class PrefixTruncator {
   private final SegmentLogStorage storage;
   private final CheckpointSnapshotStorage snapshots;
   private final Checkpointer checkpointer;
+  private final DiskLane lane;
   private final AtomicBoolean snapshotInFlight = new AtomicBoolean();
 
   /**
@@ -65,19 +70,26 @@ final class PrefixTruncator {
   /** Index of the first entry to keep. */
   private volatile long target = 1;
 
-  /** Guarded by this. */
+  /** Whether the checkpoint for the truncation must not wait for its turn on the disk. */
+  private volatile boolean urgent;
+
+  // Guarded by this.
   private boolean stopped;
+  private boolean deletionSubmitted;
+  private boolean deletionFailed;
 
   PrefixTruncator(
       ReplicaFiles files,
       SegmentLogStorage storage,
       CheckpointSnapshotStorage snapshots,
-      Checkpointer checkpointer) {
+      Checkpointer checkpointer,
+      DiskLane lane) {
     this.files = files;
     this.log = files.log();
     this.storage = storage;
     this.snapshots = snapshots;
     this.checkpointer = checkpointer;
+    this.lane = lane;
   }
 
   /**
@@ -105,6 +117,10 @@ final class PrefixTruncator {
         log.prefix().firstIndexAbove(logStartOffset, Math.min(maxIndexToDrop, appliedIndex));
     if (wanted > log.firstIndex()) {
       storage.onPrefixTruncated(onProgress);
+      urgent = delay.limitsBytes();
+      if (urgent) {
+        checkpointer.expedite();
+      }
       CheckpointStore checkpoints = files.checkpoints();
       if (checkpoints.newestIndex() >= wanted - 1 && checkpoints.oldestIndex() < wanted - 1) {
         checkpoints.copyNewest();
@@ -123,14 +139,44 @@ final class PrefixTruncator {
         requestSnapshot(node, wanted, onProgress);
       }
     }
-    long left =
-        log.prefix()
-            .deleteDropped(
-                TimeUnit.MILLISECONDS.toNanos(delay.millis()),
-                delay.maxWaitingBytes(),
-                TimeUnit.MILLISECONDS.toNanos(Math.min(delay.millis(), DeleteDelay.MIN_MILLIS)));
+    long dueMillis = deleteFiles(delay, onProgress);
     files.configurations().truncatePrefix(log.prefix().firstReadableIndex());
+    return dueMillis;
+  }
+
+  /** Deletes the overdue segments, and leaves one that is merely due to the lane. */
+  private long deleteFiles(DeleteDelay delay, Runnable onProgress) throws IOException {
+    // After a failure in the lane, the deletion is repeated here, so that the caller gets the
+    // error.
+    DeleteDelay overdue = deletionFailed ? delay : delay.overdue(log.config().segmentBytes());
+    long untilOverdue =
+        log.prefix().deleteDropped(overdue.nanos(), overdue.maxWaitingBytes(), overdue.minNanos());
+    deletionFailed = false;
+    long untilDue = nanosUntilDeletion(delay);
+    if (untilDue <= 0 && !deletionSubmitted) {
+      deletionSubmitted = true;
+      lane.submit(() -> deleteOneSegment(delay, onProgress));
+    }
+    long left = untilDue > 0 ? untilDue : untilOverdue;
     return left == Long.MAX_VALUE ? left : TimeUnit.NANOSECONDS.toMillis(left) + 1;
+  }
+
+  private long nanosUntilDeletion(DeleteDelay delay) {
+    return log.prefix()
+        .nanosUntilDeletion(delay.nanos(), delay.maxWaitingBytes(), delay.minNanos());
+  }
+
+  private synchronized void deleteOneSegment(DeleteDelay delay, Runnable onProgress) {
+    deletionSubmitted = false;
+    try {
+      if (!stopped && nanosUntilDeletion(delay) <= 0) {
+        log.prefix().deleteOldest();
+      }
+    } catch (IOException e) {
+      LOG.warn("{}: failed to delete a segment; will retry: {}", files.name(), e.toString());
+      deletionFailed = true;
+    }
+    onProgress.run();
   }
 
   /** Waits for a running call and disables later ones, so that the files can be reopened safely. */
@@ -169,36 +215,44 @@ final class PrefixTruncator {
 
   /** Handles JRaft's snapshot callback: writes a checkpoint, then reports the snapshot index. */
   void save(SnapshotWriter writer, Closure done) {
-    Status status = new Status(RaftError.EINTERNAL, "snapshot failed");
+    CompletableFuture<Status> saved;
     try {
-      status = trySave(writer.getCurrentMeta(), (SaveSnapshotClosure) done);
+      saved = trySave(writer.getCurrentMeta(), (SaveSnapshotClosure) done);
     } catch (RuntimeException e) {
       LOG.error("{}: failed to save a snapshot", files.name(), e);
-    } finally {
-      // JRaft takes no further snapshots until this closure has run.
-      done.run(status);
+      saved = CompletableFuture.completedFuture(new Status(RaftError.EINTERNAL, "snapshot failed"));
     }
+    // JRaft takes no further snapshots until this closure has run.
+    var unused = saved.thenAccept(status -> RaftPools.runReportingFailure(() -> done.run(status)));
   }
 
-  /** Reports temporary conditions as EAGAIN, because EIO would stop the node. */
-  private Status trySave(SnapshotMeta applied, SaveSnapshotClosure done) {
+  private CompletableFuture<Status> trySave(SnapshotMeta applied, SaveSnapshotClosure done) {
     long appliedIndex = applied.getLastIncludedIndex();
     long first = Math.min(target, appliedIndex + 1);
     long last = snapshots.lastIndex();
     long index = last < first - 1 ? first - 1 : last + 1;
     long term = storage.getTerm(index);
     if (index > appliedIndex || term == 0) {
-      return new Status(RaftError.EAGAIN, "entry %s is not in the log yet", index);
-    }
-    // The checkpoint must cover this index: an idle group takes no further snapshot.
-    if (!checkpointer.ensureCheckpointAt(index, appliedIndex, applied.getLastIncludedTerm())) {
-      return new Status(RaftError.EAGAIN, "no checkpoint covers entry %s yet", index);
+      return CompletableFuture.completedFuture(postponed("entry %s is not in the log yet", index));
     }
     GroupConfiguration members = files.configurations().effectiveAt(index);
     if (members == null) {
-      return new Status(RaftError.EAGAIN, "the configuration at entry %s is unknown", index);
+      return CompletableFuture.completedFuture(
+          postponed("the configuration at entry %s is unknown", index));
     }
     done.start(CheckpointSnapshotStorage.meta(index, term, members));
-    return Status.OK();
+    // The checkpoint must cover this index: an idle group takes no further snapshot.
+    CompletableFuture<Boolean> checkpointed =
+        checkpointer.ensureCheckpointAt(index, appliedIndex, applied.getLastIncludedTerm());
+    if (urgent) {
+      checkpointer.expedite();
+    }
+    return checkpointed.thenApply(
+        covered -> covered ? Status.OK() : postponed("no checkpoint covers entry %s yet", index));
+  }
+
+  /** Reports a temporary condition as EAGAIN, because EIO would stop the node. */
+  private static Status postponed(String reason, long index) {
+    return new Status(RaftError.EAGAIN, reason, index);
   }
 }

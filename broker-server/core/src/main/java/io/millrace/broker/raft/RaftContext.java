@@ -3,6 +3,7 @@ package io.millrace.broker.raft;
 import io.millrace.broker.common.BrokerExecutors;
 import io.millrace.broker.common.Scheduler;
 import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.RateThrottler;
 import io.millrace.broker.peer.PeerNetwork;
@@ -27,6 +28,7 @@ public record RaftContext(
     QuietFollowers quietFollowers,
     RaftSettings settings,
     DiskSpace diskSpace,
+    DiskLane diskLane,
     SendBudgets sendBudgets,
     RateThrottler catchUpRate,
     boolean rebooted) {}

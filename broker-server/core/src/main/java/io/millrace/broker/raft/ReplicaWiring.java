@@ -16,7 +16,6 @@ import io.millrace.broker.raft.transport.AppendEntriesGuard;
 import io.millrace.broker.raft.transport.InstallSnapshotGuard;
 import io.millrace.broker.raft.transport.NodeMessages;
 import io.millrace.broker.raft.transport.RaftNodeOptions;
-import io.millrace.jraft.RaftPools;
 import java.io.IOException;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
@@ -93,7 +92,7 @@ public final class ReplicaWiring {
             context.diskSpace(),
             stateMachine::checkpoint,
             context.scheduler()::nowMillis,
-            RaftPools.checkpoints(),
+            context.diskLane(),
             failure::storageFailed);
 
     SegmentLogStorage storage =
@@ -101,7 +100,8 @@ public final class ReplicaWiring {
             files, () -> stateMachine.logWritten(log.lastIndex()), failure::storageFailed);
     Checkpoint checkpoint = files.checkpoint();
     CheckpointSnapshotStorage snapshots = new CheckpointSnapshotStorage(checkpoint);
-    PrefixTruncator truncator = new PrefixTruncator(files, storage, snapshots, checkpointer);
+    PrefixTruncator truncator =
+        new PrefixTruncator(files, storage, snapshots, checkpointer, context.diskLane());
     replica.retention =
         new ReplicaRetention(replica, node, truncator, stateMachine, context.disk());
     replica.bridge =

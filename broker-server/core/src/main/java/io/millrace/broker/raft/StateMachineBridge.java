@@ -104,8 +104,9 @@ final class StateMachineBridge extends StateMachineAdapter {
     announceCommitIndex();
     if (stateMachine.needsCheckpoint()) {
       checkpointer.writeEarly(appliedIndex, appliedTerm);
+    } else {
+      checkpointer.applied(appliedIndex, appliedTerm, bytes);
     }
-    checkpointer.applied(appliedIndex, appliedTerm, bytes);
   }
 
   /** Any thread may call this. The monitor keeps it from seeing a partly applied entry. */

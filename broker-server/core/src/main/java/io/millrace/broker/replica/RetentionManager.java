@@ -21,6 +21,7 @@ import io.millrace.protocol.topic.TopicSetting;
 import java.io.IOException;
 import java.util.Map;
 import java.util.Set;
+import java.util.SplittableRandom;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -235,7 +236,7 @@ public final class RetentionManager implements AutoCloseable {
       partition.maintenance().replicateLocalLogStart();
     }
     TopicSettings settings = topic.settings();
-    setSegmentLimits(replica.log(), settings);
+    setSegmentLimits(raftGroup, replica.log(), settings);
     LocalPartitions.applyLimits(partition, settings);
     partition.rules().setLiftedSeal(topic.liftedSeal());
     partition.maintenance().reclaimProducerMemory();
@@ -288,14 +289,24 @@ public final class RetentionManager implements AutoCloseable {
    * segments. Each takes about a kilobyte of heap, so 500 partitions that roll every second would
    * fill a small heap within minutes. Larger segments only make retention delete later.
    */
-  private void setSegmentLimits(PartitionLog log, TopicSettings settings) {
+  private void setSegmentLimits(String raftGroup, PartitionLog log, TopicSettings settings) {
     if (tooManySegments && log.segmentCount() > SEGMENTS_PER_PARTITION) {
       log.prefix().segmentLimits(TopicSetting.SEGMENT_BYTES.range().max(), 0);
     } else {
       log.prefix()
           .segmentLimits(
-              TopicSettingsRules.rollBytes(settings), TopicSettingsRules.rollMillis(settings));
+              TopicSettingsRules.rollBytes(settings),
+              withJitter(TopicSettingsRules.rollMillis(settings), raftGroup));
     }
+  }
+
+  /**
+   * Shortens a segment's age limit by up to a quarter, like Kafka's {@code segment.jitter.ms}. The
+   * ack after a roll waits for three fsyncs, so the partitions of a topic must not all roll in the
+   * same second. The replicas of a partition get the same result.
+   */
+  static long withJitter(long rollMillis, String raftGroup) {
+    return rollMillis - new SplittableRandom(raftGroup.hashCode()).nextLong(rollMillis / 4 + 1);
   }
 
   static DeleteDelay delayFor(

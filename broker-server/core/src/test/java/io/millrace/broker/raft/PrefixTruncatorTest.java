@@ -1,6 +1,8 @@
 package io.millrace.broker.raft;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import com.alipay.sofa.jraft.Closure;
 import com.alipay.sofa.jraft.Status;
@@ -11,8 +13,12 @@ import com.alipay.sofa.jraft.storage.snapshot.SnapshotReader;
 import com.alipay.sofa.jraft.storage.snapshot.SnapshotWriter;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.Message;
+import io.millrace.broker.cluster.ManualScheduler;
 import io.millrace.broker.config.TestConfigs;
+import io.millrace.broker.io.Disk;
+import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.ForwardingDisk;
 import io.millrace.broker.io.SimulatedDisk;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
@@ -32,9 +38,11 @@ import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.raft.storage.SegmentLogStorage;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -48,6 +56,9 @@ class PrefixTruncatorTest {
 
   private final SimulatedDisk disk = new SimulatedDisk(1);
   private final ConfigurationHistory configurations = new ConfigurationHistory();
+  private final ManualScheduler time = new ManualScheduler();
+  private final DiskLane lane = new DiskLane(time, Runnable::run);
+  private DeleteDelay delay = NO_DELAY;
   private CheckpointSnapshotStorage snapshots;
   private PartitionLog log;
   private SegmentLogStorage storage;
@@ -55,6 +66,18 @@ class PrefixTruncatorTest {
   private PrefixTruncator release;
   private FakeNode node;
   private int agains;
+  private boolean undeletable;
+
+  private final Disk logDisk =
+      new ForwardingDisk(disk) {
+        @Override
+        public void deleteIfExists(Path path) throws IOException {
+          if (undeletable) {
+            throw new IOException("read-only");
+          }
+          super.deleteIfExists(path);
+        }
+      };
 
   /** Mimics SnapshotExecutorImpl and LogManagerImpl. The test runs its log thread explicitly. */
   private final class FakeNode extends NodeImpl {
@@ -168,6 +191,7 @@ class PrefixTruncatorTest {
 
   @BeforeEach
   void start() throws IOException {
+    lane.submit(() -> {}); // Later jobs wait until the time advances.
     open(null);
     configurations.add(
         ConfigurationAt.newBuilder()
@@ -180,7 +204,7 @@ class PrefixTruncatorTest {
   private void open(Checkpoint checkpoint) throws IOException {
     log =
         PartitionLog.open(
-            disk,
+            logDisk,
             DIRECTORY,
             new LogIdentity("c", new UUID(1, 2), 0),
             new LogConfig(FsyncPolicy.ALWAYS, 0, 1100),
@@ -200,9 +224,9 @@ class PrefixTruncatorTest {
             space,
             () -> ByteString.copyFromUtf8("state"),
             () -> 0,
-            Runnable::run,
+            lane,
             this::failed);
-    release = new PrefixTruncator(files, storage, snapshots, checkpointer);
+    release = new PrefixTruncator(files, storage, snapshots, checkpointer, lane);
     node = new FakeNode();
     node.lastSnapshot = checkpoint == null ? 0 : checkpoint.getIndex();
     node.applied = log.lastIndex();
@@ -228,7 +252,7 @@ class PrefixTruncatorTest {
 
   private void pass(long logStart) throws IOException {
     long lastToGo = logStart == 0 ? 0 : Long.MAX_VALUE;
-    release.advance(node, logStart, lastToGo, node.applied, NO_DELAY, () -> agains++);
+    release.advance(node, logStart, lastToGo, node.applied, delay, () -> agains++);
   }
 
   /** Repeats truncation while it makes progress, as RetentionManager does. */
@@ -259,6 +283,110 @@ class PrefixTruncatorTest {
     assertThat(log.firstIndex()).isEqualTo(13);
     assertThat(storage.raftFirstIndex()).isEqualTo(13);
     assertThat(node.asked).isEqualTo(4);
+  }
+
+  @Test
+  void checkpointWaitsForItsTurnWithoutASizeLimit() throws IOException {
+    append(14);
+    delay = new DeleteDelay(0, Long.MAX_VALUE);
+
+    passUntilQuiet(7);
+    assertThat(checkpoints.newestIndex()).isZero();
+    assertThat(storage.raftFirstIndex()).isEqualTo(1);
+
+    time.advance(1_000);
+    passUntilQuiet(7);
+    assertThat(log.firstIndex()).isEqualTo(7);
+  }
+
+  @Test
+  void fullDiskExpeditesAWaitingCheckpoint() throws IOException {
+    append(14);
+    delay = new DeleteDelay(0, Long.MAX_VALUE);
+    passUntilQuiet(7);
+
+    delay = NO_DELAY;
+    passUntilQuiet(7);
+
+    assertThat(log.prefix().firstReadableIndex()).isEqualTo(7);
+  }
+
+  /** Drops the segments that start at 1, 4, 7 and 10, and returns when their deletion is due. */
+  private void dropFourSegments() throws IOException {
+    append(14);
+    delay = new DeleteDelay(3_600_000, 500); // That is half of a segment.
+    passUntilQuiet(12);
+    await()
+        .pollDelay(Duration.ofMillis(DeleteDelay.MIN_MILLIS))
+        .until(() -> log.firstIndex() == 13);
+    pass(12);
+  }
+
+  @Test
+  void onlyOneSegmentAboveTheLimitWaitsForTheLane() throws IOException {
+    dropFourSegments();
+    assertThat(log.prefix().firstReadableIndex()).isEqualTo(10);
+
+    time.advance(1_000);
+    assertThat(log.prefix().firstReadableIndex()).isEqualTo(13);
+  }
+
+  @Test
+  void noDeletionWaitsForTheLaneOnAFullDisk() throws IOException {
+    dropFourSegments();
+    log.prefix().segmentLimits(1 << 20, 0);
+
+    delay = new DeleteDelay(3_600_000, 0);
+    pass(12);
+
+    assertThat(log.prefix().droppedBytes()).isZero();
+  }
+
+  @Test
+  void laneDeletesNothingAfterTheReplicaHasStopped() throws IOException {
+    dropFourSegments();
+
+    release.stop();
+    time.advance(1_000);
+
+    assertThat(log.prefix().firstReadableIndex()).isEqualTo(10);
+  }
+
+  @Test
+  void nextCheckReportsADeletionThatFailedInTheLane() throws IOException {
+    dropFourSegments();
+
+    undeletable = true;
+    time.advance(1_000);
+
+    assertThatThrownBy(() -> pass(12)).hasMessage("read-only");
+
+    undeletable = false;
+    pass(12);
+    assertThat(log.prefix().droppedBytes()).isZero();
+  }
+
+  /** With {@code fsync=os}, that fsync can have many megabytes to write. */
+  @Test
+  void appendsGoOnDuringTheFsyncBeforeADrop() throws Exception {
+    log.setFsync(FsyncPolicy.OS, 0);
+    append(14);
+    var appending =
+        new FutureTask<Void>(
+            () -> {
+              append(1);
+              return null;
+            });
+    disk.beforeSync(
+        path -> {
+          new Thread(appending).start();
+          await().until(appending::isDone);
+        });
+
+    log.prefix().drop(7);
+
+    assertThat(log.lastIndex()).isEqualTo(15);
+    assertThat(log.recoveryPoint().index()).isEqualTo(14);
   }
 
   @Test

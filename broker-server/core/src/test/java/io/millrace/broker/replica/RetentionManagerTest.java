@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.millrace.broker.io.DiskSpace.Level;
 import io.millrace.broker.raft.DeleteDelay;
 import io.millrace.protocol.message.TopicSettings;
+import java.util.List;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 class RetentionManagerTest {
@@ -38,5 +40,18 @@ class RetentionManagerTest {
       assertThat(RetentionManager.delayFor(LIMITED, 60_000, level))
           .isEqualTo(new DeleteDelay(60_000, 0));
     }
+  }
+
+  @Test
+  void partitionsOfATopicRollAtDifferentAges() {
+    List<Long> seconds =
+        IntStream.range(0, 300)
+            .mapToObj(
+                partition -> RetentionManager.withJitter(60_000, "orders-" + partition) / 1_000)
+            .distinct()
+            .toList();
+
+    assertThat(seconds).hasSizeGreaterThan(10).allMatch(age -> 45 <= age && age <= 60);
+    assertThat(RetentionManager.withJitter(0, "orders-0")).as("no limit").isZero();
   }
 }
