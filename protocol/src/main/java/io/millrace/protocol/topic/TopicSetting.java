@@ -95,7 +95,7 @@ public enum TopicSetting {
       "segment.ms",
       Range.millis(SegmentDefaults.MIN_MILLIS, CENTURY).orUnlimited(),
       Default.derived("1/10 of the retention time, at most 1d", SegmentDefaults::millis),
-      "Age at which a non-empty segment is rolled."),
+      "Age by which a non-empty segment is rolled; up to a quarter earlier."),
   TOMBSTONE_RETENTION_MILLIS(
       "tombstone-retention",
       "delete.retention.ms",
