@@ -32,15 +32,6 @@ public record DeleteDelay(long millis, long maxWaitingBytes) {
     return TimeUnit.MILLISECONDS.toNanos(Math.min(millis, MIN_MILLIS));
   }
 
-  /**
-   * Returns the limits at which a deletion no longer waits for its turn on the disk: twice the
-   * delay, or one more segment. If no bytes may wait, as on a full disk, none waits for its turn.
-   */
-  DeleteDelay overdue(long segmentBytes) {
-    boolean allowsMore = limitsBytes() && maxWaitingBytes > 0;
-    return new DeleteDelay(2 * millis, maxWaitingBytes + (allowsMore ? segmentBytes : 0));
-  }
-
   /** Returns whether the topic has a size limit, or the disk is nearly full. */
   boolean limitsBytes() {
     return maxWaitingBytes < Long.MAX_VALUE;

@@ -32,8 +32,7 @@ import org.slf4j.LoggerFactory;
  *   <li>JRaft advances its first index. Otherwise a leader would fail while reading the removed
  *       entries for a lagging follower.
  *   <li>The log drops the segments. In-flight reads can still use them.
- *   <li>After a delay, the {@link DiskLane} deletes the files, one segment at a time. Those that
- *       are {@linkplain DeleteDelay#overdue overdue} are deleted at once.
+ *   <li>After a delay, the {@link DiskLane} deletes the files, one segment at a time.
  * </ol>
  *
  * <p>JRaft truncates only up to its second-newest snapshot, or up to the newest if nothing has been
@@ -77,6 +76,7 @@ final class PrefixTruncator {
   private boolean stopped;
   private boolean deletionSubmitted;
   private boolean deletionFailed;
+  private long bytesBeforeDeletionWasDue;
 
   PrefixTruncator(
       ReplicaFiles files,
@@ -144,21 +144,33 @@ final class PrefixTruncator {
     return dueMillis;
   }
 
-  /** Deletes the overdue segments, and leaves one that is merely due to the lane. */
+  /**
+   * Leaves the segments that are due to the lane, unless that has fallen behind. They are deleted
+   * here after twice the delay, or once the files have grown by {@link DeleteDelay#maxWaitingBytes}
+   * meanwhile. On a full disk, that is at once.
+   */
   private long deleteFiles(DeleteDelay delay, Runnable onProgress) throws IOException {
+    long grownBytes = Math.max(0, storedBytes() - bytesBeforeDeletionWasDue);
     // After a failure in the lane, the deletion is repeated here, so that the caller gets the
     // error.
-    DeleteDelay overdue = deletionFailed ? delay : delay.overdue(log.config().segmentBytes());
-    long untilOverdue =
-        log.prefix().deleteDropped(overdue.nanos(), overdue.maxWaitingBytes(), overdue.minNanos());
-    deletionFailed = false;
+    if (deletionFailed || grownBytes >= delay.maxWaitingBytes()) {
+      log.prefix().deleteDropped(delay.nanos(), delay.maxWaitingBytes(), delay.minNanos());
+      deletionFailed = false;
+    }
+    long untilOverdue = log.prefix().deleteDropped(2 * delay.nanos(), Long.MAX_VALUE, 0);
     long untilDue = nanosUntilDeletion(delay);
-    if (untilDue <= 0 && !deletionSubmitted) {
+    if (untilDue > 0) {
+      bytesBeforeDeletionWasDue = storedBytes();
+    } else if (!deletionSubmitted) {
       deletionSubmitted = true;
       lane.submit(() -> deleteOneSegment(delay, onProgress));
     }
     long left = untilDue > 0 ? untilDue : untilOverdue;
     return left == Long.MAX_VALUE ? left : TimeUnit.NANOSECONDS.toMillis(left) + 1;
+  }
+
+  private long storedBytes() {
+    return log.prefix().recordBytes() + log.prefix().droppedBytes();
   }
 
   private long nanosUntilDeletion(DeleteDelay delay) {

@@ -314,7 +314,7 @@ class PrefixTruncatorTest {
   /** Drops the segments that start at 1, 4, 7 and 10, and returns when their deletion is due. */
   private void dropFourSegments() throws IOException {
     append(14);
-    delay = new DeleteDelay(3_600_000, 500); // That is half of a segment.
+    delay = new DeleteDelay(3_600_000, 1_500); // That is between one and two segments.
     passUntilQuiet(12);
     await()
         .pollDelay(Duration.ofMillis(DeleteDelay.MIN_MILLIS))
@@ -323,18 +323,27 @@ class PrefixTruncatorTest {
   }
 
   @Test
-  void onlyOneSegmentAboveTheLimitWaitsForTheLane() throws IOException {
+  void laneDeletesOneSegmentAtATime() throws IOException {
     dropFourSegments();
-    assertThat(log.prefix().firstReadableIndex()).isEqualTo(10);
+    assertThat(log.prefix().firstReadableIndex()).isEqualTo(1);
 
     time.advance(1_000);
-    assertThat(log.prefix().firstReadableIndex()).isEqualTo(13);
+    assertThat(log.prefix().firstReadableIndex()).isEqualTo(4);
+  }
+
+  @Test
+  void deletionsStopWaitingForTheLaneOnceTheFilesGrow() throws IOException {
+    dropFourSegments();
+
+    append(6);
+    pass(12);
+
+    assertThat(log.prefix().firstReadableIndex()).isEqualTo(10);
   }
 
   @Test
   void noDeletionWaitsForTheLaneOnAFullDisk() throws IOException {
     dropFourSegments();
-    log.prefix().segmentLimits(1 << 20, 0);
 
     delay = new DeleteDelay(3_600_000, 0);
     pass(12);
@@ -349,7 +358,7 @@ class PrefixTruncatorTest {
     release.stop();
     time.advance(1_000);
 
-    assertThat(log.prefix().firstReadableIndex()).isEqualTo(10);
+    assertThat(log.prefix().firstReadableIndex()).isEqualTo(1);
   }
 
   @Test
@@ -363,7 +372,7 @@ class PrefixTruncatorTest {
 
     undeletable = false;
     pass(12);
-    assertThat(log.prefix().droppedBytes()).isZero();
+    assertThat(log.prefix().firstReadableIndex()).isEqualTo(10);
   }
 
   /** With {@code fsync=os}, that fsync can have many megabytes to write. */

@@ -38,7 +38,7 @@ class HungDiskIT extends DiskFaultTestBase {
     produce(20);
     int hung = leader();
     CountDownLatch diskResumes = new CountDownLatch(1);
-    CountDownLatch stateMachineWaits = new CountDownLatch(1);
+    var checkpointStack = new CompletableFuture<String>();
     try (MillraceClient client = connect();
         Producer<byte[], byte[]> producer = client.producer()) {
       TopicSpec orders =
@@ -51,16 +51,18 @@ class HungDiskIT extends DiskFaultTestBase {
           .beforeSync(
               path -> {
                 if (path.toString().endsWith(".log") || path.endsWith("journal")) {
-                  if (Arrays.toString(Thread.currentThread().getStackTrace())
-                      .contains("FSMCaller")) {
-                    stateMachineWaits.countDown();
+                  String stack = Arrays.toString(Thread.currentThread().getStackTrace());
+                  if (stack.contains("Checkpointer")) {
+                    checkpointStack.complete(stack);
                   }
                   await(diskResumes);
                 }
               });
       // Deleting a segment requires a checkpoint.
       client.admin().deleteRecords(ORDERS, 1).get();
-      await(stateMachineWaits);
+      assertThat(checkpointStack.get())
+          .as("the thread that sends the acks does not wait")
+          .doesNotContain("FSMCaller");
       CompletableFuture<RecordMetadata> inFlight = producer.send(order());
 
       produce(50);
