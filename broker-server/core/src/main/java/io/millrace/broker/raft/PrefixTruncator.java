@@ -151,8 +151,7 @@ final class PrefixTruncator {
    */
   private long deleteFiles(DeleteDelay delay, Runnable onProgress) throws IOException {
     long grownBytes = Math.max(0, storedBytes() - bytesBeforeDeletionWasDue);
-    // After a failure in the lane, the deletion is repeated here, so that the caller gets the
-    // error.
+    // A deletion that failed in the lane is repeated here, so that the caller gets the error.
     if (deletionFailed || grownBytes >= delay.maxWaitingBytes()) {
       log.prefix().deleteDropped(delay.nanos(), delay.maxWaitingBytes(), delay.minNanos());
       deletionFailed = false;
