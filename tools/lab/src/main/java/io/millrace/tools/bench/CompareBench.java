@@ -99,9 +99,7 @@ final class CompareBench extends ClientCommand {
   @Override
   protected void run() throws IOException, InterruptedException {
     Quantities.requireAtLeast("--pairs", pairs, 1);
-    if (duration != null) {
-      Quantities.requireAtLeast("--duration", duration, Duration.ofMillis(100));
-    }
+    Quantities.requireAtLeast("--duration", duration, Duration.ofMillis(100));
     try {
       compareAll(scenarioOptions.scenarios(), producerOptions.config(requestTimeout()));
     } catch (KafkaException e) {

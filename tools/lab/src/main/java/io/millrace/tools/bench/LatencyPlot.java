@@ -36,17 +36,14 @@ final class LatencyPlot {
     for (Row row : rows) {
       bottom += PANEL_PIXELS;
       String title = "Slowest ack in ms (blue: Millrace, orange: Kafka) at " + row.scenario();
-      TimeChart.Panel panel = chart.panel(bottom, title, DECADES, tick -> (int) Math.pow(10, tick));
-      panel.line("darkorange", stepSeconds, decades(row.kafka()));
-      panel.line("steelblue", stepSeconds, decades(row.millrace()));
+      TimeChart.Panel panel = chart.logarithmicPanel(bottom, title, DECADES);
+      panel.line("darkorange", stepSeconds, millis(row.kafka()));
+      panel.line("steelblue", stepSeconds, millis(row.millrace()));
     }
     return chart.toString();
   }
 
-  private static double[] decades(List<LatencySeries> runs) {
-    return runs.stream()
-        .flatMapToDouble(LatencySeries::millis)
-        .map(millis -> Math.log10(Math.max(1, millis)))
-        .toArray();
+  private static double[] millis(List<LatencySeries> runs) {
+    return runs.stream().flatMapToDouble(LatencySeries::millis).toArray();
   }
 }

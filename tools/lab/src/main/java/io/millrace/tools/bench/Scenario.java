@@ -1,6 +1,7 @@
 package io.millrace.tools.bench;
 
 import io.millrace.inspect.Formats;
+import io.millrace.protocol.topic.TopicSetting;
 
 /**
  * One workload of {@code bench compare}.
@@ -21,11 +22,6 @@ record Scenario(
     boolean consumed,
     int transactions) {
   static final int PEAK = 0;
-
-  /** The smallest segment of Kafka, and the smallest retention size of Millrace. */
-  private static final long MIN_SEGMENT_BYTES = 1 << 20;
-
-  private static final long MAX_SEGMENT_BYTES = 1 << 30;
 
   /** Which brokers fsync before the ack. */
   enum Fsync {
@@ -52,7 +48,9 @@ record Scenario(
    */
   long segmentBytes() {
     long perMinute = 60L * rate * valueBytes / partitions;
-    return Math.max(MIN_SEGMENT_BYTES, Math.min(MAX_SEGMENT_BYTES, perMinute));
+    return Math.max(
+        TopicSetting.RETENTION_BYTES.range().min(),
+        Math.min(TopicSetting.SEGMENT_BYTES.range().max(), perMinute));
   }
 
   @Override

@@ -2,6 +2,7 @@ package io.millrace.tools.chart;
 
 import java.util.Locale;
 import java.util.StringJoiner;
+import java.util.function.DoubleUnaryOperator;
 import java.util.function.IntUnaryOperator;
 
 /** An SVG image of panels, one above the other, that share a time axis. Not thread-safe. */
@@ -38,17 +39,25 @@ public final class TimeChart {
   }
 
   /**
-   * Draws an empty panel.
-   *
-   * @param bottom the pixel row of its lowest grid line
-   * @param ticks the number of intervals on its vertical axis
-   * @param label returns the value at a grid line, of which the lowest is number 0
+   * Draws an empty panel above the pixel row {@code bottom}. Its axis has {@code ticks} equal steps
+   * from 0.
    */
-  public Panel panel(int bottom, String title, int ticks, IntUnaryOperator label) {
-    var panel = new Panel(bottom, ticks);
-    add("<text x='%d' y='%d' font-weight='bold'>%s</text>", LEFT, panel.y(ticks) - 8, title);
-    for (int tick = 0; tick <= ticks; tick++) {
-      int y = panel.y(tick);
+  public Panel linearPanel(int bottom, String title, int ticks, int step) {
+    return draw(new Panel(bottom, ticks, value -> value / step), title, tick -> tick * step);
+  }
+
+  /** Like {@link #linearPanel}, with an axis of {@code ticks} powers of ten, from 1. */
+  public Panel logarithmicPanel(int bottom, String title, int ticks) {
+    var panel = new Panel(bottom, ticks, value -> Math.log10(Math.max(1, value)));
+    return draw(panel, title, tick -> (int) Math.pow(10, tick));
+  }
+
+  private Panel draw(Panel panel, String title, IntUnaryOperator label) {
+    add(
+        "<text x='%d' y='%d' font-weight='bold'>%s</text>",
+        LEFT, panel.bottom - PANEL_HEIGHT - 8, title);
+    for (int tick = 0; tick <= panel.ticks; tick++) {
+      int y = panel.y(label.applyAsInt(tick));
       add("<path d='M%d %dh%d' stroke='#ccc'/>", LEFT, y, WIDTH);
       add(
           "<text x='%d' y='%d' text-anchor='end'>%,d</text>",
@@ -57,27 +66,29 @@ public final class TimeChart {
     return panel;
   }
 
-  /** An area with its own vertical axis. Heights are measured in the intervals of that axis. */
+  /** An area with its own vertical axis. */
   public final class Panel {
     private final int bottom;
     private final int ticks;
+    private final DoubleUnaryOperator toTicks;
 
-    private Panel(int bottom, int ticks) {
+    private Panel(int bottom, int ticks, DoubleUnaryOperator toTicks) {
       this.bottom = bottom;
       this.ticks = ticks;
+      this.toTicks = toTicks;
     }
 
-    /** Returns the pixel row of a height. */
-    public int y(double height) {
-      return bottom - (int) (PANEL_HEIGHT * Math.min(1, height / ticks));
+    /** Returns the pixel row of a value. */
+    public int y(double value) {
+      return bottom - (int) (PANEL_HEIGHT * Math.min(1, toTicks.applyAsDouble(value) / ticks));
     }
 
-    /** Draws a line through one height for each step of time. It skips those that are NaN. */
-    public void line(String color, double stepSeconds, double[] heights) {
+    /** Draws a line through one value for each step of time. It skips those that are NaN. */
+    public void line(String color, double stepSeconds, double[] values) {
       var points = new StringJoiner(" ");
-      for (int step = 0; step < heights.length; step++) {
-        if (!Double.isNaN(heights[step])) {
-          points.add(x((step + 0.5) * stepSeconds) + "," + y(heights[step]));
+      for (int step = 0; step < values.length; step++) {
+        if (!Double.isNaN(values[step])) {
+          points.add(x((step + 0.5) * stepSeconds) + "," + y(values[step]));
         }
       }
       add("<polyline points='%s' fill='none' stroke='%s' stroke-linejoin='round'/>", points, color);

@@ -47,11 +47,8 @@ final class Timeline {
 
   private void drawLatency(List<History.Operation> sends) {
     TimeChart.Panel panel =
-        chart.panel(
-            LATENCY_AXIS,
-            "Send latency in ms (blue: ok, red: fail, orange: unknown)",
-            TICKS,
-            tick -> (int) Math.pow(10, tick));
+        chart.logarithmicPanel(
+            LATENCY_AXIS, "Send latency in ms (blue: ok, red: fail, orange: unknown)", TICKS);
     for (History.Status status : History.Status.values()) {
       String color =
           switch (status) {
@@ -71,7 +68,7 @@ final class Timeline {
 
   /** Snaps to a two-pixel grid, which bounds the size of the image. */
   private String dot(TimeChart.Panel panel, History.Operation send) {
-    int y = panel.y(Math.log10(Math.max(1, send.millis())));
+    int y = panel.y(send.millis());
     return "M" + chart.x(send.invoked()) / 2 * 2 + " " + y / 2 * 2 + "h2";
   }
 
@@ -82,10 +79,7 @@ final class Timeline {
         .forEach(send -> acks[(int) send.completed()]++);
     int perTick = (Arrays.stream(acks).max().orElseThrow() / TICKS / 10 + 1) * 10;
     chart
-        .panel(THROUGHPUT_AXIS, "Acks per second", TICKS, tick -> tick * perTick)
-        .line(
-            "steelblue",
-            1,
-            Arrays.stream(acks).mapToDouble(each -> (double) each / perTick).toArray());
+        .linearPanel(THROUGHPUT_AXIS, "Acks per second", TICKS, perTick)
+        .line("steelblue", 1, Arrays.stream(acks).asDoubleStream().toArray());
   }
 }
