@@ -20,6 +20,7 @@ import java.io.IOException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -74,8 +75,8 @@ final class PrefixTruncator {
 
   // Guarded by this.
   private boolean stopped;
-  private boolean deletionSubmitted;
-  private boolean deletionFailed;
+  private DiskLane.@Nullable Job deletion;
+  private @Nullable IOException deletionFailure;
   private long bytesBeforeDeletionWasDue;
 
   PrefixTruncator(
@@ -139,37 +140,39 @@ final class PrefixTruncator {
         requestSnapshot(node, wanted, onProgress);
       }
     }
-    long dueMillis = deleteFiles(delay, onProgress);
+    long dueMillis = scheduleDeletion(delay, onProgress);
     files.configurations().truncatePrefix(log.prefix().firstReadableIndex());
     return dueMillis;
   }
 
   /**
-   * Leaves the segments that are due to the lane, unless that has fallen behind. They are deleted
-   * here after twice the delay, or once the files have grown by {@link DeleteDelay#maxWaitingBytes}
+   * Submits the deletion of the oldest dropped segment if it is due. The deletion is expedited
+   * after twice the delay, or once the files have grown by {@link DeleteDelay#maxWaitingBytes}
    * meanwhile. On a full disk, that is at once.
+   *
+   * @throws IOException if the previous attempt has failed
    */
-  private long deleteFiles(DeleteDelay delay, Runnable onProgress) throws IOException {
-    long grownBytes = Math.max(0, storedBytes() - bytesBeforeDeletionWasDue);
-    // A deletion that failed in the lane is repeated here, so that the caller gets the error.
-    if (deletionFailed || grownBytes >= delay.maxWaitingBytes()) {
-      log.prefix().deleteDropped(delay.nanos(), delay.maxWaitingBytes(), delay.minNanos());
-      deletionFailed = false;
-    }
-    long untilOverdue = log.prefix().deleteDropped(2 * delay.nanos(), Long.MAX_VALUE, 0);
+  private long scheduleDeletion(DeleteDelay delay, Runnable onProgress) throws IOException {
     long untilDue = nanosUntilDeletion(delay);
-    if (untilDue > 0) {
-      bytesBeforeDeletionWasDue = storedBytes();
-    } else if (!deletionSubmitted) {
-      deletionSubmitted = true;
-      lane.submit(() -> deleteOneSegment(delay, onProgress));
+    if (untilDue == Long.MAX_VALUE) {
+      return Long.MAX_VALUE;
     }
-    long left = untilDue > 0 ? untilDue : untilOverdue;
-    return left == Long.MAX_VALUE ? left : TimeUnit.NANOSECONDS.toMillis(left) + 1;
-  }
-
-  private long storedBytes() {
-    return log.prefix().recordBytes() + log.prefix().droppedBytes();
+    long storedBytes = log.prefix().recordBytes() + log.prefix().droppedBytes();
+    if (untilDue > 0) {
+      bytesBeforeDeletionWasDue = storedBytes;
+      return TimeUnit.NANOSECONDS.toMillis(untilDue) + 1;
+    }
+    if (deletion == null) {
+      deletion = lane.submit(() -> deleteOneSegment(delay, onProgress));
+    }
+    long grownBytes = Math.max(0, storedBytes - bytesBeforeDeletionWasDue);
+    if (-untilDue >= delay.nanos() || grownBytes >= delay.maxWaitingBytes()) {
+      deletion.expedite();
+    }
+    if (deletionFailure != null) {
+      throw deletionFailure;
+    }
+    return Long.MAX_VALUE;
   }
 
   private long nanosUntilDeletion(DeleteDelay delay) {
@@ -178,16 +181,16 @@ final class PrefixTruncator {
   }
 
   private synchronized void deleteOneSegment(DeleteDelay delay, Runnable onProgress) {
-    deletionSubmitted = false;
+    deletion = null;
+    deletionFailure = null;
     try {
       if (!stopped && nanosUntilDeletion(delay) <= 0) {
         log.prefix().deleteOldest();
       }
+      onProgress.run();
     } catch (IOException e) {
-      LOG.warn("{}: failed to delete a segment; will retry: {}", files.name(), e.toString());
-      deletionFailed = true;
+      deletionFailure = e;
     }
-    onProgress.run();
   }
 
   /** Waits for a running call and disables later ones, so that the files can be reopened safely. */

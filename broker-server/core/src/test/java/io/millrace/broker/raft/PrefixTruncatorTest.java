@@ -38,7 +38,6 @@ import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.raft.storage.SegmentLogStorage;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.Set;
 import java.util.UUID;
@@ -191,7 +190,7 @@ class PrefixTruncatorTest {
 
   @BeforeEach
   void start() throws IOException {
-    lane.submit(() -> {}); // Later jobs wait until the time advances.
+    occupyLane();
     open(null);
     configurations.add(
         ConfigurationAt.newBuilder()
@@ -199,6 +198,11 @@ class PrefixTruncatorTest {
             .setTerm(TERM)
             .setConfiguration(GroupConfiguration.newBuilder().addPeers("b1:0"))
             .build());
+  }
+
+  /** Makes later jobs wait until the time advances. */
+  private void occupyLane() {
+    lane.submit(() -> {});
   }
 
   private void open(Checkpoint checkpoint) throws IOException {
@@ -317,8 +321,7 @@ class PrefixTruncatorTest {
     delay = new DeleteDelay(3_600_000, 1_500); // That is between one and two segments.
     passUntilQuiet(12);
     await()
-        .pollDelay(Duration.ofMillis(DeleteDelay.MIN_MILLIS))
-        .until(() -> log.firstIndex() == 13);
+        .until(() -> log.prefix().nanosUntilDeletion(delay.minNanos(), 0, delay.minNanos()) <= 0);
     pass(12);
   }
 
@@ -335,10 +338,23 @@ class PrefixTruncatorTest {
   void deletionsStopWaitingForTheLaneOnceTheFilesGrow() throws IOException {
     dropFourSegments();
 
-    append(6);
-    pass(12);
+    append(9);
 
-    assertThat(log.prefix().firstReadableIndex()).isEqualTo(10);
+    passUntilQuiet(12);
+
+    assertThat(log.prefix().firstReadableIndex())
+        .as("two of the three new segments are made up for")
+        .isEqualTo(7);
+  }
+
+  @Test
+  void deletionsStopWaitingForTheLaneAfterTwiceTheDelay() throws IOException {
+    dropFourSegments();
+    delay = new DeleteDelay(DeleteDelay.MIN_MILLIS / 4, Long.MAX_VALUE);
+
+    passUntilQuiet(12);
+
+    assertThat(log.prefix().droppedBytes()).isZero();
   }
 
   @Test
@@ -346,9 +362,13 @@ class PrefixTruncatorTest {
     dropFourSegments();
 
     delay = new DeleteDelay(3_600_000, 0);
-    pass(12);
 
-    assertThat(log.prefix().droppedBytes()).isZero();
+    await()
+        .until(
+            () -> {
+              passUntilQuiet(12);
+              return log.prefix().droppedBytes() == 0;
+            });
   }
 
   @Test
@@ -367,12 +387,14 @@ class PrefixTruncatorTest {
 
     undeletable = true;
     time.advance(1_000);
+    occupyLane();
 
     assertThatThrownBy(() -> pass(12)).hasMessage("read-only");
 
     undeletable = false;
-    pass(12);
-    assertThat(log.prefix().firstReadableIndex()).isEqualTo(10);
+    delay = NO_DELAY;
+    passUntilQuiet(12);
+    assertThat(log.prefix().droppedBytes()).isZero();
   }
 
   /** With {@code fsync=os}, that fsync can have many megabytes to write. */
