@@ -8,6 +8,7 @@ import io.millrace.broker.common.RejectedException;
 import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
+import io.millrace.broker.io.WriteBack;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -53,9 +54,6 @@ public final class UploadedReplica {
   public static final long FIRST_INDEX = 2;
 
   private static final String SOURCE = "the backup";
-
-  /** Bytes written between fsyncs, to keep the final fsync short. */
-  private static final int SYNC_BYTES = 64 << 20;
 
   /** A failure reaches the caller as an exception, and there is no stored recovery point. */
   private static final LogListener NO_OWNER =
@@ -159,7 +157,7 @@ public final class UploadedReplica {
     }
     log.append(entries);
     unsyncedBytes += batches.remaining();
-    if (unsyncedBytes >= SYNC_BYTES) {
+    if (unsyncedBytes >= WriteBack.MAX_BYTES) {
       log.sync();
       unsyncedBytes = 0;
     }

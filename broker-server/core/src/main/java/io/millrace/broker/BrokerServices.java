@@ -324,7 +324,7 @@ public final class BrokerServices {
     return broker.context.diskLane;
   }
 
-  /** Returns the threads for bulk disk work that a request waits for. */
+  /** Returns the threads for disk work that is not paced, such as that of a request. */
   public Executor diskPool() {
     return broker.context.diskPool;
   }

@@ -3,8 +3,8 @@ package io.millrace.journal;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.millrace.broker.io.DiskFile;
-import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.io.ForwardingFile;
+import io.millrace.broker.io.WriteBack;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.ClosedChannelException;
@@ -25,25 +25,20 @@ final class JournaledSegment extends ForwardingFile {
    */
   static final int IDLE_APPENDS = 8;
 
-  /**
-   * A file is fsynced in the background once it has this many bytes that are durable only in the
-   * journal. Otherwise a flush would write half of the ring in one fsync if one partition is busy.
-   */
-  static final int WRITE_BACK_BYTES = 512 << 10;
-
   private final Journal journal;
   private final Path path;
   private final byte[] name;
   private final String replica;
+
+  /** Without it, a flush would write half of the ring in one fsync if one partition is busy. */
+  private final WriteBack writeBack;
+
   private final AtomicInteger idleAppendsLeft = new AtomicInteger(IDLE_APPENDS);
 
   private volatile boolean hasUnsyncedCopies;
 
   /** The position of the first copy since the last fsync. */
   private volatile long unsyncedFrom;
-
-  /** The fsync that was submitted for the copies since {@link #unsyncedFrom}, or null. */
-  private volatile DiskLane.Job writeBack;
 
   /**
    * The first failed fsync. The kernel reports it only once, perhaps to a flush of the journal. The
@@ -57,6 +52,7 @@ final class JournaledSegment extends ForwardingFile {
     this.path = path;
     this.replica = Journal.replicaOf(path);
     this.name = journal.nameOf(path).getBytes(UTF_8);
+    this.writeBack = new WriteBack(journal.lane(), this::syncCopiedBytes);
   }
 
   Path path() {
@@ -88,26 +84,10 @@ final class JournaledSegment extends ForwardingFile {
     idleAppendsLeft.set(0);
     if (!hasUnsyncedCopies) {
       unsyncedFrom = position;
-      cancelWriteBack();
     }
     hasUnsyncedCopies = true;
-    writeBackIfDue(position - unsyncedFrom);
+    writeBack.add(length);
     return journal.add(this, append);
-  }
-
-  private void writeBackIfDue(long unsyncedBytes) {
-    if (writeBack == null && unsyncedBytes >= WRITE_BACK_BYTES) {
-      writeBack = journal.lane().submit(this::syncCopiedBytes);
-    } else if (unsyncedBytes >= 2 * WRITE_BACK_BYTES) {
-      writeBack.expedite();
-    }
-  }
-
-  private void cancelWriteBack() {
-    if (writeBack != null) {
-      writeBack.dequeue();
-      writeBack = null;
-    }
   }
 
   @Override
@@ -128,6 +108,7 @@ final class JournaledSegment extends ForwardingFile {
       throw new IOException("an earlier fsync failed: " + syncFailure.getMessage(), syncFailure);
     }
     hasUnsyncedCopies = false;
+    writeBack.reset();
     try {
       file.sync();
     } catch (IOException e) {

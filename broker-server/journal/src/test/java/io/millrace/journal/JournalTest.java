@@ -11,6 +11,7 @@ import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.io.WriteBack;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -349,7 +350,7 @@ class JournalTest {
     List<Path> synced = storage.syncsOf(1);
     storage.logs[1].prefix().segmentLimits(4 << 20, 0);
 
-    for (int bytes = 0; bytes < JournaledSegment.WRITE_BACK_BYTES * 5 / 2; bytes += LARGE / 2) {
+    for (int bytes = 0; bytes < WriteBack.MAX_BYTES * 5 / 4; bytes += LARGE / 2) {
       storage.append(LARGE / 2);
       storage.time.advance(laneMoves ? 1_000 : 0);
       Storage.runAll(storage.background);

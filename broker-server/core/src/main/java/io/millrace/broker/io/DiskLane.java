@@ -16,8 +16,7 @@ import java.util.concurrent.Executor;
  * </pre>
  *
  * <p>The lane starts ten jobs per second, in the order of their submission, or a tenth of the
- * backlog if that is more. It never waits for a job to end, so a hung file holds up only its own
- * jobs.
+ * backlog if that is more. It never waits for a job to end, so a hung file does not stop the lane.
  *
  * <p>Callers bound the backlog. Each has a fixed number of jobs for a file, and {@linkplain
  * Job#expedite expedites} them once something waits for them.

@@ -5,6 +5,8 @@ import io.millrace.broker.common.Platform;
 import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.PendingIo;
+import io.millrace.broker.io.WriteBack;
+import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.raft.message.Checkpoint;
 import io.millrace.broker.raft.storage.ReplicaFiles;
@@ -30,7 +32,8 @@ import org.slf4j.LoggerFactory;
  * A replica has at most two there: a periodic one, and one for retention.
  *
  * <p>Durability: the log is fsynced up to the checkpoint index first, under every fsync policy. A
- * checkpoint beyond the end of the log therefore always indicates corruption.
+ * checkpoint beyond the end of the log therefore always indicates corruption. A {@link WriteBack}
+ * keeps that fsync short if appends do not fsync.
  */
 final class Checkpointer {
 
@@ -46,6 +49,7 @@ final class Checkpointer {
   private final Supplier<ByteString> image;
   private final LongSupplier clockMillis;
   private final DiskLane lane;
+  private final WriteBack writeBack;
   private final Consumer<Exception> onFailure;
 
   /** Held while a checkpoint is being written. */
@@ -75,6 +79,7 @@ final class Checkpointer {
     this.image = image;
     this.clockMillis = clockMillis;
     this.lane = lane;
+    this.writeBack = new WriteBack(lane, this::syncLog);
     this.onFailure = onFailure;
     this.writtenIndex = files.checkpoint() == null ? 0 : files.checkpoint().getIndex();
     this.phaseMillis = Platform.current().random().nextLong(settings.checkpointMillis());
@@ -83,6 +88,9 @@ final class Checkpointer {
 
   /** Records applied entries and starts a checkpoint if one is due. Does not block. */
   void applied(long index, long term, long bytes) {
+    if (log.config().fsync() != FsyncPolicy.ALWAYS) {
+      writeBack.add(bytes);
+    }
     bytesSince += bytes;
     boolean due = bytesSince >= settings.checkpointBytes() || currentInterval() > lastInterval;
     if (due && hasFreeSpace()) {
@@ -91,6 +99,14 @@ final class Checkpointer {
       } else {
         expedite(); // An earlier one is still waiting, which lengthens the next replay.
       }
+    }
+  }
+
+  private void syncLog() {
+    try {
+      log.sync();
+    } catch (IOException e) {
+      fail(e);
     }
   }
 
@@ -142,6 +158,7 @@ final class Checkpointer {
    * Writes a final checkpoint to shorten the next replay. Nothing is written after this returns.
    */
   void shutdown(long index, long term) {
+    writeBack.reset();
     writeEarly(index, term);
     RaftPools.beforeBlocking();
     for (Write write : unfinished) {

@@ -9,6 +9,7 @@ import io.millrace.broker.config.TestConfigs;
 import io.millrace.broker.io.DiskLane;
 import io.millrace.broker.io.DiskSpace;
 import io.millrace.broker.io.SimulatedDisk;
+import io.millrace.broker.io.WriteBack;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.FsyncPolicy;
 import io.millrace.broker.log.LogConfig;
@@ -93,14 +94,26 @@ class CheckpointerTest {
   void capturesTheStateAtOnceAndFsyncsInTheBackground() throws IOException {
     List<String> synced = new ArrayList<>();
     disk.beforeSync(path -> synced.add(extension(path)));
+    List<Runnable> started = new ArrayList<>();
+    pool = started::add;
 
     checkpointer.applied(1, 1, DUE_BYTES);
     state = "second";
     checkpointer.applied(2, 1, 1);
     assertThat(synced).isEmpty();
     time.advance(1_000);
+    started.forEach(Runnable::run);
     assertThat(synced).containsSubsequence("log", "tmp");
     assertThat(stored()).containsExactly("1 first");
+  }
+
+  /** An fsync of all 64 MiB at once would stall the acks of other topics for half a second. */
+  @Test
+  void logIsFsyncedLongBeforeACheckpoint() throws IOException {
+    checkpointer.applied(2, 1, WriteBack.MAX_BYTES);
+
+    assertThat(log.recoveryPoint().index()).isEqualTo(2);
+    assertThat(stored()).isEmpty();
   }
 
   @Test
@@ -173,7 +186,7 @@ class CheckpointerTest {
     shutdown.start();
     await().until(() -> shutdown.getState() == Thread.State.WAITING);
 
-    started.remove().run();
+    started.forEach(Runnable::run);
     shutdown.join();
 
     assertThat(stored()).containsExactly("1 first");

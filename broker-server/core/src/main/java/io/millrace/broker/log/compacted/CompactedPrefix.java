@@ -7,6 +7,7 @@ import io.millrace.broker.io.AtomicFile;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.Quarantine;
+import io.millrace.broker.io.WriteBack;
 import io.millrace.broker.log.compacted.message.Chunk;
 import io.millrace.broker.log.segment.CorruptLogException;
 import io.millrace.broker.log.segment.LogIdentity;
@@ -36,9 +37,6 @@ import org.slf4j.LoggerFactory;
 public final class CompactedPrefix {
 
   private static final Logger LOG = LoggerFactory.getLogger(CompactedPrefix.class);
-
-  /** Bytes written between fsyncs, so that one long fsync does not stall appends. */
-  private static final int SYNC_BYTES = 16 << 20;
 
   /** Shorter than the retry delay of a repair, so that a failing one cannot block compaction. */
   private static final long COPY_IDLE_NANOS = TimeUnit.SECONDS.toNanos(2);
@@ -239,7 +237,6 @@ public final class CompactedPrefix {
     private final DiskFile file;
     private final long minFreeBytes;
     private long position;
-    private long syncedPosition;
 
     private Replacement(DiskFile file, long minFreeBytes) {
       this.file = file;
@@ -255,12 +252,8 @@ public final class CompactedPrefix {
       if (disk.usableBytes(directory) - bytes.remaining() < minFreeBytes) {
         throw new IOException("the disk is full after " + position + " bytes of " + temporary);
       }
-      file.write(bytes.duplicate(), position);
+      WriteBack.write(file, bytes, position);
       position += bytes.remaining();
-      if (position - syncedPosition >= SYNC_BYTES) {
-        file.sync();
-        syncedPosition = position;
-      }
     }
 
     /**

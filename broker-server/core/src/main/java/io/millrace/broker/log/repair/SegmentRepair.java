@@ -5,6 +5,7 @@ import static java.util.Objects.requireNonNull;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskFile;
 import io.millrace.broker.io.Quarantine;
+import io.millrace.broker.io.WriteBack;
 import io.millrace.broker.log.inspect.CorruptRange;
 import io.millrace.broker.log.inspect.LogInspector;
 import io.millrace.broker.log.inspect.SegmentReader;
@@ -418,7 +419,7 @@ public final class SegmentRepair {
   }
 
   private static void append(DiskFile file, ByteBuffer bytes) throws IOException {
-    file.write(bytes.duplicate(), file.size());
+    WriteBack.write(file, bytes, file.size());
   }
 
   private static @Nullable String problemWith(

@@ -5,6 +5,7 @@ import io.millrace.broker.common.Platform;
 import io.millrace.broker.common.Probe;
 import io.millrace.broker.io.Disk;
 import io.millrace.broker.io.DiskSpace;
+import io.millrace.broker.io.WriteBack;
 import io.millrace.broker.log.BatchEntry;
 import io.millrace.broker.log.PartitionLog;
 import io.millrace.broker.log.segment.CorruptLogException;
@@ -38,9 +39,6 @@ import org.slf4j.LoggerFactory;
 final class Resync {
 
   private static final Logger LOG = LoggerFactory.getLogger(Resync.class);
-
-  /** Bytes copied between fsyncs, to keep the final fsync short. */
-  private static final int SYNC_BYTES = 64 << 20;
 
   private static final long POLL_MILLIS = 5;
   private static final long STALL_TIMEOUT_NANOS = TimeUnit.SECONDS.toNanos(10);
@@ -211,7 +209,7 @@ final class Resync {
       unsyncedBytes += entries.stream().mapToLong(entry -> entry.batch().remaining()).sum();
       target.advanceTerm(entries.get(entries.size() - 1).term());
       log.append(entries);
-      if (unsyncedBytes >= SYNC_BYTES) {
+      if (unsyncedBytes >= WriteBack.MAX_BYTES) {
         log.sync();
         unsyncedBytes = 0;
       }
