@@ -103,7 +103,8 @@ final class JournalFile implements Closeable {
     if (ring.head == 0) {
       ring.corruption = "it is missing, truncated or overwritten";
     } else {
-      ring.read(ring.head, ByteBuffer.allocate(BLOCK_BYTES)); // It may have been a further commit.
+      ring.readBlocks(ring.head, ring.head + 1, chunk);
+      ring.decodeInUse(chunk, ring.head); // It may have been a further commit.
     }
     return ring;
   }
@@ -155,11 +156,16 @@ final class JournalFile implements Closeable {
 
   /** Visits the appends of all complete commits, oldest first. */
   void forEach(Visitor visitor) throws IOException {
-    ByteBuffer block = ByteBuffer.allocate(BLOCK_BYTES);
+    ByteBuffer chunk = ByteBuffer.allocate(CHUNK_BLOCKS * BLOCK_BYTES).limit(0);
     ByteBuffer payload = ByteBuffer.allocate(0);
     long firstMissing = Long.MAX_VALUE;
     for (long number = tail; number < head; number++) {
-      Header header = read(number, block);
+      if (!chunk.hasRemaining()) {
+        readBlocks(number, head, chunk);
+      }
+      ByteBuffer block = chunk.slice(chunk.position(), BLOCK_BYTES);
+      chunk.position(chunk.position() + BLOCK_BYTES);
+      Header header = decodeInUse(block, number);
       if (header == null || header.number() != number) {
         firstMissing = Math.min(firstMissing, number);
         payload.limit(0); // Skips the rest of the commit.
@@ -189,10 +195,17 @@ final class JournalFile implements Closeable {
     target.putInt(start, checksum(target, start));
   }
 
-  /** Reads a block that may be in use, and notes if it is corrupt. */
-  private Header read(long number, ByteBuffer block) throws IOException {
-    file.readFully(block.clear(), positionOf(number));
-    Header header = decode(block.clear(), number);
+  /** Reads the blocks from {@code first} up to {@code end}, or until the chunk or the file ends. */
+  private void readBlocks(long first, long end, ByteBuffer chunk) throws IOException {
+    long beforeWrap = capacity - first % capacity;
+    int count = (int) Math.min(CHUNK_BLOCKS, Math.min(end - first, beforeWrap));
+    file.readFully(chunk.clear().limit(count * BLOCK_BYTES), positionOf(first));
+    chunk.rewind();
+  }
+
+  /** Decodes a block that may be in use, and notes if it is corrupt. */
+  private Header decodeInUse(ByteBuffer block, long number) {
+    Header header = decode(block, number);
     if (header == null) {
       corruption = "the block at byte " + positionOf(number) + " is invalid";
     }
