@@ -65,6 +65,7 @@ public final class WriteBack {
     sync.run();
     synchronized (this) {
       unfinished = false;
+      add(0); // Much may have been written during a slow fsync.
     }
   }
 }

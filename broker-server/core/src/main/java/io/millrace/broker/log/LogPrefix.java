@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * Removes whole segments from the start of a log, for retention.
  *
- * <p>Removal has two steps. {@link #drop} takes segments out of the log, and {@link #deleteDropped}
+ * <p>Removal has two steps. {@link #drop} takes segments out of the log, and {@link #deleteOldest}
  * deletes their files after a delay. In between, {@link #readDropped} serves replicators that read
  * the log's bounds before the drop.
  *

@@ -20,6 +20,7 @@ import java.io.IOException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -41,8 +42,8 @@ import org.slf4j.LoggerFactory;
  * index, which would hide retained entries from lagging followers. This class instead saves two
  * snapshots, at the last removed entry and at the next one, so that JRaft's view matches the files.
  *
- * <p>Threading: {@link #advance} blocks on disk I/O. {@link #save} runs on the state machine
- * thread, and does not block.
+ * <p>Threading: {@link #advance} blocks on its own disk I/O, but never on a deletion in the lane.
+ * {@link #save} runs on the state machine thread, and does not block.
  */
 final class PrefixTruncator {
 
@@ -73,8 +74,12 @@ final class PrefixTruncator {
   /** Whether the checkpoint for the truncation must not wait for its turn on the disk. */
   private volatile boolean urgent;
 
-  // Guarded by this.
+  /** Held during disk I/O. It guards the fields below. */
+  private final ReentrantLock lock = new ReentrantLock();
+
   private boolean stopped;
+  private DeleteDelay delay = new DeleteDelay(0, 0); // That of the latest check.
+
   private DiskLane.@Nullable Job deletion;
   private @Nullable IOException deletionFailure;
   private long bytesBeforeDeletionWasDue;
@@ -102,7 +107,7 @@ final class PrefixTruncator {
    * @param onProgress called on any thread when another call can make progress
    * @return milliseconds until the next file deletion is due, or {@code Long.MAX_VALUE} if none is
    */
-  synchronized long advance(
+  long advance(
       NodeImpl node,
       long logStartOffset,
       long maxIndexToDrop,
@@ -110,12 +115,27 @@ final class PrefixTruncator {
       DeleteDelay delay,
       Runnable onProgress)
       throws IOException {
-    if (stopped) {
-      return Long.MAX_VALUE;
+    if (!lock.tryLock()) {
+      return Long.MAX_VALUE; // A deletion is running, and will report its progress.
     }
+    try {
+      if (stopped) {
+        return Long.MAX_VALUE;
+      }
+      this.delay = delay;
+      dropSegments(node, logStartOffset, Math.min(maxIndexToDrop, appliedIndex), onProgress);
+      files.configurations().truncatePrefix(log.prefix().firstReadableIndex());
+      return scheduleDeletion(onProgress);
+    } finally {
+      lock.unlock();
+    }
+  }
+
+  private void dropSegments(
+      NodeImpl node, long logStartOffset, long maxIndexToDrop, Runnable onProgress)
+      throws IOException {
     log.prefix().closeActiveBelow(logStartOffset);
-    long wanted =
-        log.prefix().firstIndexAbove(logStartOffset, Math.min(maxIndexToDrop, appliedIndex));
+    long wanted = log.prefix().firstIndexAbove(logStartOffset, maxIndexToDrop);
     if (wanted > log.firstIndex()) {
       storage.onPrefixTruncated(onProgress);
       urgent = delay.limitsBytes();
@@ -140,33 +160,27 @@ final class PrefixTruncator {
         requestSnapshot(node, wanted, onProgress);
       }
     }
-    long dueMillis = scheduleDeletion(delay, onProgress);
-    files.configurations().truncatePrefix(log.prefix().firstReadableIndex());
-    return dueMillis;
   }
 
   /**
-   * Submits the deletion of the oldest dropped segment if it is due. The deletion is expedited
-   * after twice the delay, or once the files have grown by {@link DeleteDelay#maxWaitingBytes}
-   * meanwhile. On a full disk, that is at once.
+   * Submits the deletion of the oldest dropped segment if it is due.
    *
    * @throws IOException if the previous attempt has failed
    */
-  private long scheduleDeletion(DeleteDelay delay, Runnable onProgress) throws IOException {
-    long untilDue = nanosUntilDeletion(delay);
+  private long scheduleDeletion(Runnable onProgress) throws IOException {
+    long untilDue = nanosUntilDeletion();
     if (untilDue == Long.MAX_VALUE) {
       return Long.MAX_VALUE;
     }
-    long storedBytes = log.prefix().recordBytes() + log.prefix().droppedBytes();
+
     if (untilDue > 0) {
-      bytesBeforeDeletionWasDue = storedBytes;
+      bytesBeforeDeletionWasDue = storedBytes();
       return TimeUnit.NANOSECONDS.toMillis(untilDue) + 1;
     }
     if (deletion == null) {
-      deletion = lane.submit(() -> deleteOneSegment(delay, onProgress));
+      deletion = lane.submit(() -> deleteSegments(onProgress));
     }
-    long grownBytes = Math.max(0, storedBytes - bytesBeforeDeletionWasDue);
-    if (-untilDue >= delay.nanos() || grownBytes >= delay.maxWaitingBytes()) {
+    if (isDeletionOverdue()) {
       deletion.expedite();
     }
     if (deletionFailure != null) {
@@ -175,27 +189,53 @@ final class PrefixTruncator {
     return Long.MAX_VALUE;
   }
 
-  private long nanosUntilDeletion(DeleteDelay delay) {
+  /**
+   * A deletion stops waiting for its turn after twice the delay, or once the files have grown by
+   * {@link DeleteDelay#maxWaitingBytes} since it was due. On a full disk, that is at once.
+   */
+  private boolean isDeletionOverdue() {
+    long lateNanos = -nanosUntilDeletion();
+    long grownBytes = Math.max(0, storedBytes() - bytesBeforeDeletionWasDue);
+    return lateNanos >= delay.nanos() || (lateNanos >= 0 && grownBytes >= delay.maxWaitingBytes());
+  }
+
+  private long storedBytes() {
+    return log.prefix().recordBytes() + log.prefix().droppedBytes();
+  }
+
+  private long nanosUntilDeletion() {
     return log.prefix()
         .nanosUntilDeletion(delay.nanos(), delay.maxWaitingBytes(), delay.minNanos());
   }
 
-  private synchronized void deleteOneSegment(DeleteDelay delay, Runnable onProgress) {
-    deletion = null;
-    deletionFailure = null;
+  /** Deletes one segment, and then all that are overdue. Runs in the lane. */
+  private void deleteSegments(Runnable onProgress) {
+    lock.lock();
     try {
-      if (!stopped && nanosUntilDeletion(delay) <= 0) {
+      deletion = null;
+      deletionFailure = null;
+      boolean due = !stopped && nanosUntilDeletion() <= 0;
+      while (due) {
         log.prefix().deleteOldest();
+        due = isDeletionOverdue();
       }
-      onProgress.run();
     } catch (IOException e) {
       deletionFailure = e;
+      return; // The next periodic check reports it and tries again.
+    } finally {
+      lock.unlock();
     }
+    onProgress.run();
   }
 
   /** Waits for a running call and disables later ones, so that the files can be reopened safely. */
-  synchronized void stop() {
-    stopped = true;
+  void stop() {
+    lock.lock();
+    try {
+      stopped = true;
+    } finally {
+      lock.unlock();
+    }
   }
 
   private boolean isPending(long wanted) {

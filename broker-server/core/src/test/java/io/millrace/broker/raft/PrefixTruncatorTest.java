@@ -38,6 +38,7 @@ import io.millrace.broker.raft.storage.ReplicaFiles;
 import io.millrace.broker.raft.storage.SegmentLogStorage;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Set;
 import java.util.UUID;
@@ -66,6 +67,7 @@ class PrefixTruncatorTest {
   private FakeNode node;
   private int agains;
   private boolean undeletable;
+  private Runnable beforeDelete = () -> {};
 
   private final Disk logDisk =
       new ForwardingDisk(disk) {
@@ -74,6 +76,7 @@ class PrefixTruncatorTest {
           if (undeletable) {
             throw new IOException("read-only");
           }
+          beforeDelete.run();
           super.deleteIfExists(path);
         }
       };
@@ -320,8 +323,8 @@ class PrefixTruncatorTest {
     append(14);
     delay = new DeleteDelay(3_600_000, 1_500); // That is between one and two segments.
     passUntilQuiet(12);
-    await()
-        .until(() -> log.prefix().nanosUntilDeletion(delay.minNanos(), 0, delay.minNanos()) <= 0);
+    long droppedNanos = System.nanoTime();
+    await().until(() -> System.nanoTime() - droppedNanos > delay.minNanos());
     pass(12);
   }
 
@@ -340,7 +343,7 @@ class PrefixTruncatorTest {
 
     append(9);
 
-    passUntilQuiet(12);
+    pass(12); // One check can drop many segments, so it must also be able to delete many.
 
     assertThat(log.prefix().firstReadableIndex())
         .as("two of the three new segments are made up for")
@@ -352,7 +355,7 @@ class PrefixTruncatorTest {
     dropFourSegments();
     delay = new DeleteDelay(DeleteDelay.MIN_MILLIS / 4, Long.MAX_VALUE);
 
-    passUntilQuiet(12);
+    pass(12);
 
     assertThat(log.prefix().droppedBytes()).isZero();
   }
@@ -363,12 +366,30 @@ class PrefixTruncatorTest {
 
     delay = new DeleteDelay(3_600_000, 0);
 
-    await()
-        .until(
+    pass(12);
+
+    assertThat(log.prefix().firstReadableIndex()).isEqualTo(13);
+  }
+
+  /** One thread checks the retention of all partitions. */
+  @Test
+  void checkDoesNotWaitForAHungDeletion() throws Exception {
+    dropFourSegments();
+    var check =
+        new FutureTask<Void>(
             () -> {
-              passUntilQuiet(12);
-              return log.prefix().droppedBytes() == 0;
+              pass(12);
+              return null;
             });
+    beforeDelete =
+        () -> {
+          new Thread(check).start();
+          await().atMost(Duration.ofSeconds(20)).until(check::isDone);
+        };
+
+    time.advance(1_000);
+
+    assertThat(check).succeedsWithin(Duration.ZERO);
   }
 
   @Test
