@@ -58,8 +58,8 @@
     <test.jvm.pages>-XX:+IgnoreUnrecognizedVMOptions -XX:+UseTransparentHugePages</test.jvm.pages>
     <!-- Test JVMs are short-lived, so the optimizing compiler costs more than it gains. -->
     <test.jvm>-Xmx1g -XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=128m -XX:+UseSerialGC ${test.jvm.pages} -Dcom.google.protobuf.use_unsafe_pre22_gencode=true</test.jvm>
-    <!-- The modules of the core set this to ERROR. -->
-    <nullaway.level>OFF</nullaway.level>
+    <!-- Only the lab, the simulation and the examples turn this off. -->
+    <nullaway.level>ERROR</nullaway.level>
     <netty.version>4.2.21.Final</netty.version>
     <jraft.version>1.4.1</jraft.version>
     <!-- JRaft's generated code runs on 3.25.5 or on 4.32 and later; see ProtobufCompatTest. -->
@@ -103,11 +103,6 @@
 
   <dependencyManagement>
     <dependencies>
-      <dependency>
-        <groupId>org.jspecify</groupId>
-        <artifactId>jspecify</artifactId>
-        <version>1.0.1</version>
-      </dependency>
       <dependency>
         <groupId>io.netty</groupId>
         <artifactId>netty-bom</artifactId>
@@ -368,6 +363,19 @@
   </dependencyManagement>
 
   <dependencies>
+    <!-- Annotations for the static checks. Applications do not need them. -->
+    <dependency>
+      <groupId>org.jspecify</groupId>
+      <artifactId>jspecify</artifactId>
+      <version>1.0.1</version>
+      <optional>true</optional>
+    </dependency>
+    <dependency>
+      <groupId>com.google.errorprone</groupId>
+      <artifactId>error_prone_annotations</artifactId>
+      <version>2.50.0</version>
+      <optional>true</optional>
+    </dependency>
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
@@ -781,7 +789,7 @@
                     <arg>-XDcompilePolicy=simple</arg>
                     <arg>-XDaddTypeAnnotationsToSymbol=true</arg>
                     <arg>--should-stop=ifError=FLOW</arg>
-                    <arg>-Xplugin:ErrorProne -XepDisableAllWarnings -XepExcludedPaths:.*/generated-sources/.* -Xep:NullAway:${nullaway.level} -XepOpt:NullAway:AnnotatedPackages=io.millrace -XepOpt:NullAway:UnannotatedSubPackages=io.millrace.jraft,io.millrace.[a-z.]+.message</arg>
+                    <arg>-Xplugin:ErrorProne -XepDisableAllWarnings -XepExcludedPaths:.*/generated-sources/.* -Xep:GuardedBy:ERROR -Xep:NullAway:${nullaway.level} -XepOpt:NullAway:AnnotatedPackages=io.millrace -XepOpt:NullAway:UnannotatedSubPackages=io.millrace.[a-z.]+.message -XepOpt:NullAway:ExcludedFieldAnnotations=picocli.CommandLine.*</arg>
                   </compilerArgs>
                   <annotationProcessorPaths>
                     <path>
@@ -906,9 +914,12 @@
         <skipTorture>${skipTests}</skipTorture>
       </properties>
     </profile>
-    <!-- Writes each module's report to target/site/jacoco. -->
+    <!-- Writes one report for all tests to tools/coverage/target/site. -->
     <profile>
       <id>coverage</id>
+      <modules>
+        <module>tools/coverage</module>
+      </modules>
       <build>
         <plugins>
           <plugin>
@@ -916,6 +927,8 @@
             <artifactId>jacoco-maven-plugin</artifactId>
             <version>0.8.14</version>
             <configuration>
+              <!-- The simulation loads its brokers without a location. -->
+              <inclNoLocationClasses>true</inclNoLocationClasses>
               <includes>
                 <include>io/millrace/**</include>
               </includes>
@@ -928,10 +941,27 @@
               <execution>
                 <goals>
                   <goal>prepare-agent</goal>
-                  <goal>report</goal>
                 </goals>
               </execution>
+              <execution>
+                <id>broker-processes</id>
+                <goals>
+                  <goal>prepare-agent</goal>
+                </goals>
+                <configuration>
+                  <propertyName>coverage.agent</propertyName>
+                </configuration>
+              </execution>
             </executions>
+          </plugin>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-failsafe-plugin</artifactId>
+            <configuration>
+              <environmentVariables>
+                <MILLRACE_INHERITED_OPTIONS>${coverage.agent}</MILLRACE_INHERITED_OPTIONS>
+              </environmentVariables>
+            </configuration>
           </plugin>
         </plugins>
       </build>

@@ -11,16 +11,10 @@
   <description>Wire frames, messages, error codes and the record batch format.</description>
 
   <properties>
-    <nullaway.level>ERROR</nullaway.level>
     <test.forks>2</test.forks>
   </properties>
 
   <dependencies>
-    <dependency>
-      <groupId>org.jspecify</groupId>
-      <artifactId>jspecify</artifactId>
-      <optional>true</optional>
-    </dependency>
     <dependency>
       <groupId>io.netty</groupId>
       <artifactId>netty-codec-base</artifactId>

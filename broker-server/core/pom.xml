@@ -12,15 +12,10 @@
   <description>The core of the broker, which runs without its optional modules.</description>
 
   <properties>
-    <nullaway.level>ERROR</nullaway.level>
     <test.forks>3</test.forks>
   </properties>
 
   <dependencies>
-    <dependency>
-      <groupId>org.jspecify</groupId>
-      <artifactId>jspecify</artifactId>
-    </dependency>
     <dependency>
       <groupId>io.millrace</groupId>
       <artifactId>millrace-protocol</artifactId>
@@ -123,6 +118,52 @@
           <scope>test</scope>
         </dependency>
       </dependencies>
+      <!-- The tests use the simulation's disk. That module depends on this one, so they compile a copy. -->
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.apache.maven.plugins</groupId>
+            <artifactId>maven-resources-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>simulated-disk</id>
+                <phase>generate-test-sources</phase>
+                <goals>
+                  <goal>copy-resources</goal>
+                </goals>
+                <configuration>
+                  <outputDirectory>${project.build.directory}/generated-test-sources/disk</outputDirectory>
+                  <resources>
+                    <resource>
+                      <directory>../../tools/simulation/src/main/java</directory>
+                      <includes>
+                        <include>**/SimulatedDisk.java</include>
+                      </includes>
+                    </resource>
+                  </resources>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <groupId>org.codehaus.mojo</groupId>
+            <artifactId>build-helper-maven-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>simulated-disk</id>
+                <goals>
+                  <goal>add-test-source</goal>
+                </goals>
+                <configuration>
+                  <sources>
+                    <source>${project.build.directory}/generated-test-sources/disk</source>
+                  </sources>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
     </profile>
     <!-- Fills target/lib with what the core needs to run alone. See docs/inside/modules.md. -->
     <profile>

@@ -12,6 +12,7 @@
   <description>The messaging patterns that `bin/millrace example` runs.</description>
 
   <properties>
+    <nullaway.level>OFF</nullaway.level>
     <it.forks>2</it.forks>
     <it.default>ExampleCommandIT</it.default>
   </properties>

@@ -22,7 +22,7 @@
     </it.guarantees>
     <!-- Adds a short test for security, the console, the command line and the documentation. -->
     <it.default>
-      ${it.guarantees}, LoginIT, ConsoleIT, GroupCommandIT, TourIT, DocumentationIT
+      ${it.guarantees}, LoginIT, AuthorizationIT, ConsoleIT, GroupCommandIT, TourIT, DocumentationIT
     </it.default>
   </properties>
 

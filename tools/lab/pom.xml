@@ -11,6 +11,10 @@
   <name>millrace-lab</name>
   <description>The commands that load, break and measure a cluster.</description>
 
+  <properties>
+    <nullaway.level>OFF</nullaway.level>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>io.millrace</groupId>

@@ -11,6 +11,10 @@
   <name>millrace-simulation</name>
   <description>A whole cluster in a seeded simulation.</description>
 
+  <properties>
+    <nullaway.level>OFF</nullaway.level>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>io.millrace</groupId>
